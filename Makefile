@@ -19,6 +19,7 @@ FUZZ_FIRST := $(or $(FUZZ_FIRST),$(shell date +%s)000000)
 
 # Packages needed to build and run.
 DEPS := libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev pkg-config iproute2 nftables util-linux procps busybox-static curl python3
+DEPS += node-xterm
 # The pkg-config names of the libraries that the programs link.
 LIBRARIES := libsodium libseccomp libarchive libisal libnftables
 # Servers and tools that the tests use.
@@ -26,7 +27,7 @@ TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-
 TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
-CLIENT_DEPS := docker-compose prometheus ansible chromium python3-pip openssh-server
+CLIENT_DEPS := docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server
 DOCKER_PY := docker==7.1.0
 # An S3 server for the tests of backups, from PyPI.
 MOTO := 'moto[s3]==5.2.1' flask==3.1.3 flask-cors==6.0.2
@@ -72,6 +73,8 @@ build: ## Build release binaries: swarmd, swarmctl, container-init.
 	@# Check early: the compiler would report this only minutes later.
 	@pkg-config --exists $(LIBRARIES) 2>/dev/null || { \
 	    echo "some of these libraries are missing: $(LIBRARIES); on Debian install them with: sudo make deps" >&2; exit 1; }
+	@[ -d /usr/share/nodejs/xterm/lib ] || { \
+	    echo "xterm.js is missing, which the dashboard's shell uses; on Debian install it with: sudo make deps" >&2; exit 1; }
 	PROGRAMS_ONLY=1 $(SWIFT_RELEASE)
 
 .PHONY: package
@@ -113,12 +116,17 @@ test-one: ## Run the tests whose names match T. They start the programs of the l
 test-all: client-deps storage-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks.
 	@Tests/scripts/test.sh all
 	@Tests/scripts/inside.sh deploy/demo.sh $(RELEASE)
+	@Tests/scripts/inside.sh Tests/dashboard/screenshots.sh $(RELEASE) .build/screenshots
 	@Tests/scripts/package.sh
 	@Tests/scripts/storage.sh
 	@Tests/scripts/clone.sh
 	@Tests/scripts/shop.sh $(RELEASE)
 	@for tool in raft-bench control-bench snapshot-bench runtime-bench names-bench overlay-bench; do $(SWIFT_RELEASE) --product $$tool; done
 	@Tests/scripts/benchmarks.sh $(RELEASE)
+
+.PHONY: screenshots
+screenshots: client-deps build ## Make the manual's pictures of the dashboard again: six minutes.
+	@WAIT=240 Tests/scripts/inside.sh Tests/dashboard/screenshots.sh $(RELEASE) docs/pictures
 
 .PHONY: test-core
 test-core: ## Run the tests of the pure modules only, with 24 seeds: 93 s from clean on a slow machine.

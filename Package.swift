@@ -41,10 +41,10 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "API": ["EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
-    "CLI": ["Compose", "HostCheck", "SwarmCommands", "swarmctl"],
+    "CLI": ["Compose", "HostCheck", "DashboardPage", "SwarmCommands", "swarmctl"],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
-        "network-node", "names-bench", "control-bench",
+        "network-node", "names-bench", "control-bench", "EmbedPage",
     ],
 ]
 
@@ -55,9 +55,9 @@ func folder(of target: String) -> String {
     return "Sources/\(subject.key)/\(target)"
 }
 
-func module(_ name: String, _ dependencies: [Target.Dependency] = [], resources: [Resource] = []) -> Target {
+func module(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(
-        name: name, dependencies: dependencies, path: folder(of: name), resources: resources,
+        name: name, dependencies: dependencies, path: folder(of: name),
         swiftSettings: mutant.first == name ? language + [.define("MUTANT_" + mutant[1])] : settings)
 }
 
@@ -312,19 +312,24 @@ let shells: [Target] = [
             logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),
+    .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
+    .target(
+        name: "DashboardPage", path: folder(of: "DashboardPage"), exclude: ["Page"], swiftSettings: settings,
+        plugins: ["EmbedPage"]),
     module(
         "SwarmCommands",
         [
+            "DashboardPage",
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
             nioWebSocket,
-        ], resources: ["html", "js", "css"].map { .embedInCode("Dashboard/Page/page.\($0)") }),
+        ]),
     program("swarmctl", ["SwarmCommands"]),
     tests(
         "SwarmCommands",
         [
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
-            "EngineAPI", "EngineFakes", "swarmctl", argumentParser, nioHTTP1,
+            "DashboardPage", "EngineAPI", "EngineFakes", "swarmctl", argumentParser, nioHTTP1,
         ]),
     module(
         "NodeDaemon",
@@ -402,7 +407,7 @@ let shellDependencies: [Package.Dependency] = [
 let targets = coreOnly ? core : core + drivers + shells + labTests
 let programs = targets.filter { target in
     guard let path = target.path else { return false }
-    return path.hasPrefix("Sources/") && !path.hasPrefix("Sources/Tools/")
+    return target.type == .plugin || path.hasPrefix("Sources/") && !path.hasPrefix("Sources/Tools/")
 }
 
 let package = Package(

@@ -42,6 +42,8 @@ libraries() {
 root=$work/root
 deploy/install.sh "$programs" "$root" /usr
 install -D -m 644 LICENSE "$root/usr/share/doc/swarmd/copyright"
+# swarmctl contains xterm.js.
+install -m 644 /usr/share/doc/node-xterm/copyright "$root/usr/share/doc/swarmd/copyright.xterm"
 gzip -9n <CHANGELOG.md >"$root/usr/share/doc/swarmd/changelog.gz"
 # postinst copies this file to /etc/swarm if there are no settings yet.
 install -D -m 644 "$root/etc/swarm/swarmd.conf" "$root/usr/share/swarmd/swarmd.conf"

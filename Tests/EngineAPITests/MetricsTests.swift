@@ -51,7 +51,7 @@ private struct FakeMetrics: MetricsPort {
         var usage = ContainerUsage()
         (usage.cpuNanoseconds, usage.onlineCPUs, usage.memoryLimitBytes) = (7_500_000_000, 2, 4 << 30)
         return MachineReading(
-            usage: usage, disk: .init(device: "/dev/sda1", usedBytes: 30, bytes: 100),
+            usage: usage, disk: .init(device: "/dev/sda1", usedBytes: 30, bytes: 100, availableBytes: 65),
             deviceNames: ["8:0": "/dev/sda"])
     }
 
@@ -207,7 +207,7 @@ private final class Complaints: Sendable {
             let machine = try await client.get(path + "&machine=1").decoded([Docker.ContainerStats].self).first
             #expect(machine?.id == "" && machine?.cpu_stats.cpu_usage.total_usage == 7_500_000_000)
             let disk = try #require(machine?.disk_stats)
-            #expect([disk.used_bytes, disk.total_bytes, disk.used_inodes, disk.total_inodes] == [30, 100, 0, 0])
+            #expect([disk.used_bytes, disk.available_bytes, disk.used_inodes, disk.total_inodes] == [30, 65, 0, 0])
         }
     }
 

@@ -5,35 +5,6 @@ extension ClientTests {
     /// `swarmctl dashboard` in Debian's Chromium, headless.
     @Suite(.serialized, .enabled(if: isHere("chromium"), "no Chromium on this machine: make client-deps"))
     struct DashboardTests {
-        /// JavaScript helpers that click and type like a user, and wait until the page shows the result.
-        private static let tools = #"""
-            window.confirm = () => true;
-            const pause = milliseconds => new Promise(go => setTimeout(go, milliseconds));
-            const until = async (what, look) => {
-              for (const end = Date.now() + 30000; Date.now() < end; await pause(50)) {
-                const found = look();
-                if (found) return found;
-              }
-              throw new Error(`not seen: ${what}\n${document.body.innerText}`);
-            };
-            const text = id => document.getElementById(id).innerText;
-            const buttons = () => [...document.querySelectorAll("button")];
-            const press = async name =>
-              (await until(name, () => buttons().find(item => item.innerText === name && !item.disabled))).click();
-            const type = (form, field, value) => { document.getElementById(form)[field].value = value; };
-            const isBroken = node => {
-              const range = document.createRange();
-              range.selectNodeContents(node);
-              return new Set([...range.getClientRects()].map(line => Math.round(line.top))).size > 1;
-            };
-            const mustBeWhole = nodes => {
-              const broken = nodes.filter(isBroken).map(node => node.innerText);
-              if (!nodes.length || broken.length) throw new Error(`${nodes.length} texts, of them in several lines: ${broken}`);
-            };
-
-
-            """#
-
         @Test func aServiceIsScaledUpdatedAndRolledBackInABrowser() throws {
             let lab = try ClientTests.lab()
             let swarmctl = ContainerClient.swarmctl
@@ -42,26 +13,36 @@ extension ClientTests {
                 "-c", "echo '<i id=markup>serves</i>'; sleep 1000")
             let seen = try inBrowser(
                 #"""
-                await until("the cluster", () => text("summary").includes("Nodes up: 1 of 1; services: 1"));
+                await see("#summary", "Nodes up: 1 of 1; services: 1");
+                await see(".picture .task", "shown.1");
+                await press("Services");
                 await press("shown");
-                await until("the log", () => text("log").includes("<i id=markup>serves</i>"));
+                await see(".log", "<i id=markup>serves</i>");
                 if (document.getElementById("markup")) throw new Error("text of a log is a part of the page");
-                type("scale", "replicas", "2");
                 await press("Scale");
-                await until("two tasks", () => text("services").includes("2/2"));
-                type("image", "image", "127.0.0.1:1/missing:1");
+                await type("[name=replicas]", "2");
+                await confirmWith("Scale", "swarmctl service scale shown=2");
+                await until("two tasks", () => all("td.good").length === 2);
                 await press("Update");
-                await until("what is waited for", () => text("notice").includes("for its digest"));
-                await until("a failed update", () => text("service-state").includes("paused") && text("problems"));
-                const problems = text("problems");
-                mustBeWhole([...document.querySelectorAll("#tasks td[data-title=Image]")]);
+                await type("[name=image]", "127.0.0.1:1/missing:1");
+                await confirmWith("Update", "swarmctl service update --image 127.0.0.1:1/missing:1 shown");
+                await see(".troubles", "cannot pull");
+                await see(".facts", "paused");
+                const problems = text(".troubles");
                 await press("Roll back");
-                await until("the old image", () =>
-                  text("service-state").includes("rollback completed") && text("services").includes("2/2"));
-                await press("Drain");
-                await until("an empty node", () => text("nodes").includes("Activate") && text("services").includes("0/2"));
-                await press("Activate");
-                await until("tasks on it", () => text("nodes").includes("Drain") && text("services").includes("2/2"));
+                await confirmWith("Roll back", "swarmctl service rollback shown");
+                await see(".facts", "rollback completed");
+                await press("Nodes");
+                await press("Drain n1");
+                await see(".cost", "These tasks stop here: shown.1, shown.2.");
+                await confirmWith("Drain", "swarmctl node drain n1");
+                await press("Cluster");
+                await see(".homeless", "shown.2");
+                await press("Nodes");
+                await press("Activate n1");
+                await confirmWith("Activate", "swarmctl node activate n1");
+                await press("Services");
+                await see("table", "2/2");
                 return problems;
                 """#, width: 1280)
             #expect(seen.output.contains("cannot pull 127.0.0.1:1/missing:1"), "\(seen.output)\(seen.errors)")
@@ -84,19 +65,19 @@ extension ClientTests {
             chmod(password, 0o600)
             let seen = try inBrowser(
                 #"""
-                const logIn = async password => { type("login", "password", password); await press("Log in"); };
-                await until("the login", () => !document.getElementById("login").hidden);
+                const logIn = async password => { await type("[name=password]", password); await press("Log in"); };
                 await logIn("wrong");
-                await until("a refusal", () => text("login-problem") === "wrong password");
+                await see("#login-problem", "wrong password");
                 await logIn("correct horse battery");
+                await see(".picture", "n1");
+                mustFit(390);
+                await press("Services");
+                await see("table", "*:8080->80/tcp\n*:8082->81/tcp\n");
+                mustFit(390);
                 await press("counted" + "x".repeat(56));
-                await until("the log", () => text("log").includes("line "));
-                if (!text("services").includes("*:8080->80/tcp\n*:8082->81/tcp\n")) throw new Error(text("services"));
-                const wide = document.documentElement.scrollWidth;
-                if (wide > 390) throw new Error(`as wide as ${wide} pixels`);
+                await see(".log", "line ");
                 say("something went wrong ".repeat(10));
-                mustBeWhole(["Scale", "Update", "Roll back", "Close", "Dismiss"].map(name =>
-                  buttons().find(item => item.textContent === name)));
+                mustFit(390);
                 await press("Dismiss");
                 const hide = isHidden => {
                   Object.defineProperty(document, "hidden", {value: isHidden, configurable: true});
@@ -104,16 +85,19 @@ extension ClientTests {
                 };
                 hide(true);
                 await pause(200);
-                const former = text("log");
+                const former = text(".log");
                 await pause(1000);
-                if (text("log") !== former) throw new Error("the log goes on where nobody sees it");
+                if (text(".log") !== former) throw new Error("the log goes on where nobody sees it");
                 hide(false);
-                await until("what was missed", () => text("log").length > former.length + 100);
-                const all = [...text("log").matchAll(/\| (line \d+|same)/g)].map(match => match[1]);
-                const lines = all.slice(all.findIndex(line => line !== "same")), first = Number(lines[0].slice(5));
+                await until("what was missed", () => text(".log").length > former.length + 100);
+                const shown = all(".log .line > :last-child").map(node => node.innerText);
+                const lines = shown.slice(shown.findIndex(line => line !== "same")), first = Number(lines[0].slice(5));
                 const wanted = index => index % 3 ? "same" : `line ${first + index / 3}`;
                 const wrong = lines.findIndex((line, index) => line !== wanted(index));
                 if (wrong >= 0) throw new Error(`${lines[wrong]} in place of ${wanted(wrong)}`);
+                await type("[type=search]", "LINE 1");
+                await until("only matches", () => all(".log mark").length && !text(".log").includes("same"));
+                await see(".command", "--follow '--grep=LINE 1' counted");
                 return "all is there";
                 """#, width: 390, "--password-file", password)
             #expect(seen.output.contains("all is there"), "\(seen.output)\(seen.errors)")
@@ -121,11 +105,59 @@ extension ClientTests {
             try lab.waitUntil("its containers are gone") { try ClientTests.leftovers() == "" }
         }
 
+        @Test func aStackIsDeployedEditedAndEnteredInABrowser() throws {
+            let swarmctl = ContainerClient.swarmctl
+            try swarmctl("image", "tag", "box:1", "edited/box:1")
+            try swarmctl("image", "push", "edited/box:1")
+            let seen = try inBrowser(
+                #"""
+                await press("Secrets");
+                await press("New secret");
+                await type("[name=name]", "word");
+                await type("[name=content]", "sesame");
+                await confirmWith("Create", "swarmctl secret create word FILE");
+                await press("Cluster");
+                await press("Deploy a stack");
+                await type("[name=stack]", "edited");
+                await type("[name=compose]", "services: {a: {image: x, env_file: /etc/passwd}}");
+                await press("Show the difference");
+                await see(".editor .bad", "compose.yml:1:");
+                await type("[name=compose]", `{secrets: {word: {external: true}}, services: {app:
+                  {image: "edited/box:1", command: [sleep, "1000"], stop_signal: KILL, secrets: [word]}}}`);
+                await press("Show the difference");
+                await see(".output", "+ service edited_app");
+                await press("Deploy");
+                await press("edited");
+                await press("Edit");
+                const source = await until("the text", () => all("textarea")[0]?.value);
+                await press("Show the difference");
+                await see(".editor", "Deploying changes nothing.");
+                await type("[name=compose]", source.replace("1000", "2000"));
+                if (!all(".editor .primary")[0].disabled) throw new Error("an unseen change can be deployed");
+                await press("Show the difference");
+                await see(".output", "2000");
+                await press("Deploy");
+                await see(".editor", "Deployed");
+                await press("Secrets");
+                await press("edited_app");
+                await press("Shell in edited_app.1");
+                await until("the terminal", () => document.activeElement.matches(".screen textarea"));
+                await enter("exit $(wc -c </run/secrets/word)");
+                await see("[role=status]", "The shell has exited with code 6.");
+                return "it was entered";
+                """#, width: 1280)
+            #expect(seen.output.contains("it was entered"), "\(seen.output)\(seen.errors)")
+            try swarmctl("stack", "rm", "edited")
+            try swarmctl("secret", "rm", "word")
+            try swarmctl("image", "rm", "edited/box:1")
+            try ClientTests.lab().waitUntil("its containers are gone") { try ClientTests.leftovers() == "" }
+        }
+
         /// This also holds if a response takes longer than the page's interval between requests.
         @Test func thePageCoalescesRefreshesDuringAnEventBurst() throws {
             let seen = try inBrowser(
                 #"""
-                await until("the cluster", () => text("summary").includes("Nodes up"));
+                await until("the cluster", () => text("#summary").includes("Nodes up"));
                 const {fetch, setTimeout: start} = window;
                 let timers = 0;
                 window.setTimeout = (...call) => { timers += 1; return start(...call); };
@@ -145,14 +177,14 @@ extension ClientTests {
         @Test func thePageMarksItsDataAsStaleAfterATimeout() throws {
             let seen = try inBrowser(
                 #"""
-                const isOld = () => document.getElementById("cluster").classList.contains("old");
-                await until("the cluster", () => text("summary").startsWith("Nodes up"));
+                const isOld = () => document.getElementById("view").classList.contains("old");
+                await until("the cluster", () => text("#summary").startsWith("Nodes up"));
                 const {fetch} = window;
                 window.fetch = (path, options) => path !== "cluster" ? fetch(path, options)
                   : new Promise((_, fail) => options.signal.addEventListener("abort", () => fail(options.signal.reason)));
-                await until("a hint", () => /^Old data, from .*: No answer within 10 s/.test(text("summary")) && isOld());
+                await until("a hint", () => /^Old data, from .*: No answer within 10 s/.test(text("#summary")) && isOld());
                 window.fetch = fetch;
-                await until("new data", () => text("summary").startsWith("Nodes up") && !isOld());
+                await until("new data", () => text("#summary").startsWith("Nodes up") && !isOld());
                 return "it is up to date";
                 """#)
             #expect(seen.output.contains("it is up to date"), "\(seen.output)\(seen.errors)")
@@ -172,7 +204,8 @@ extension ClientTests {
                 try String(contentsOfFile: output, encoding: .utf8).trimmingCharacters(in: .whitespacesAndNewlines)
             }
             try lab.waitUntil("the link is printed") { try link().hasPrefix("http://") }
-            let file = try ClientTests.write(Self.tools + script, to: "person.js")
+            let user = try String(contentsOfFile: "Tests/dashboard/user.js", encoding: .utf8)
+            let file = try ClientTests.write(user + script, to: "person.js")
             let browser = FileManager.default.currentDirectoryPath + "/Tests/scripts/browser.py"
             return try lab.exec(
                 "n1",

@@ -94,7 +94,7 @@ import Testing
 
     @Test func aNearlyFullDiskIsPartOfTheNodesStatus() {
         var disk = Docker.DiskStats()
-        (disk.used_bytes, disk.total_bytes) = (899, 1000)
+        (disk.used_bytes, disk.available_bytes) = (899, 100)
         #expect(NodeDisks.trouble(of: disk) == nil)
         (disk.used_inodes, disk.total_inodes) = (95, 100)
         #expect(NodeDisks.trouble(of: disk) == "95% of inodes used")

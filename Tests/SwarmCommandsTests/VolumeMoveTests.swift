@@ -151,6 +151,6 @@ import Testing
         var volume = Docker.ClusterVolume(Name: "data", NodeID: "id2", Node: "n2")
         volume.Problems = ["its backup fails: no route"]
         let overview = try DashboardOverview(nodes: [], services: [], usage: ClusterUsage(), volumes: [volume])
-        #expect(overview.troubles == ["Volume n2/data: its backup fails: no route"])
+        #expect(overview.troubles.map { [$0.name] + $0.reasons } == [["n2/data", "its backup fails: no route"]])
     }
 }

@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 """browser.py FOLDER LINK [WIDTH]: opens a page in headless Chromium, runs the JavaScript from standard input, and
 prints its result. FOLDER is the browser's own directory, WIDTH the screen width. On failure, or after SECONDS (120),
-exits with 1 and the page's text."""
+exits with 1 and the page's text.
+
+The script can `await devTools(method, parameters, file)`, which calls Chrome's DevTools protocol. With `file`, the
+answer's `data`, such as a screenshot, is written there."""
+import base64
 import fcntl
 import json
 import os
@@ -10,10 +14,14 @@ import subprocess
 import sys
 import time
 
-OPTIONS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe"]
+OPTIONS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--remote-debugging-pipe"]
 # The lowest descriptor for the pipes, above the fixed ones that Chromium uses.
 FIRST_FREE = 10
 COMMANDS, ANSWERS = 3, 4
+DEV_TOOLS = """const devTools = (method, parameters = {}, file) => new Promise(resolve => {
+  window.devToolsDone = resolve;
+  callDevTools(JSON.stringify({method, parameters, file}));
+});"""
 
 
 class Browser:
@@ -46,12 +54,24 @@ class Browser:
         while self.answer("Runtime.evaluate", session, question).get("result", {}).get("result", {}).get("value") is not True:
             time.sleep(0.05)
 
-    def answer(self, method, session, parameters):
+    def serve(self, session, method, parameters, file=None):
+        """Answers the script's call of `devTools`."""
+        result = self.ask(method, session, **parameters)
+        if file:
+            with open(file, "wb") as output:
+                output.write(base64.b64decode(result["data"]))
+        self.send("Runtime.evaluate", session, {"expression": "devToolsDone()"})
+
+    def send(self, method, session, parameters):
         self.number += 1
         message = {"id": self.number, "method": method, "params": parameters}
         if session:
             message["sessionId"] = session
         self.commands.write(json.dumps(message).encode() + b"\0")
+        return self.number
+
+    def answer(self, method, session, parameters):
+        number = self.send(method, session, parameters)
         while True:
             while b"\0" not in self.rest:
                 piece = os.read(self.answers.fileno(), 65536)
@@ -60,9 +80,10 @@ class Browser:
                 self.rest += piece
             text, self.rest = self.rest.split(b"\0", 1)
             answer = json.loads(text)
-            # The others are events.
-            if answer.get("id") == self.number:
+            if answer.get("id") == number:
                 return answer
+            if answer.get("method") == "Runtime.bindingCalled":
+                self.serve(session, **json.loads(answer["params"]["payload"]))
 
 
 def main():
@@ -77,9 +98,9 @@ def main():
                 "Emulation.setDeviceMetricsOverride", session, width=int(width[0]), height=800, deviceScaleFactor=1, mobile=True)
         browser.ask("Page.navigate", session, url=link)
         browser.wait_for_page(session)
-        result = browser.ask(
-            "Runtime.evaluate", session, expression=f"(async () => {{ {sys.stdin.read()} }})()", awaitPromise=True,
-            returnByValue=True)
+        browser.ask("Runtime.addBinding", session, name="callDevTools")
+        script = f"(async () => {{ {DEV_TOOLS} {sys.stdin.read()} }})()"
+        result = browser.ask("Runtime.evaluate", session, expression=script, awaitPromise=True, returnByValue=True)
         if "exceptionDetails" in result:
             details = result["exceptionDetails"]
             sys.exit(details.get("exception", {}).get("description") or details["text"])

@@ -79,6 +79,8 @@ enum CommandLimits {
     /// Size of a dashboard request, and the timeout for receiving it.
     static let dashboardRequestBytes = 16 << 10
     static let dashboardRequestSeconds: Int64 = 10
+    /// Size of a request from a browser that is logged in, such as a compose file or a config in JSON.
+    static let dashboardDraftBytes = 8 << 20
     /// Log lines that the dashboard shows initially, and the most that it shows on request or catches up on.
     static let dashboardLines = 100
     static let dashboardMissedLines = 2_000
@@ -91,6 +93,11 @@ enum CommandLimits {
     /// Concurrent sessions. A new one evicts the oldest.
     static let dashboardSessions = 100
     static let dashboardSessionSeconds: Int64 = 24 * 3600
+    /// Services in trouble whose tasks the dashboard fetches, and the errors that it shows of each.
+    static let dashboardExplainedServices = 20
+    static let dashboardReasons = 3
+    /// A task that lasted this long counts as having served, so that trouble began with its end.
+    static let dashboardServingSeconds = 60
     /// Shells that are open at once, in all browsers together.
     static let dashboardShells = 32
     /// Timeout for starting a shell, and the size of its output before it reports its process ID.

@@ -165,13 +165,13 @@ public struct Swarmctl: AsyncParsableCommand {
         // Swift reads the arguments from /proc. Without it, every command would look like a request for help.
         guard !CommandLine.arguments.isEmpty else {
             Console.error("swarmctl: cannot read the command line: /proc is not mounted (`mount -t proc proc /proc`)")
-            Foundation.exit(CommandFailure.Status.refused.rawValue)
+            leave(CommandFailure.Status.refused.rawValue)
         }
         let given = Array(CommandLine.arguments.dropFirst())
         // ArgumentParser's own `--version` is not used, because it would also match in a program's arguments.
         if [["-v"], ["--version"]].contains(given) {
             Console.line("swarmctl version \(VersionCommand.client)")
-            Foundation.exit(0)
+            leave(0)
         }
         do {
             let arguments = try placed(given)
@@ -183,24 +183,38 @@ public struct Swarmctl: AsyncParsableCommand {
             } else {
                 try command.run()
             }
-            Foundation.exit(0)
+            leave(0)
         } catch let failure as CommandFailure {
             Console.error("swarmctl: \(failure.message)")
-            Foundation.exit(failure.status.rawValue)
+            leave(failure.status.rawValue)
         } catch {
             if let failure = CommandFailure(ofConnection: error) {
                 Console.error("swarmctl: \(failure.message)")
-                Foundation.exit(failure.status.rawValue)
+                leave(failure.status.rawValue)
             }
             let isWrong = exitCode(for: error) == .validationFailure
             if isWrong, let fault = CommandNames.fault(ofOptions: given, for: type) {
-                exit(withError: ValidationError(fault))
+                leave(with: ValidationError(fault))
             }
-            guard isWrong, type is any ProgramCommand.Type else { exit(withError: error) }
+            guard isWrong, type is any ProgramCommand.Type else { leave(with: error) }
             // Exit codes below 125 are reserved for the container's program.
             Console.error(fullMessage(for: error))
-            Foundation.exit(CommandFailure.Status.notStarted.rawValue)
+            leave(CommandFailure.Status.notStarted.rawValue)
         }
+    }
+
+    /// As ArgumentParser's `exit(withError:)`, which also prints the help.
+    private static func leave(with error: any Error) -> Never {
+        let (text, code) = (fullMessage(for: error), exitCode(for: error))
+        if !text.isEmpty { code.isSuccess ? print(text) : Console.error(text) }
+        leave(code.rawValue)
+    }
+
+    /// exit(3) would destroy static C++ objects that other threads, such as those of an open request, still use.
+    private static func leave(_ status: Int32) -> Never {
+        LocalTerminal.restore()
+        fflush(nil)
+        _exit(status)
     }
 }
 

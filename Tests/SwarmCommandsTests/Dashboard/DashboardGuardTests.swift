@@ -1,3 +1,4 @@
+import DashboardPage
 import Testing
 
 @testable import SwarmCommands
@@ -82,13 +83,22 @@ import Testing
 
 @Suite struct DashboardRouteTests {
     private func route(_ method: String, _ path: String, _ body: String = "") -> DashboardRoute? {
-        DashboardRoute(method, path, Array(body.utf8))
+        let parts = path.split(separator: "?", omittingEmptySubsequences: false).map(String.init)
+        return DashboardRoute(method, parts[0], DashboardQuery(parts.dropFirst().joined()), Array(body.utf8))
     }
 
-    @Test func `The requests of the page map to routes`() {
-        #expect(route("GET", "/") == .file(.page) && route("GET", "/page.js") == .file(.script))
-        #expect(route("GET", "/cluster") == .cluster && route("GET", "/events") == .events)
-        #expect(route("GET", "/services/ab1") == .service("ab1") && route("GET", "/services/ab1/logs") == .logs("ab1"))
+    @Test func `The requests of the page map to routes`() throws {
+        for (path, name) in [("/", "page.html"), ("/page.js", "page.js")] {
+            #expect(route("GET", path) == .file(try #require(DashboardFile(name))))
+        }
+        #expect(route("GET", "/cluster") == .cluster && route("GET", "/events") == .events(since: nil))
+        #expect(route("GET", "/services/ab1") == .service("ab1"))
+        let search = DashboardLogQuery(grep: "a&b ü", tail: 5, follows: false)
+        #expect(route("GET", "/logs?task=ab1&grep=a%26b%20%C3%BC&tail=5&follow=0") == .logs(.task("ab1"), search))
+        #expect(route("GET", "/curves?stack=my_shop&span=day") == .curves(.stack("my_shop"), .day))
+        #expect(route("GET", "/logs?service=..%2Fswarm") == nil && route("GET", "/curves?span=year") == nil)
+        #expect(route("POST", "/objects/secrets/ab1/remove", "{}") == .change(.remove(.secrets, id: "ab1")))
+        #expect(route("GET", "/objects/configs/ab1") == .config("ab1") && route("GET", "/objects/secrets/ab1") == nil)
         #expect(route("POST", "/services/ab1/scale", #"{"replicas": 5}"#) == .change(.scale("ab1", to: 5)))
         #expect(route("POST", "/services/ab1/image", #"{"image": "web:2"}"#) == .change(.image("ab1", "web:2")))
         #expect(route("POST", "/services/ab1/rollback", "{}") == .change(.rollBack("ab1")))

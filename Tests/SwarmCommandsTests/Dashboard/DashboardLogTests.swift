@@ -16,7 +16,7 @@ import Testing
     }
 
     private func lines(
-        _ source: DashboardLogSource, grep: String? = nil, tail: Int? = nil, on engine: FakeEngine
+        _ source: DashboardSubject, grep: String? = nil, tail: Int? = nil, on engine: FakeEngine
     ) async throws -> [DashboardLine] {
         let client = try EngineClient(host: "unix://\(engine.socketPath)", environment: [:])
         var bytes: [UInt8] = []
@@ -32,17 +32,17 @@ import Testing
             try await create("shop_web", "--replicas", "2", "--label", "com.docker.stack.namespace=shop", on: engine)
             try await create("db", "--tty", on: engine)
             try await engine.cluster.addWorker(2)
-            func tasks(_ source: DashboardLogSource) async throws -> [String] {
+            func tasks(_ source: DashboardSubject) async throws -> [String] {
                 try await lines(source, on: engine).compactMap(\.task).sorted()
             }
             let db = try #require(try await engine.cluster.tables().tasks.sorted.first { $0.serviceName == "db" })
-            #expect(try await tasks(.all) == ["db.1", "shop_web.1", "shop_web.2"])
+            #expect(try await tasks(.cluster) == ["db.1", "shop_web.1", "shop_web.2"])
             #expect(try await tasks(.stack("shop")) == ["shop_web.1", "shop_web.2"])
             #expect(try await tasks(.node(NodeID(value: 77).description)).count == 3)
             #expect(try await tasks(.node(NodeID(value: 2).description)).isEmpty)
             #expect(try await tasks(.service(db.serviceID.description)) == ["db.1"])
             #expect(try await tasks(.task(db.id.description)) == ["db.1"])
-            #expect(try await lines(.all, tail: 2, on: engine).count == 2)
+            #expect(try await lines(.cluster, tail: 2, on: engine).count == 2)
             for name in ["none", ""] {
                 await #expect(throws: CommandFailure.self) { try await lines(.stack(name), on: engine) }
             }
@@ -58,7 +58,7 @@ import Testing
                 DashboardLine(time: time, task: "web.1", node: "n1", isError: true, text: "bad"),
                 DashboardLine(text: "lost"),
             ]
-            #expect(try await lines(.all, on: engine) == expected)
+            #expect(try await lines(.cluster, on: engine) == expected)
             #expect(try await lines(.service("web"), grep: "BAD", on: engine) == Array(expected[1...]))
         }
     }

@@ -1,3 +1,4 @@
+import DashboardPage
 import EngineFakes
 import Foundation
 import NIOHTTP1
@@ -195,7 +196,7 @@ import Testing
                 let answer = try await curl.run(common + options + [address + path], on: engine)
                 return answer.stdout + answer.stderr
             }
-            #expect(try await ask("") == DashboardFile.page.text)
+            #expect(try await ask("") == DashboardFile.pageText)
             #expect(try await ask("cluster") == "log in first\n")
             let plain = "http\(address.dropFirst("https".count))"
             let moved = try await curl("-sS", "-w", "%{redirect_url}", plain, on: engine)

@@ -64,9 +64,13 @@ import Testing
           agent: {image: "web:1", network_mode: host, deploy: {mode: global}}
           nightly: {image: "web:1", x-schedule: "0 3 * * *"}
         networks:
-          back: {internal: true, labels: {zone: b}, ipam: {config: [{subnet: 10.9.0.0/24}]}}
+          back:
+            internal: true
+            labels: {zone: b}
+            driver_opts: {com.docker.network.driver.mtu: 1300}
+            ipam: {config: [{subnet: 10.9.0.0/24}]}
         volumes:
-          data: {labels: {kind: cache}}
+          data: {name: app_.data, labels: {kind: cache}}
           theirs: {external: true}
           files: {name: files, x-standby: 30s}
         secrets:
@@ -144,6 +148,7 @@ import Testing
             let preview = try await client(engine).preview(DashboardStackDraft(name: "app", compose: source.compose))
             #expect(preview.isSame && preview.text == "Nothing would change in stack app.\n", "\(preview) \(source)")
             #expect(source.notes.count == 1 && !source.compose.contains("hush-hush"), "\(source)")
+            #expect(source.compose.contains("com.docker.network.driver.mtu: \"1300\""), "\(source)")
         }
     }
 
@@ -161,6 +166,41 @@ import Testing
                 notes.contains { $0.contains("updates service app_job (Mode.ReplicatedJob.MaxConcurrent)") }, "\(notes)"
             )
             #expect(await refusal { _ = try await client.stackSource("other") } == "stack other has no services")
+        }
+    }
+
+    @Test func `The preview tells what an edited text no longer waits for`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            let file = """
+                services:
+                  migrate: {image: "web:1", deploy: {mode: replicated-job}}
+                  web: {image: "web:1", depends_on: {migrate: {condition: service_completed_successfully}}}
+                """
+            #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
+            func preview(_ text: String) async throws -> String {
+                try await client.preview(DashboardStackDraft(name: "app", compose: text)).text
+            }
+            let edited = try await preview(
+                try await client.stackSource("app").compose.replacing("web:1", with: "web:2"))
+            #expect(edited.contains("app_web waits only for the start of app_migrate: "), "\(edited)")
+            #expect(
+                edited.contains("No x-pre-deploy runs before the new image of: app_migrate, app_web\n"), "\(edited)")
+            let complete = try await preview(file.replacing("\"web:1\"", with: "\"web:2\", x-pre-deploy: [up]"))
+            #expect(!complete.contains("waits only") && !complete.contains("No x-pre-deploy"), "\(complete)")
+        }
+    }
+
+    @Test func `The preview warns of a new tag before the old digest`() async throws {
+        try await FakeEngine.serve { engine in
+            let image = "web:1@sha256:" + String(repeating: "e", count: 64)
+            let file = "services: {web: {image: \"\(image)\"}}"
+            #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
+            for (old, warns) in [("web:1", true), (image, false)] {
+                let draft = DashboardStackDraft(name: "app", compose: file.replacing(old, with: "web:2"))
+                let text = try await client(engine).preview(draft).text
+                #expect(text.contains("app_web keeps running the same image") == warns, "\(text)")
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import DashboardPage
 import DockerSchema
 import EngineFakes
 import Foundation
@@ -15,7 +16,7 @@ import Testing
     /// A browser with a valid session.
     private struct Browser {
         let server: DashboardServer
-        private let cookie: String
+        let cookie: String
 
         init(_ engine: FakeEngine) async throws {
             server = DashboardServer(
@@ -174,10 +175,92 @@ import Testing
         #expect(head.hasPrefix("HTTP/1.1 403 Forbidden\r\n") && head.hasSuffix("\r\n\r\n"))
         #expect(head.contains("\r\nContent-Security-Policy: default-src 'none'; script-src 'self';"))
         // Data from the cluster is never interpreted as markup.
-        for word in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval("] {
-            #expect(!DashboardFile.script.text.contains(word))
+        for file in DashboardFile.all where !file.name.hasPrefix("xterm.") {
+            let text = String(decoding: file.bytes, as: UTF8.self).replacing("http://www.w3.org/2000/svg", with: "")
+            for word in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "://", "url("] {
+                #expect(!text.contains(word), "\(word) in \(file.name)")
+            }
         }
-        #expect(!DashboardFile.page.text.contains("://") && !DashboardFile.style.text.contains("url("))
+    }
+
+    @Test func `The program contains every file that the page loads`() throws {
+        let named = DashboardFile.pageText.matches(of: /(?:src|href)="([a-z.]+)"/).map { String($0.1) }
+        #expect(Set(named + ["page.html", "xterm.js", "xterm.css"]) == Set(DashboardFile.all.map(\.name)))
+        let xterm = String(decoding: try #require(DashboardFile("xterm.js")).bytes, as: UTF8.self)
+        #expect(xterm.contains("@license MIT") && xterm.contains("window.Terminal = "))
+    }
+
+    @Test func `Trouble is listed with its reason, its beginning and the task that failed`() async throws {
+        try await FakeEngine.serve { engine in
+            await engine.cluster.failTasks(with: "no such image", of: "bad:1")
+            for (name, image) in [("bad", "bad:1"), ("good", "good:1")] {
+                _ = try await CommandLineTool.swarmctl(
+                    "service", "create", "-d", "--no-resolve-image", "--name", name, "--restart-condition", "none",
+                    image, on: engine)
+            }
+            let troubles = try await Browser(engine).get("/cluster", as: DashboardOverview.self).troubles
+            #expect(troubles.map { [$0.name] + $0.reasons } == [["bad", "bad.1: no such image"]])
+            #expect(troubles.allSatisfy { $0.isFailure && Timestamp(rfc3339: $0.since ?? "") != nil }, "\(troubles)")
+        }
+    }
+
+    @Test func `Trouble begins with the end of the last task that served`() throws {
+        func failed(_ created: String, _ ended: String) throws -> Docker.Task {
+            let json = """
+                {"ID": "t", "Version": {"Index": 1}, "CreatedAt": "2026-01-01T\(created)Z", "UpdatedAt": "",
+                 "Spec": {"RestartPolicy": {"Delay": 120000000000}}, "DesiredState": "shutdown",
+                 "Status": {"State": "failed", "Timestamp": "2026-01-01T\(ended)Z"}}
+                """
+            return try DockerJSON.decode(Docker.Task.self, from: json.utf8)
+        }
+        let brief = [try failed("12:02:01", "12:04:02"), try failed("12:00:00", "12:02:01")]
+        let served = [try failed("08:00:00", "12:00:00"), try failed("07:59:59", "08:00:00")]
+        #expect(DashboardTrouble.beginning(of: brief + served) == "2026-01-01T12:00:00Z")
+        #expect(DashboardTrouble.beginning(of: [brief[0]]) == "2026-01-01T12:02:01Z")
+        var lost = brief[1]
+        (lost.Status.State, lost.UpdatedAt) = ("running", "2026-01-01T15:00:00Z")
+        #expect(DashboardTrouble.beginning(of: [lost] + served) == lost.UpdatedAt)
+    }
+
+    @Test func `The picture has each task, and a drain names those that stop`() async throws {
+        try await FakeEngine.serve { engine in
+            _ = try await CommandLineTool.swarmctl(
+                "service", "create", "-d", "--no-resolve-image", "--name", "shop_web", "--replicas", "10", "--label",
+                "com.docker.stack.namespace=shop", "web:1", on: engine)
+            let browser = try await Browser(engine)
+            let node = try #require(try await browser.get("/cluster", as: DashboardOverview.self).nodes.first?["ID"])
+            let tasks = try await browser.get("/tasks", as: [DashboardTask].self)
+            let names = (1...10).map { "shop_web.\($0)" }
+            #expect(tasks.map(\.name) == names)
+            #expect(tasks.allSatisfy { $0.stack == "shop" && $0.node == node && $0.state == "running" }, "\(tasks)")
+            let cost = try await browser.get("/nodes/\(node)/drain", as: [String].self)
+            #expect(cost.first == "These tasks stop here: \(names.joined(separator: ", ")).")
+        }
+    }
+
+    @Test func `A restart replaces the tasks and keeps the spec`() async throws {
+        try await FakeEngine.serve { engine in
+            _ = try await CommandLineTool.swarmctl(
+                "service", "create", "-d", "--no-resolve-image", "--name", "web", "web:1", on: engine)
+            let before = try await service(engine)
+            let answer = try await Browser(engine)("POST", "/services/\(before.id)/restart", "{}")
+            #expect(answer.status == .ok, "\(answer)")
+            var expected = before.spec
+            expected.task.forceUpdate += 1
+            #expect(try await service(engine).spec == expected)
+        }
+    }
+
+    @Test func `Only a browser that is logged in may send a large request`() async throws {
+        try await FakeEngine.serve { engine in
+            let browser = try await Browser(engine)
+            func limit(cookie: String) -> Int {
+                let head = HTTPRequestHead(version: .http1_1, method: .POST, uri: "/", headers: ["Cookie": cookie])
+                return browser.server.bodyLimit(of: DashboardRequest(head: head))
+            }
+            #expect(limit(cookie: browser.cookie) == CommandLimits.dashboardDraftBytes)
+            #expect(limit(cookie: browser.cookie + "0") == CommandLimits.dashboardRequestBytes)
+        }
     }
 
     /// Uses curl(1) in place of a browser.
@@ -195,17 +278,35 @@ import Testing
             let refused = try await curl("-sS", "-I", link, on: engine)
             #expect(refused.stdout.hasPrefix("HTTP/1.1 403 "), "\(refused)")
             let page = try await curl("-sS", "-L", "-c", jar, "-b", jar, link, on: engine)
-            #expect(page.stdout == DashboardFile.page.text, "\(page)")
+            #expect(page.stdout == DashboardFile.pageText, "\(page)")
             let address = String(link.prefix { $0 != "?" })
             // With these options, curl(1) would show a body if the server sent one.
             let head = try await curl(
                 "-sS", "-i", "-X", "HEAD", "--ignore-content-length", "-b", jar, address, on: engine)
             #expect(head.stdout.hasPrefix("HTTP/1.1 200 ") && head.stdout.hasSuffix("\r\n\r\n"), "\(head)")
-            #expect(head.stdout.contains("\r\nContent-Length: \(DashboardFile.page.text.utf8.count)\r\n"), "\(head)")
+            #expect(head.stdout.contains("\r\nContent-Length: \(DashboardFile.pageText.utf8.count)\r\n"), "\(head)")
             #expect(try await curl("-sS", "-b", jar, address + "cluster", on: engine).stdout.contains("\"n1\""))
+            // These routes collect a command's output, which the optimizer can get wrong.
+            func post(_ path: String, _ draft: DashboardStackDraft) async throws -> String {
+                let body = String(decoding: try DockerJSON.encode(draft), as: UTF8.self)
+                return try await curl(
+                    "-sS", "-b", jar, "-H", "Origin: \(address.dropLast())", "-d", body, address + path, on: engine
+                ).stdout
+            }
+            var draft = DashboardStackDraft(name: "shop", compose: "services: {web: {image: 'web:1'}}")
+            let preview = try await post("stack/preview", draft)
+            draft.seen = try DockerJSON.decode(DashboardStackPreview.self, from: Array(preview.utf8)).seen
+            let progress = try await post("stack/deploy", draft)
+            #expect(progress.hasSuffix("{\"done\":true}\n"), "\(progress)")
+            let source = try await curl("-sS", "-b", jar, address + "stack?name=shop", on: engine)
+            #expect(source.stdout.contains("web:1"), "\(source)")
             #expect(try await curl("-sS", link, on: engine).stdout.hasPrefix("open the link"))
             try session.type("\r")
             #expect(await session.end() == 0)
         }
     }
+}
+
+extension DashboardFile {
+    static var pageText: String { String(decoding: DashboardFile("")?.bytes ?? [], as: UTF8.self) }
 }

@@ -57,7 +57,7 @@ struct UsageText {
 
 extension HandwrittenJSON {
     fileprivate mutating func add(_ disk: MachineReading.Disk) {
-        add(",\"disk_stats\":{\"total_bytes\":", disk.bytes)
+        add(",\"disk_stats\":{\"available_bytes\":", disk.availableBytes)
         add(",\"total_inodes\":", disk.inodes)
         add(",\"used_bytes\":", disk.usedBytes)
         add(",\"used_inodes\":", disk.inodes - min(disk.inodes, disk.freeInodes))

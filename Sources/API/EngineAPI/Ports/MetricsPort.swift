@@ -53,14 +53,20 @@ public struct MachineReading: Sendable {
         public var device: String
         public var usedBytes: UInt64
         public var bytes: UInt64
+        /// The free space without what the file system reserves.
+        public var availableBytes: UInt64
         /// Total and free inodes; 0 if the file system has no inode limit.
         public var inodes: UInt64
         public var freeInodes: UInt64
 
-        public init(device: String, usedBytes: UInt64, bytes: UInt64, inodes: UInt64 = 0, freeInodes: UInt64 = 0) {
+        public init(
+            device: String, usedBytes: UInt64, bytes: UInt64, availableBytes: UInt64, inodes: UInt64 = 0,
+            freeInodes: UInt64 = 0
+        ) {
             self.device = device
             self.usedBytes = usedBytes
             self.bytes = bytes
+            self.availableBytes = availableBytes
             self.inodes = inodes
             self.freeInodes = freeInodes
         }

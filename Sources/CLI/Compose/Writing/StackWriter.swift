@@ -40,8 +40,8 @@ public struct StackWriter {
         let known = declared[section] ?? []
         if let object = known.first(where: { $0.name == name }) { return object.key }
         var key = isExternal ? name : String(name.trimmingPrefix("\(stack)_"))
-        // The reader skips keys that begin with `x-`.
-        if key.isEmpty || key.hasPrefix("x-") { key = "the-" + key }
+        // The reader skips keys that begin with `x-`, and takes a mount's source that begins with a dot for a path.
+        if key.isEmpty || key.hasPrefix("x-") || key.hasPrefix(".") { key = "the-" + key }
         while known.contains(where: { $0.key == key }) { key = "other-" + key }
         let naming: [(String, Element?)] = [
             ("external", .value(isExternal, unless: false)),
@@ -91,7 +91,10 @@ public struct StackWriter {
                 ("internal", .value(network.Internal, unless: false)),
                 ("attachable", .value(network.Attachable, unless: false)),
                 ("enable_ipv6", .value(network.EnableIPv6, unless: false)),
-                ("driver_opts", .labels(network.Options.filter { $0.key == "encrypted" })),
+                (
+                    "driver_opts",
+                    .labels(network.Options.filter { ["encrypted", NetworkSpec.mtuOption].contains($0.key) })
+                ),
                 ("ipam", .map([("config", config.flatMap { .list([$0]) })])), ("labels", ownLabels(network.Labels)),
             ])
     }

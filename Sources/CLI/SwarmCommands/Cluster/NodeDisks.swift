@@ -23,11 +23,18 @@ struct NodeDisks {
         return "disk usage is unknown for \(names): no answer within \(CommandLimits.diskAnswerSeconds) s"
     }
 
+    /// As df(1) counts: blocks that the file system reserves are neither used nor available.
+    static func usedPercent(of disk: Docker.DiskStats) -> Int {
+        let (all, isTooLarge) = disk.used_bytes.addingReportingOverflow(disk.available_bytes)
+        return percent(disk.used_bytes, of: isTooLarge ? .max : all)
+    }
+
+    private static func percent(_ used: UInt64, of all: UInt64) -> Int {
+        all == 0 ? 0 : Int(Double(min(used, all)) * 100 / Double(all))
+    }
+
     static func trouble(of disk: Docker.DiskStats) -> String? {
-        func percent(_ used: UInt64, of all: UInt64) -> Int {
-            all == 0 ? 0 : Int(Double(min(used, all)) * 100 / Double(all))
-        }
-        let space = percent(disk.used_bytes, of: disk.total_bytes)
+        let space = usedPercent(of: disk)
         if space >= CommandLimits.fullDiskPercent { return "disk \(space)% full" }
         let inodes = percent(disk.used_inodes, of: disk.total_inodes)
         return inodes >= CommandLimits.fullDiskPercent ? "\(inodes)% of inodes used" : nil
@@ -47,7 +54,8 @@ struct NodeDisks {
                 guard ContinuousClock.now < deadline else { break }
                 group.addTask {
                     do {
-                        return (node, try await machine(node, engine))
+                        let answer = try await machine(node, engine)
+                        return (node, answer)
                     } catch { return (node, isUnsupported(error) ? [] : nil) }
                 }
             }

@@ -1,11 +1,12 @@
 import DockerSchema
-import Foundation
 import Primitives
 
 /// Queries the cluster through the API for the page. Concurrent requests share one result.
 actor DashboardBackend {
     private let engine: EngineClient
     private var usage = ClusterUsage()
+    /// The stack of each service, by the service's ID.
+    private var stacks: [String: String] = [:]
     private var underWay: Task<DashboardOverview, any Error>?
 
     init(_ engine: EngineClient) { self.engine = engine }
@@ -35,9 +36,43 @@ actor DashboardBackend {
             for await (node, answer) in group { usage.note(answer, of: node) }
         }
         let found = try await services
+        stacks = Dictionary(found.map { ($0.ID, $0.stackName) }) { first, _ in first }
+        let ended = try await endedTasks(of: found)
+        let troubled = found.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
+            .sorted { $0.Spec.Name ?? "" < $1.Spec.Name ?? "" }.prefix(CommandLimits.dashboardExplainedServices)
+        let inside = try await tasks(ofServices: troubled.map(\.ID))
+        let volumes = try await troubledVolumes()
         return try DashboardOverview(
-            nodes: nodes, services: found, ended: try await endedTasks(of: found), usage: usage,
-            volumes: try await troubledVolumes())
+            nodes: nodes, services: found, ended: ended, inside: inside, usage: usage, volumes: volumes)
+    }
+
+    /// The tasks that should run, in the stacks that the last overview found.
+    func tasks() async throws -> [DashboardTask] {
+        let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")])
+        let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
+        return DashboardTask.list(tasks.filter { stacks[$0.ServiceID ?? ""] != nil }, stacks: stacks)
+    }
+
+    /// - Returns: the tasks by service ID.
+    private nonisolated func tasks(ofServices ids: [String]) async throws -> [String: DashboardTasksOfService] {
+        guard !ids.isEmpty else { return [:] }
+        let filters = ids.map { ("service", $0) }
+        let tasks = try await engine.get(["tasks"], try EngineClient.filters(filters), as: [Docker.Task].self)
+        let current = try await engine.get(
+            ["tasks"], try EngineClient.filters(filters + [("_up-to-date", "true")]), as: [Docker.Task].self)
+        let (byService, currentIDs) = (Dictionary(grouping: tasks) { $0.ServiceID ?? "" }, Set(current.map(\.ID)))
+        return Dictionary(ids.map { ($0, .init(tasks: byService[$0] ?? [], current: currentIDs)) }) { first, _ in first
+        }
+    }
+
+    /// What a drain costs, as paragraphs.
+    nonisolated func costOfDraining(_ node: String) async throws -> [String] {
+        let filters = try EngineClient.filters([("node", node), ("desired-state", "running")])
+        let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self).filter { !$0.hasEnded }
+        let names = DashboardTask.list(tasks, stacks: [:]).map(\.name)
+        let stopping = names.isEmpty ? "It runs no tasks." : "These tasks stop here: \(names.joined(separator: ", "))."
+        let notice = try await DrainNotice.text(of: node, engine)
+        return [stopping] + (notice ?? "").split(separator: "\n").map { String($0).capitalizedFirst }
     }
 
     private func troubledVolumes() async throws -> [Docker.ClusterVolume] {
@@ -62,13 +97,9 @@ actor DashboardBackend {
 
     nonisolated func service(_ id: String) async throws -> DashboardService {
         let service = try await engine.get(["services", id], as: Docker.Service.self)
-        let filters = [("service", service.ID)]
-        let tasks = try await engine.get(["tasks"], try EngineClient.filters(filters), as: [Docker.Task].self)
-        let current = try await engine.get(
-            ["tasks"], try EngineClient.filters(filters + [("_up-to-date", "true")]), as: [Docker.Task].self)
-        return try DashboardService(
-            service, tasks: tasks, current: Set(current.map(\.ID)), nodes: try await engine.nodeNames(),
-            now: Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9)))
+        let inside = try await tasks(ofServices: [service.ID])[service.ID] ?? .init(tasks: [], current: [])
+        let nodes = try await engine.nodeNames()
+        return try DashboardService(service, inside, nodes: nodes, now: LocalTime.now)
     }
 
     /// - Returns: the daemon's warnings.
@@ -86,6 +117,17 @@ actor DashboardBackend {
                 spec.setImage(image)
                 return try await engine.updateService(service, to: spec, resolvesImage: true).Warnings ?? []
             }
+        case .restart(let id):
+            return try await changeService(id) { service in
+                var spec = service.Spec
+                let forced = spec.TaskTemplate?.ForceUpdate ?? 0
+                spec.TaskTemplate?.ForceUpdate = forced + 1
+                return try await engine.updateService(service, to: spec).Warnings ?? []
+            }
+        case .promote(let id):
+            _ = try await engine.newer { try await engine.send("POST", ["services", id, "promote"]) }
+        case .create(let kind, let name, let content): try await engine.create(kind, name: name, content: content)
+        case .remove(let kind, let id): try await engine.remove(kind, id: id)
         case .rollBack(let id):
             var known: Docker.ServiceSpec?
             return try await changeService(id) { service in

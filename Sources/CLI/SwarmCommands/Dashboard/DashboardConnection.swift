@@ -14,10 +14,18 @@ final class DashboardConnection: ChannelInboundHandler, RemovableChannelHandler 
     typealias InboundIn = HTTPServerRequestPart
 
     private let answer: @Sendable (DashboardRequest) async -> DashboardAnswer
+    private let bodyLimit: @Sendable (DashboardRequest) -> Int
     private var request: DashboardRequest?
     private var work: Task<Void, Never>?
 
-    init(_ answer: @escaping @Sendable (DashboardRequest) async -> DashboardAnswer) { self.answer = answer }
+    /// - Parameter bodyLimit: the number of bytes beyond which the connection is closed without an answer.
+    init(
+        bodyLimit: @escaping @Sendable (DashboardRequest) -> Int,
+        _ answer: @escaping @Sendable (DashboardRequest) async -> DashboardAnswer
+    ) {
+        self.bodyLimit = bodyLimit
+        self.answer = answer
+    }
 
     func channelActive(context: ChannelHandlerContext) {
         let here = NIOLoopBound((self, context), eventLoop: context.eventLoop)
@@ -35,8 +43,7 @@ final class DashboardConnection: ChannelInboundHandler, RemovableChannelHandler 
             request = DashboardRequest(head: head, address: context.remoteAddress?.ipAddress ?? "")
         case .body(let bytes):
             request?.body += bytes.readableBytesView
-            // The page never sends a request this large.
-            if request?.body.count ?? 0 > CommandLimits.dashboardRequestBytes {
+            if request.map({ $0.body.count > bodyLimit($0) }) == true {
                 request = nil
                 context.close(promise: nil)
             }

@@ -2,15 +2,6 @@ import ClusterModel
 import DockerSchema
 import Foundation
 
-/// A stack by name, the others by ID.
-enum DashboardSubject: Hashable {
-    case cluster
-    case stack(String)
-    case node(String)
-    case service(String)
-    case task(String)
-}
-
 enum DashboardSpan: String {
     case hour, day
 

@@ -100,7 +100,11 @@ struct DashboardGuard {
         // `same-site` is rejected too, because it includes other ports of this machine.
         guard caller.site.map({ ["same-origin", "none"].contains($0) }) ?? true,
             caller.origin.map({ isOwn(origin: $0, host: host, name: name) }) ?? !caller.isChange
-        else { return .refused("requests from other web pages are refused") }
+        else {
+            return .refused(
+                "requests from other web pages are refused. A reverse proxy must pass on the Host header with its "
+                    + "port, and `swarmctl dashboard --host-name` must allow the name or address in it")
+        }
         switch door {
         case .password: return caller.wish == .login || isIn(caller, at: now) ? .admitted : .isOut
         case .link(let token?, let session) where !caller.isChange && caller.token == token:

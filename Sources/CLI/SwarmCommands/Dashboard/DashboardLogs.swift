@@ -1,14 +1,5 @@
 import DockerSchema
 
-/// The tasks whose logs the page shows. A stack is given by its name, the others by their IDs.
-enum DashboardLogSource: Hashable {
-    case all
-    case stack(String)
-    case node(String)
-    case service(String)
-    case task(String)
-}
-
 struct DashboardLogQuery: Hashable {
     var since: String?
     var grep: String?
@@ -26,7 +17,7 @@ extension EngineClient {
     /// Streams logs as ``DashboardLine``s: the past lines in time order, then new ones as they arrive. The manager
     /// merges the logs of several services, so they take one connection.
     func logLines(
-        of source: DashboardLogSource, _ query: DashboardLogQuery
+        of source: DashboardSubject, _ query: DashboardLogQuery
     ) async throws -> AsyncThrowingStream<[UInt8], any Error> {
         var request = try await logRequest(of: source)
         (request.tail, request.follows) = (String(query.lineCount), query.follows)
@@ -51,14 +42,10 @@ extension EngineClient {
         }
     }
 
-    func logLines(ofService id: String, since: String?) async throws -> AsyncThrowingStream<[UInt8], any Error> {
-        try await logLines(of: .service(id), DashboardLogQuery(since: since))
-    }
-
-    private func logRequest(of source: DashboardLogSource) async throws -> LogRequest {
+    private func logRequest(of source: DashboardSubject) async throws -> LogRequest {
         var merged = LogRequest(path: ["swarm", "logs"], isTerminal: false)
         switch source {
-        case .all: break
+        case .cluster: break
         case .stack(let name): merged.parameters = [("stack", name)]
         case .node(let id): merged.parameters = [("node", id)]
         case .service(let id):

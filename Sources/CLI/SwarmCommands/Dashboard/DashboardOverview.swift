@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import Primitives
 
@@ -7,23 +8,39 @@ struct DashboardOverview: Codable, Hashable {
     var services: [[String: String]]
     /// The nodes whose usage figures are missing, and why.
     var gaps: [String]
-    /// Overdue or failing backups; missing, stale or failing copies of volumes.
-    var troubles: [String]
+    /// Those of nodes, then of services, then of volumes; failures first.
+    var troubles: [DashboardTrouble]
     /// Whether the dashboard has a login, so that users can log out.
     var hasLogin = false
 
-    /// - Parameter ended: the number of completed tasks by service ID.
+    /// - Parameters:
+    ///   - ended: the number of completed tasks by service ID.
+    ///   - inside: the tasks of services that are in trouble, by service ID.
     init(
-        nodes: [Docker.Node], services: [Docker.Service], ended: [String: Int] = [:], usage: ClusterUsage,
-        volumes: [Docker.ClusterVolume] = []
+        nodes: [Docker.Node], services: [Docker.Service], ended: [String: Int] = [:],
+        inside: [String: DashboardTasksOfService] = [:], usage: ClusterUsage, volumes: [Docker.ClusterVolume] = []
     ) throws {
         let output = try OutputOptions.with()
         let machines = DashboardOverview.byKey("ID", usage.machines(by: .name))
         self.nodes = nodes.map { node in
-            NodeList.row(node, own: "", tls: nil, forQuiet: true).merging(machines[node.ID] ?? [:]) { own, _ in own }
+            var row = NodeList.row(node, own: "", tls: nil, forQuiet: true)
+            if let disk = usage.disk(of: node.ID) {
+                row["DiskPerc"] = "\(NodeDisks.usedPercent(of: disk))%"
+                if let trouble = NodeDisks.trouble(of: disk) { row["StatusText", default: ""] += " (\(trouble))" }
+            }
+            row.merge(machines[node.ID] ?? [:]) { own, _ in own }
+            if !usage.hasRates(of: node.ID) { (row["CPUPerc"], row["NetRate"]) = (nil, nil) }
+            return row
         }.sorted { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
         let used = DashboardOverview.byKey("Name", usage.services(by: .name))
-        troubles = volumes.flatMap { volume in volume.Problems.map { "Volume \(volume.Node)/\(volume.Name): \($0)" } }
+        let states = DashboardOverview.byKey("ID", self.nodes)
+        let byName = { (a: DashboardTrouble, b: DashboardTrouble) in a.name < b.name }
+        var found = nodes.compactMap { DashboardTrouble($0, state: states[$0.ID]?["StatusText"] ?? "") }.sorted(
+            by: byName)
+        found += services.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
+            .compactMap { DashboardTrouble($0, inside[$0.ID]) }.sorted(by: byName)
+        found += volumes.filter { !$0.Problems.isEmpty }.map { DashboardTrouble($0) }
+        troubles = found.filter(\.isFailure) + found.filter { !$0.isFailure }
         let atRisk = Set(volumes.filter { !$0.Problems.isEmpty }.flatMap(\.Services))
         self.services = services.map { service in
             var row = DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, output)
@@ -42,15 +59,19 @@ struct DashboardOverview: Codable, Hashable {
     ) -> [String: String] {
         var row = ServiceListing.row(service, output)
         row["ID"] = service.ID
-        row["Stack"] = service.Spec.Labels?["com.docker.stack.namespace"] ?? ""
+        row["Stack"] = service.stackName
         row["Scale"] = (service.Spec.Mode?.Replicated.map { $0.Replicas ?? 1 }).map { "\($0)" }
         row["UpdateState"] = service.UpdateStatus?.State
         row["UpdateMessage"] = service.UpdateStatus?.Message
-        if service.PreviousSpec != nil { row["Former"] = "yes" }
+        row["Former"] = service.PreviousSpec.map {
+            TaskListing.withoutDigest($0.TaskTemplate?.ContainerSpec?.Image ?? "")
+        }
+        row["Pace"] = service.paceOfUpdates
+        if service.isTestingCanary { row["Canary"] = "yes" }
         if ended > 0, row["Replicas"]?.contains("completed") != true {
             row["Replicas", default: ""] += " (\(ended) completed)"
         }
-        if service.isShortOfTasks && service.missingTasks > ended || service.isFailedJob { row["Short"] = "yes" }
+        if service.lacksTasks(ended: ended) { row["Short"] = "yes" }
         return row
     }
 }
@@ -62,8 +83,34 @@ extension Docker.Service {
 
     var isShortOfTasks: Bool { JobStatus == nil && missingTasks > 0 }
 
-    /// Whether it is a job that failed permanently, which the API reports as a paused update.
-    fileprivate var isFailedJob: Bool { JobStatus != nil && UpdateStatus?.State == "paused" }
+    /// The API reports a job that failed permanently as a paused update.
+    ///
+    /// - Parameter ended: the number of its completed tasks.
+    fileprivate func lacksTasks(ended: Int) -> Bool { JobStatus == nil ? missingTasks > ended : isPaused }
+
+    func needsAttention(ended: Int) -> Bool { isPaused || lacksTasks(ended: ended) }
+
+    /// Empty outside of stacks.
+    var stackName: String { Spec.Labels?[ClusterTask.stackLabel] ?? "" }
+
+    /// What replacing its tasks costs, as sentences.
+    var paceOfUpdates: String {
+        if JobStatus != nil {
+            return Spec.Labels?.keys.contains(where: JobSchedule.isLabel) == true ? "" : "The job runs again."
+        }
+        let hasCanary = !isTestingCanary && Spec.Labels?.keys.contains(where: CanaryRule.isLabel) == true
+        let canary = hasCanary ? "A canary is tried first. " : ""
+        let atOnce = Spec.UpdateConfig?.Parallelism ?? 1
+        let isAll = atOnce == 0 || atOnce >= ServiceStatus?.DesiredTasks ?? 0
+        guard Spec.UpdateConfig?.Order == "start-first" else {
+            return canary
+                + (isAll
+                    ? "The service is away until the new ones have started."
+                    : "It stops \(atOnce) at a time, while the others serve.")
+        }
+        return canary + (isAll ? "" : "It replaces \(atOnce) at a time. ")
+            + "New tasks start before old ones stop, unless a volume, a host port or a limit per node prevents it."
+    }
 
     /// Whether completed tasks are not restarted.
     var isDoneOnce: Bool { Spec.TaskTemplate?.RestartPolicy?.Condition ?? "any" != "any" }
@@ -73,17 +120,15 @@ extension Docker.Service {
 struct DashboardService: Codable, Hashable {
     /// As in progress lines, see ``TaskCounts``.
     var summary: String
-    var problems: [String]
     var tasks: [[String: String]]
 
-    /// - Parameter current: IDs of the tasks created from the newest spec.
-    init(
-        _ service: Docker.Service, tasks: [Docker.Task], current: Set<String>, nodes: [String: String], now: Timestamp
-    ) throws {
-        let progress = ServiceProgress(service, tasks: tasks, current: current)
-        (summary, problems) = (progress.summary, progress.problems)
+    init(_ service: Docker.Service, _ inside: DashboardTasksOfService, nodes: [String: String], now: Timestamp) throws {
+        let (tasks, current) = (inside.tasks, inside.current)
+        summary = ServiceProgress(service, tasks: tasks, current: current).summary
         let output = try OutputOptions.with(format: "json", isWhole: true)
-        let notes = Dictionary(tasks.map { ($0.ID, TaskListing.dataNote($0, now: now)) }) { first, _ in first }
+        let notes = Dictionary(tasks.map { ($0.ID, $0.activity ?? TaskListing.dataNote($0, now: now)) }) { first, _ in
+            first
+        }
         self.tasks = TaskListing.rows(of: tasks, nodes: nodes, now: now, output).map { row in
             var row = row
             row["Image"] = row["Image"].map(TaskListing.withoutDigest)

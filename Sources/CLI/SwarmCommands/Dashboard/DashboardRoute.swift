@@ -1,14 +1,19 @@
+import DashboardPage
 import DockerSchema
 import Primitives
 
 /// The dashboard's routes. They expose only the parts of the API that the page needs.
 enum DashboardRoute: Hashable {
     case file(DashboardFile)
-    case cluster, events
-    /// By service ID.
-    case service(String), logs(String)
-    /// By task ID.
-    case shell(String)
+    case cluster, tasks
+    case events(since: String?)
+    case curves(DashboardSubject, DashboardSpan)
+    case logs(DashboardSubject, DashboardLogQuery)
+    /// By the ID of a service, a node and a config.
+    case service(String), costOfDraining(String), config(String)
+    case shell(task: String, ShellSize?)
+    case objects(DashboardKind)
+    case stack(name: String), preview(DashboardStackDraft), deploy(DashboardStackDraft)
     case change(DashboardChange)
     case logIn(password: String), logOut
 
@@ -16,33 +21,57 @@ enum DashboardRoute: Hashable {
         var password: String
     }
 
-    /// Returns nil for an unknown route or an invalid body.
+    /// Returns nil for an unknown route, or an invalid query or body.
     ///
-    /// - Parameter path: without a query.
-    init?(_ method: String, _ path: String, _ body: [UInt8]) {
+    /// - Parameter path: without the query.
+    init?(_ method: String, _ path: String, _ query: DashboardQuery, _ body: [UInt8]) {
         let words = path.split(separator: "/", omittingEmptySubsequences: false).dropFirst().map(String.init)
-        // The IDs that the page receives are alphanumeric.
-        guard !words.isEmpty, words.dropFirst().allSatisfy({ !$0.isEmpty && $0.utf8.allSatisfy(\.isLetterOrDigit) })
-        else {
-            return nil
-        }
-        switch (method, words.count, words[0]) {
-        case ("GET", 1, "cluster"): self = .cluster
-        case ("GET", 1, "events"): self = .events
-        case ("GET", 1, let name):
-            guard let file = DashboardFile(rawValue: name) else { return nil }
-            self = .file(file)
-        case ("GET", 2, "services"): self = .service(words[1])
-        case ("GET", 3, "services") where words[2] == "logs": self = .logs(words[1])
-        case ("GET", 3, "tasks") where words[2] == "shell": self = .shell(words[1])
-        case ("POST", 1, "login"):
-            guard let login = try? DockerJSON.decode(Login.self, from: body) else { return nil }
-            self = .logIn(password: login.password)
-        case ("POST", 1, "logout"): self = .logOut
-        case ("POST", 3, _):
-            guard let change = DashboardChange(words, body) else { return nil }
-            self = .change(change)
+        guard !words.isEmpty, words.dropFirst().allSatisfy(DashboardRoute.isID) else { return nil }
+        let route: DashboardRoute? =
+            switch method {
+            case "GET": DashboardRoute.reading(words, query)
+            case "POST": DashboardRoute.posting(words, body)
+            default: nil
+            }
+        guard let route else { return nil }
+        self = route
+    }
+
+    /// The IDs that the page receives are alphanumeric.
+    static func isID(_ word: String) -> Bool { !word.isEmpty && word.utf8.allSatisfy(\.isLetterOrDigit) }
+
+    private static func reading(_ words: [String], _ query: DashboardQuery) -> DashboardRoute? {
+        switch (words.count, words[0], words[words.count - 1]) {
+        case (1, "cluster", _): return .cluster
+        case (1, "tasks", _): return .tasks
+        case (1, "events", _): return .events(since: query["since"])
+        case (1, "curves", _):
+            guard let span = DashboardSpan(rawValue: query["span"] ?? "") else { return nil }
+            return DashboardSubject(query).map { .curves($0, span) }
+        case (1, "logs", _):
+            let wanted = DashboardLogQuery(
+                since: query["since"], grep: query["grep"], tail: query["tail"].flatMap { Int($0) },
+                follows: query["follow"] != "0")
+            return DashboardSubject(query).map { .logs($0, wanted) }
+        case (1, "stack", _): return query["name"].map { .stack(name: $0) }
+        case (1, let name, _): return DashboardFile(name).map { .file($0) }
+        case (2, "services", let id): return .service(id)
+        case (2, "objects", let kind): return DashboardKind(rawValue: kind).map { .objects($0) }
+        case (3, "objects", let id) where words[1] == "configs": return .config(id)
+        case (3, "nodes", "drain"): return .costOfDraining(words[1])
+        case (3, "tasks", "shell"):
+            return .shell(task: words[1], ShellSize(columns: query["columns"], rows: query["rows"]))
         default: return nil
+        }
+    }
+
+    private static func posting(_ words: [String], _ body: [UInt8]) -> DashboardRoute? {
+        switch words {
+        case ["login"]: (try? DockerJSON.decode(Login.self, from: body)).map { .logIn(password: $0.password) }
+        case ["logout"]: .logOut
+        case ["stack", "preview"]: (try? DockerJSON.decode(DashboardStackDraft.self, from: body)).map { .preview($0) }
+        case ["stack", "deploy"]: (try? DockerJSON.decode(DashboardStackDraft.self, from: body)).map { .deploy($0) }
+        default: DashboardChange(words, body).map { .change($0) }
         }
     }
 
@@ -56,33 +85,47 @@ enum DashboardRoute: Hashable {
     }
 }
 
-/// The changes that users can make in the dashboard.
+/// The changes that users can make in the dashboard, besides deployments.
 enum DashboardChange: Hashable {
     case scale(String, to: UInt64)
     case image(String, String)
-    case rollBack(String)
+    case restart(String), rollBack(String), promote(String)
     /// Sets a node to `active`, `pause` or `drain`.
     case availability(String, String)
+    case create(DashboardKind, name: String, content: String)
+    case remove(DashboardKind, id: String)
 
     private struct Wish: Codable {
         var replicas: UInt64?
         var image: String?
         var availability: String?
+        var name: String?
+        var content: String?
     }
 
     fileprivate init?(_ words: [String], _ body: [UInt8]) {
         guard let wish = try? DockerJSON.decode(Wish.self, from: body) else { return nil }
-        switch (words[0], words[2]) {
-        case ("services", "scale"):
+        switch (words.count, words[0], words[words.count - 1]) {
+        case (3, "services", "scale"):
             guard let count = wish.replicas else { return nil }
             self = .scale(words[1], to: count)
-        case ("services", "image"):
+        case (3, "services", "image"):
             guard let image = wish.image, !image.isEmpty else { return nil }
             self = .image(words[1], image)
-        case ("services", "rollback"): self = .rollBack(words[1])
-        case ("nodes", "availability"):
+        case (3, "services", "restart"): self = .restart(words[1])
+        case (3, "services", "rollback"): self = .rollBack(words[1])
+        case (3, "services", "promote"): self = .promote(words[1])
+        case (3, "nodes", "availability"):
             guard let wanted = wish.availability, ["active", "pause", "drain"].contains(wanted) else { return nil }
             self = .availability(words[1], wanted)
+        case (2, "objects", let kind):
+            guard let kind = DashboardKind(rawValue: kind), let name = wish.name, let content = wish.content else {
+                return nil
+            }
+            self = .create(kind, name: name, content: content)
+        case (4, "objects", "remove"):
+            guard let kind = DashboardKind(rawValue: words[1]) else { return nil }
+            self = .remove(kind, id: words[2])
         default: return nil
         }
     }

@@ -1,3 +1,4 @@
+import DashboardPage
 import Foundation
 import NIOCore
 import NIOHTTP1
@@ -60,7 +61,7 @@ final class DashboardServer: Sendable {
                         }
                         try channel.pipeline.syncOperations.addHandlers(
                             ByteToMessageHandler(HTTPRequestDecoder(leftOverBytesStrategy: .dropBytes)),
-                            DashboardConnection { await self.answer(to: $0) })
+                            DashboardConnection(bodyLimit: self.bodyLimit) { await self.answer(to: $0) })
                     }
                 }
                 .bind(host: host, port: port).get()
@@ -76,13 +77,20 @@ final class DashboardServer: Sendable {
 
     // MARK: Answers
 
+    /// Only those who are logged in can make the dashboard hold a large request.
+    func bodyLimit(of request: DashboardRequest) -> Int {
+        let caller = DashboardCaller(request, token: nil, wish: .cluster)
+        return access.withLock { $0.isIn(caller, at: now) }
+            ? CommandLimits.dashboardDraftBytes : CommandLimits.dashboardRequestBytes
+    }
+
     func answer(to request: DashboardRequest) async -> DashboardAnswer {
         let parts = request.head.uri.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(
             String.init)
         let query = DashboardQuery(parts.count > 1 ? parts[1] : "")
         // `HEAD` is answered as `GET` is, and the connection leaves out the body. It does not use up the link.
         let isHead = request.head.method == .HEAD
-        let route = DashboardRoute(isHead ? "GET" : request.head.method.rawValue, parts[0], request.body)
+        let route = DashboardRoute(isHead ? "GET" : request.head.method.rawValue, parts[0], query, request.body)
         let caller = DashboardCaller(request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster)
         switch access.withLock({ $0.judge(caller, at: now) }) {
         case .refused(let reason): return .text(reason, .forbidden)
@@ -96,7 +104,7 @@ final class DashboardServer: Sendable {
         }
         guard let route else { return .text("page not found", .notFound) }
         do {
-            var answer = try await answer(route, caller, query)
+            var answer = try await answer(route, caller)
             answer.goesOn = { self.access.withLock { $0.isIn(caller, at: self.now) } }
             return answer
         } catch {
@@ -109,21 +117,28 @@ final class DashboardServer: Sendable {
     private var now: Duration { ContinuousClock.now - start }
 
     private func answer(
-        _ route: DashboardRoute, _ caller: DashboardCaller, _ query: DashboardQuery
+        _ route: DashboardRoute, _ caller: DashboardCaller
     ) async throws -> DashboardAnswer {
         switch route {
-        case .file(let file): return DashboardAnswer(type: file.type, body: .whole(Array(file.text.utf8)))
+        case .file(let file): return DashboardAnswer(type: file.type, body: .whole(file.bytes))
         case .cluster:
             var picture = try await look.picture()
             picture.hasLogin = access.withLock { $0.hasLogin }
             return try .json(picture)
         case .service(let id): return try .json(try await look.service(id))
         case .change(let change): return try .json(try await look.perform(change))
-        case .events: return .lines(try await engine.eventLines(since: query["since"]))
-        case .logs(let id): return .lines(try await engine.logLines(ofService: id, since: query["since"]))
-        case .shell(let id):
-            let size = ShellSize(columns: query["columns"], rows: query["rows"])
+        case .tasks: return try .json(try await look.tasks())
+        case .costOfDraining(let id): return try .json(try await look.costOfDraining(id))
+        case .events(let since): return .lines(try await engine.eventLines(since: since))
+        case .curves(let subject, let span): return try .json(try await engine.curves(of: subject, over: span))
+        case .logs(let subject, let query): return .lines(try await engine.logLines(of: subject, query))
+        case .shell(let id, let size):
             return shells.answer(TaskShell(engine: engine, taskID: id), size, for: caller.address)
+        case .objects(let kind): return try .json(try await engine.objects(kind))
+        case .config(let id): return .text(try await engine.content(ofConfig: id), .ok)
+        case .stack(let name): return try .json(try await engine.stackSource(name))
+        case .preview(let draft): return try .json(try await engine.preview(draft))
+        case .deploy(let draft): return .lines(try await engine.deploy(draft))
         case .logIn(let password): return logIn(password, caller)
         case .logOut:
             access.withLock { $0.logOut(caller) }
@@ -152,20 +167,8 @@ final class DashboardServer: Sendable {
 
 extension DashboardAnswer {
     fileprivate static func lines(_ lines: AsyncThrowingStream<[UInt8], any Error>) -> DashboardAnswer {
-        DashboardAnswer(type: "application/x-ndjson", body: .stream(lines))
-    }
-}
-
-/// A query string. It is not percent-decoded, because the page uses no escapes.
-private struct DashboardQuery {
-    private let pairs: [String]
-
-    init(_ text: String) { pairs = text.split(separator: "&").map(String.init) }
-
-    /// Nil if the parameter is missing or empty.
-    subscript(name: String) -> String? {
-        pairs.first { $0.hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
-            .flatMap { $0.isEmpty ? nil : $0 }
+        // Without this field, nginx holds lines back until its buffer is full.
+        DashboardAnswer(type: "application/x-ndjson", fields: [("X-Accel-Buffering", "no")], body: .stream(lines))
     }
 }
 

@@ -58,8 +58,9 @@ struct DashboardStackSource: Codable, Hashable {
 
     init(_ stack: String, _ objects: StackObjects) throws {
         notes = [
-            "This text is written from the running services. The cluster does not keep comments, build, x-pre-deploy "
-                + "and the conditions of depends_on: if the stack needs them, add them again."
+            "This text is written from the running services. The cluster does not keep comments, build, "
+                + "pull_policy, x-pre-deploy, and condition, restart and required of depends_on: if the stack needs "
+                + "them, add them again."
         ]
         var specs: [String: ServiceSpec] = [:]
         for service in objects.services(of: stack) where !service.isPreDeploy {
@@ -73,6 +74,11 @@ struct DashboardStackSource: Codable, Hashable {
                 StackImage(spec.task.container.image).isMeant(by: StackImage(named))
             {
                 spec.task.container.image = named
+            } else if case let tagged = TaskListing.withoutDigest(spec.task.container.image),
+                tagged.split(separator: "/").last?.contains(":") == true
+            {
+                // Another command has set the image. With its digest in the text, a new tag would change nothing.
+                spec.task.container.image = tagged
             }
             if spec.task.container.image.contains("@") {
                 notes.append("The image of \(spec.name) has a digest: remove @sha256:… if you change its tag.")
@@ -115,7 +121,9 @@ extension EngineClient {
         do {
             var deployment = try deployment(of: try DashboardStackDraft(name: name, compose: source.compose).plan())
             // The preview that precedes a deployment shows the warnings.
-            source.note(try await Console.$sink.withValue({ _ in }) { try await deployment.preview(prunes: false) })
+            source.note(
+                try await Console.$sink.withValue(Console.Sink { _ in }) { try await deployment.preview(prunes: false) }
+            )
         } catch {
             source.notes.append("This text could not be compared with the stack: \(CommandFailure.text(of: error))")
         }
@@ -129,10 +137,11 @@ extension EngineClient {
         // The fingerprint is taken first, so that a concurrent change invalidates it.
         let seen = draft.fingerprint(plan, try await stackObjects())
         let output = Mutex("")
-        let isSame = try await Console.$sink.withValue({ text in output.withLock { $0 += text } }) {
+        let isSame = try await Console.$sink.withValue(Console.Sink { text in output.withLock { $0 += text } }) {
             plan.warnings.print()
             let preview = try await deployment.preview(prunes: draft.prunes)
             try preview.print(asJSON: false)
+            for line in deployment.caveats(of: preview) { Console.line(line) }
             let kept = deployment.surplusServices.compactMap(\.Spec.Name)
             if !kept.isEmpty { Console.line("Not in the text, but kept: \(kept.joined(separator: ", "))") }
             return !preview.hasChanges
@@ -153,7 +162,7 @@ extension EngineClient {
         // A slow reader loses old lines, never the outcome.
         let (lines, continuation) = AsyncThrowingStream.makeStream(
             of: [UInt8].self, bufferingPolicy: .bufferingNewest(CommandLimits.dashboardPieces))
-        let sink: @Sendable (String) -> Void = { text in
+        let sink = Console.Sink { text in
             for line in text.split(separator: "\n") {
                 continuation.yield(with: Result { try DashboardLine(text: String(line)).bytes })
             }
@@ -205,6 +214,36 @@ extension EngineClient {
 }
 
 extension StackDeployment {
+    /// The effects of editing a ``DashboardStackSource`` that a comparison of specs cannot show.
+    fileprivate func caveats(of preview: StackPreview) -> [String] {
+        let changed = Set(preview.services.filter { $0.action != .none }.map(\.name))
+        var (lines, unprepared): ([String], [String]) = ([], [])
+        for service in plan.services where changed.contains(service.spec.name) {
+            let name = service.spec.name
+            guard let existing = objects.services.first(where: { $0.Spec.Name == name }) else { continue }
+            let old = StackImage(existing.Spec.TaskTemplate?.ContainerSpec?.Image ?? "")
+            let new = StackImage(service.spec.task.container.image)
+            // A digest that the deployment has looked up is not in the label.
+            if new.name != old.name, let digest = old.digest,
+                StackImage(service.spec.labels[StackLabels.image] ?? "").digest == digest
+            {
+                lines.append("WARNING: \(name) keeps running the same image: remove @sha256:… to get \(new.name)")
+            }
+            let unconditional = service.dependencies.filter { $0.condition == .started }
+                .map { "\(plan.name)_\($0.service)" }.filter(changed.contains)
+            if !unconditional.isEmpty {
+                lines.append(
+                    "\(name) waits only for the start of \(unconditional.joined(separator: ", ")): its depends_on "
+                        + "asks for neither service_healthy nor service_completed_successfully")
+            }
+            if service.preDeploy == nil, !old.isMeant(by: new) { unprepared.append(name) }
+        }
+        if !unprepared.isEmpty {
+            lines.append("No x-pre-deploy runs before the new image of: \(unprepared.joined(separator: ", "))")
+        }
+        return lines
+    }
+
     /// Adding a backup repository would take credentials from the dashboard's environment, and print a password only
     /// once.
     fileprivate func refuseNewRepositories() async throws {

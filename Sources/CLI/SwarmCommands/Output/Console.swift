@@ -2,8 +2,13 @@ import Foundation
 
 /// The process's terminal.
 enum Console {
+    /// A struct, because optimized programs of Swift 6.3 crash when they set a task-local value that is a closure.
+    struct Sink: Sendable {
+        let take: @Sendable (String) -> Void
+    }
+
     /// Receives the current task's output and errors in place of the terminal.
-    @TaskLocal static var sink: (@Sendable (String) -> Void)?
+    @TaskLocal static var sink: Sink?
 
     static var isTerminal: Bool { sink == nil && isatty(STDOUT_FILENO) == 1 }
     static var isErrorTerminal: Bool { sink == nil && isatty(STDERR_FILENO) == 1 }
@@ -80,7 +85,7 @@ enum Console {
     private static func write(_ text: String, to handle: FileHandle) { write(Data(text.utf8), to: handle) }
 
     private static func write(_ data: Data, to handle: FileHandle) {
-        if let sink { return sink(String(decoding: data, as: UTF8.self)) }
+        if let sink { return sink.take(String(decoding: data, as: UTF8.self)) }
         do {
             try data.withUnsafeBytes(OutputWriter(handle.fileDescriptor).writeBlocking)
         } catch {

@@ -109,6 +109,6 @@ enum MachineFigures {
         let number = "\(major):\(minor)"
         return MachineReading.Disk(
             device: devices[number] ?? number, usedBytes: room.usedBytes, bytes: room.totalBytes,
-            inodes: room.totalInodes, freeInodes: room.freeInodes)
+            availableBytes: room.freeBytes, inodes: room.totalInodes, freeInodes: room.freeInodes)
     }
 }

@@ -50,6 +50,7 @@ extension Docker.NodeStatus {
         State = node.status.state.dockerName
         Message = Docker.NodeStatus.message(of: node, now: now).nonEmpty
         Addr = node.status.address.nonEmpty
+        Since = node.status.state == .down && node.status.since != .zero ? node.status.since.rfc3339 : nil
     }
 
     /// The node's status message, with instructions for rejoining if its certificate has expired.

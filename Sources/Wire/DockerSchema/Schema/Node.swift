@@ -101,6 +101,8 @@ extension Docker {
         public var State: String
         public var Message: String?
         public var Addr: String?
+        /// When the node went down; nil in other states. Not in Docker.
+        public var Since: String?
     }
 
     public struct ManagerStatus: Codable, Hashable, Sendable {

@@ -66,6 +66,17 @@ struct ClusterUsage {
         if case .figures(let figures)? = nodes[node]?.answer { !figures.isEmpty } else { false }
     }
 
+    /// Whether the node has reported twice, so that its use of processors and network is known.
+    func hasRates(of node: String) -> Bool {
+        if case .figures(let figures)? = nodes[node]?.answer { figures.contains { $0.earlier != nil } } else { false }
+    }
+
+    /// The usage of the disk with the node's data, if it has reported that.
+    func disk(of node: String) -> Docker.DiskStats? {
+        guard case .figures(let figures)? = nodes[node]?.answer else { return nil }
+        return figures.first(where: \.isMachine)?.sample?.disk_stats
+    }
+
     mutating func note(_ answer: Result<[Docker.ContainerStats], CommandFailure>, of node: String) {
         asked.remove(node)
         guard let former = nodes[node]?.answer else { return }

@@ -30,7 +30,7 @@ extension Docker {
 
     public struct DiskStats: Codable, Hashable, Sendable {
         public var used_bytes: UInt64 = 0
-        public var total_bytes: UInt64 = 0
+        public var available_bytes: UInt64 = 0
         public var used_inodes: UInt64 = 0
         /// 0 if the file system has no inode limit.
         public var total_inodes: UInt64 = 0

@@ -1,3 +1,4 @@
+// The terminal of a shell in a task: xterm.js, connected to a WebSocket.
 "use strict";
 
 // The server accepts messages of up to 64 KiB.
@@ -66,9 +67,9 @@ async function openShell(place, taskID, onEnd) {
   const observer = new ResizeObserver(() => fitTerminal(terminal, place));
   observer.observe(place);
 
-  const address = new URL(`tasks/${taskID}/shell?columns=${terminal.cols}&rows=${terminal.rows}`, location.href);
-  address.protocol = location.protocol === "https:" ? "wss:" : "ws:";
-  const socket = Object.assign(new WebSocket(address), {binaryType: "arraybuffer"});
+  const url = new URL(`tasks/${taskID}/shell?columns=${terminal.cols}&rows=${terminal.rows}`, location.href);
+  url.protocol = location.protocol === "https:" ? "wss:" : "ws:";
+  const socket = Object.assign(new WebSocket(url), {binaryType: "arraybuffer"});
   // Messages that wait for the handshake; null after it.
   let early = [], hasEnded = false;
   function send(message) {

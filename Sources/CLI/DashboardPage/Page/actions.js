@@ -1,0 +1,113 @@
+// Changes to the cluster. Each asks first, with what it costs and the command that does the same.
+"use strict";
+const silentMilliseconds = 1000;
+
+// Opens a modal dialog, and removes it when it closes.
+function dialog(title, className, ...children) {
+  const node = element("dialog", {className, ariaLabel: title}, element("h2", {}, title), ...children);
+  node.addEventListener("close", () => node.remove());
+  document.body.append(node);
+  node.showModal();
+  return node;
+}
+
+// `inputs` are [label, element] pairs, whose values `cost`, `same` and `wish` get by name. Instead of `cost`,
+// `asksCost` fetches the text; nothing is sent before it is shown.
+function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful}) {
+  const costs = element("p", {className: "cost", role: "status"}), line = commandLine();
+  const problem = element("p", {role: "alert"});
+  const submit = element("button", {className: isHarmful ? "harmful" : "primary"}, verb);
+  const form = element("form", {}, ...inputs.map(([label, input]) => element("label", {}, label, input)), costs, line,
+    problem, box("controls", button("Cancel", () => node.close()), submit));
+  const values = () => Object.fromEntries(inputs.map(([, input]) => [input.name, input.value]));
+  const tell = (text, mood) => { put(problem, text); problem.className = mood; };
+  form.oninput = () => {
+    put(line, same(values()));
+    if (cost) put(costs, cost(values()));
+  };
+  form.onsubmit = async event => {
+    event.preventDefault();
+    // Disabling the button would drop the keyboard focus.
+    if (submit.ariaBusy === "true") return;
+    submit.ariaBusy = "true";
+    const patience = setTimeout(
+      () => tell(waiting?.(values()) ?? "The managers have not answered yet.", ""), silentMilliseconds);
+    try {
+      say((await (await post(path, wish(values()))).json()).join("\n"), "busy");
+      node.close();
+      done?.();
+    } catch (error) {
+      const text = error.message + (error.isLate ? " The change may have been made all the same: look before you try again." : "");
+      if (node.open) tell(text, "bad"); else say(text);
+    }
+    clearTimeout(patience);
+    submit.ariaBusy = "false";
+    look();
+  };
+  const node = dialog(title, "", form);
+  form.oninput();
+  if (!asksCost) return;
+  submit.ariaBusy = "true";
+  put(costs, "Asking the managers what this stops…");
+  asksCost().catch(error => `Cannot tell what this stops: ${error.message}`).then(text => {
+    put(costs, text);
+    submit.ariaBusy = "false";
+  });
+}
+
+function scale(service) {
+  const input = element("input", {name: "replicas", type: "number", min: 0, required: true, value: service.Scale});
+  act({
+    title: `Scale ${service.Name}`, verb: "Scale", path: `services/${service.ID}/scale`, inputs: [["Tasks", input]],
+    same: ({replicas}) => command("service", "scale", `${service.Name}=${replicas}`),
+    wish: ({replicas}) => ({replicas: Number(replicas)}),
+    cost({replicas}) {
+      const more = replicas - service.Scale;
+      if (replicas === "" || !more) return `It has ${count(Number(service.Scale), "task")} now.`;
+      if (more > 0) return `This starts ${count(more, "task")}.`;
+      return `This stops ${count(-more, "task")}.` + (Number(replicas) ? "" : " The service then answers nobody.");
+    },
+  });
+}
+
+function updateImage(service) {
+  act({
+    title: `Update ${service.Name}`, verb: "Update", path: `services/${service.ID}/image`,
+    inputs: [["Image", element("input", {name: "image", required: true, spellcheck: false, value: service.Image})]],
+    same: ({image}) => command("service", "update", "--image", image, service.Name),
+    cost: () => "If the image, or what its tag points to, is another one, "
+      + `${isJob(service) ? "the job changes" : "all tasks are replaced"}. ${service.Pace}`,
+    waiting: ({image}) => `The managers ask the registry of ${image} for its digest.`,
+  });
+}
+
+const restart = service => act({
+  title: `Restart ${service.Name}`, verb: "Restart", path: `services/${service.ID}/restart`,
+  same: () => command("service", "update", "--force", service.Name),
+  cost: () => `All tasks are replaced. ${service.Pace}`,
+});
+
+const rollBack = service => act({
+  title: `Roll back ${service.Name}`, verb: "Roll back", path: `services/${service.ID}/rollback`,
+  same: () => command("service", "rollback", service.Name),
+  cost: () => `The service returns to what it was before its last update, with the image ${service.Former}. `
+    + "Tasks that differ from that are replaced.",
+});
+
+const promote = service => act({
+  title: `Promote the canary of ${service.Name}`, verb: "Promote", path: `services/${service.ID}/promote`,
+  same: () => command("service", "promote", service.Name),
+  cost: () => `All other tasks are replaced with the canary's version. ${service.Pace}`,
+});
+
+const drain = node => act({
+  title: `Drain ${node.Hostname}`, verb: "Drain", path: `nodes/${node.ID}/availability`, isHarmful: true,
+  same: () => command("node", "drain", node.Hostname), wish: () => ({availability: "drain"}),
+  asksCost: async () => (await read(`nodes/${node.ID}/drain`)).join("\n\n"),
+});
+
+const activate = node => act({
+  title: `Activate ${node.Hostname}`, verb: "Activate", path: `nodes/${node.ID}/availability`,
+  same: () => command("node", "activate", node.Hostname), wish: () => ({availability: "active"}),
+  cost: () => "The node takes tasks again. Those that run elsewhere stay there.",
+});

@@ -1,0 +1,131 @@
+// The parts that all views are made of. Text from the cluster is always inserted as text, never as markup.
+"use strict";
+const get = id => document.getElementById(id);
+
+function element(name, properties, ...children) {
+  const node = Object.assign(document.createElement(name), properties);
+  node.append(...children);
+  return node;
+}
+
+const box = (className, ...children) => element("div", {className}, ...children);
+const button = (text, onclick, className = "") => element("button", {type: "button", className, onclick}, text);
+const link = (text, href, className = "") => element("a", {href, className}, text);
+const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
+
+// Skips unchanged text, because screen readers announce every update.
+function put(node, text) {
+  if (node.textContent !== text) node.textContent = text;
+}
+
+// A view's heading, which gets the focus when the view opens.
+const heading = (title, ...controls) =>
+  box("heading", element("h1", {tabIndex: -1}, title), box("controls", ...controls));
+
+const section = (title, controls, ...children) => element("section", {ariaLabel: title},
+  box("heading", element("h2", {}, title), box("controls", ...controls)), ...children);
+
+// Makes the children of `parent` match `items`. Existing children stay, with their focus and animations.
+function match(parent, items, key, create, update) {
+  const former = parent.byKey ?? new Map(), kept = new Map();
+  for (const item of items) kept.set(key(item), former.get(key(item)) ?? create(item));
+  for (const [id, node] of former) if (!kept.has(id)) node.remove();
+  let next = parent.firstChild;
+  for (const item of items) {
+    const node = kept.get(key(item));
+    if (node === next) next = next.nextSibling; else parent.insertBefore(node, next);
+    update(node, item);
+  }
+  parent.byKey = kept;
+}
+
+// A table whose `show(rows)` updates it in place. A column has a `title` and either `text` (with optional `href`,
+// `mood` and `stack`) or `parts`, which returns elements; those are replaced when their text changes.
+function table(columns, empty, key = row => row.ID) {
+  // The phone layout changes `display`, which drops the implicit roles.
+  const body = element("tbody", {role: "rowgroup"}), none = element("p", {className: "none", hidden: true}, empty);
+  const titles = columns.map(column => element("th", {scope: "col", role: "columnheader"}, column.title));
+  const grid = element("table", {role: "table"},
+    element("thead", {role: "rowgroup"}, element("tr", {role: "row"}, ...titles)), body);
+  const create = () => element("tr", {role: "row"}, ...columns.map(column => {
+    const cell = element("td", {role: "cell"}, ...column.href ? [link("", "")] : []);
+    cell.dataset.title = column.title;
+    if (column.isLong) cell.dataset.long = "";
+    return cell;
+  }));
+  const update = (line, row) => columns.forEach((column, index) => {
+    const cell = line.children[index];
+    if (column.parts) {
+      const parts = column.parts(row), text = parts.map(part => part.textContent ?? part).join("");
+      if (cell.textContent !== text) cell.replaceChildren(...parts);
+      return;
+    }
+    put(column.href ? cell.firstChild : cell, column.text(row) || "");
+    if (column.href && cell.firstChild.hash !== column.href(row)) cell.firstChild.href = column.href(row);
+    if (column.mood && cell.className !== (column.mood(row) || "")) cell.className = column.mood(row) || "";
+    if (column.stack && cell.textContent) paint(cell.firstChild, column.stack(row)).className = "stack";
+  });
+  return Object.assign(box("card table", grid, none), {show(rows) {
+    match(body, rows, key, create, update);
+    // An empty column needs no title.
+    const isFilled = index => [...body.children].some(line => line.children[index].textContent);
+    titles.forEach((title, index) => put(title, isFilled(index) ? columns[index].title : ""));
+    [grid.hidden, none.hidden] = [!rows.length, rows.length > 0];
+  }});
+}
+
+const field = (title, name) => ({title, text: row => row[name]});
+const longField = (title, name) => ({title, isLong: true, text: row => row[name]});
+
+// Label and value pairs, whose `show` leaves out those without a value.
+function facts() {
+  const list = element("dl", {className: "facts"});
+  return Object.assign(list, {show: pairs => match(list, pairs.filter(pair => pair[1]), pair => pair[0],
+    pair => box("", element("dt", {}, pair[0]), element("dd")), (node, pair) => put(node.lastChild, pair[1]))});
+}
+
+// The first list has the hues that differ most. Red is missing, because it means trouble.
+const hueLists = [[255, 155, 80, 315], [200, 285, 120, 350, 55, 228]], huesByName = new Map();
+
+// A name's hue follows from its hash, unless another name has that one.
+function hueOf(name) {
+  if (name && !huesByName.has(name)) {
+    const hash = [...name].reduce((sum, letter) => (sum * 31 + letter.codePointAt(0)) % 65521, 0);
+    const order = hueLists.flatMap(hues => hues.map((_, step) => hues[(hash + step) % hues.length]));
+    const used = new Set(huesByName.values());
+    huesByName.set(name, order.find(hue => !used.has(hue)) ?? order[hash % order.length]);
+  }
+  return huesByName.get(name) ?? hueLists[0][0];
+}
+
+// Gives a node the colour of a stack or a service; grey without a name.
+function paint(node, name) {
+  if (node.painted === name) return node;
+  node.painted = name;
+  node.style.setProperty("--hue", hueOf(name));
+  node.style.setProperty("--tint", name ? 1 : 0.2);
+  return node;
+}
+
+// The time of day, with the date if it is not today.
+function clock(time, options = {}) {
+  const date = new Date(time), isToday = date.toDateString() === new Date().toDateString();
+  const day = isToday ? "" : date.toLocaleDateString([], {month: "short", day: "numeric"}) + " ";
+  return day + date.toLocaleTimeString([], {hourCycle: "h23", ...options});
+}
+
+// A global service's task is named by its node's ID. This puts the node's name there.
+const taskName = (name, node) => name.replace(/\.[a-z\d]{25}$/, id => node ? `.${node}` : id);
+
+// Quotes the words as a POSIX shell needs them.
+const command = (...words) => ["swarmctl", ...words].map(word =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${String(word).replaceAll("'", "'\\''")}'`).join(" ");
+
+// The command that does the same as the page. One click selects it.
+const commandLine = (text = "") => element("code", {className: "command", title: "The same in a terminal"}, text);
+
+function say(text, mood = "bad") {
+  put(get("notice-text"), text);
+  get("notice").className = mood;
+  get("notice").hidden = !text;
+}

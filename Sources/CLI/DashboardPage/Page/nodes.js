@@ -1,0 +1,40 @@
+// The views of nodes: all of them, and one with its tasks.
+"use strict";
+const isActive = node => node.Availability === "Active";
+const availabilityVerb = node => isActive(node) ? "Drain" : "Activate";
+const changeAvailability = node => (isActive(node) ? drain : activate)(node);
+
+function nodesView() {
+  const list = table([
+    {title: "Node", isLong: true, text: row => row.Hostname, href: row => `#/nodes/${row.ID}`, mood: () => "name"},
+    {title: "State", isLong: true, text: row => row.StatusText, mood: row => `state ${row.StatusText === "Ready" ? "good" : "bad"}`},
+    {title: "Role", text: roleOf}, field("Availability", "Availability"), field("Tasks", "Tasks"), field("CPU", "CPUPerc"),
+    field("Memory", "MemUsage"), field("Network/s", "NetRate"),
+    {title: "", parts: row => [Object.assign(button(availabilityVerb(row), () => changeAvailability(row)),
+      {ariaLabel: `${availabilityVerb(row)} ${row.Hostname}`})]},
+  ], "There are no nodes.");
+  return {parts: [heading("Nodes"), list], show: cluster => list.show(cluster.nodes)};
+}
+
+function nodeView(closed, opened) {
+  let node = opened;
+  const action = button("", () => changeAvailability(node)), about = facts(), trouble = troubles();
+  const list = table([
+    {title: "Stack", text: task => task.stack, href: task => stackAddress(task.stack), stack: task => task.stack},
+    {title: "Task", isLong: true, text: task => task.name, href: taskAddress, mood: () => "name"},
+    {title: "State", text: task => task.state, mood: task => `state ${moodOf(task) || "good"}`}, longField("Image", "image"),
+    {title: "Message", isLong: true, text: task => task.error || task.message, mood: task => task.error ? "bad" : "busy"},
+  ], "It has no tasks.", task => task.id);
+  return {
+    parts: [heading(node.Hostname, action), about, trouble, curves({node: node.ID}, closed), section("Tasks", [], list),
+      logs({node: node.ID}, node.Hostname, closed)],
+    async show(cluster, row) {
+      node = row;
+      put(action, availabilityVerb(row));
+      about.show([["State", row.StatusText], ["Role", roleOf(row)], ["Availability", row.Availability],
+        ["Address", row.Address], ["Memory", row.MemUsage], ["Version", row.EngineVersion]]);
+      trouble.show(cluster.troubles.filter(item => item.id === row.ID));
+      list.show((await read("tasks")).filter(task => task.node === row.ID));
+    },
+  };
+}

@@ -1,0 +1,53 @@
+// The views of volumes, networks, secrets, configs and images, with the services that use them.
+"use strict";
+const objectKinds = ["volumes", "networks", "secrets", "configs", "images"];
+
+function createObject(kind, noun, done) {
+  act({
+    title: `New ${noun}`, verb: "Create", path: `objects/${kind}`, done,
+    inputs: [["Name", element("input", {name: "name", required: true, spellcheck: false})],
+      ["Content", element("textarea", {name: "content", required: true, spellcheck: false, autocomplete: "off"})]],
+    same: ({name}) => command(noun, "create", name || "NAME", "FILE"),
+    cost: () => kind === "secrets" ? "Nobody can read or change it afterwards: only the tasks of its services get it."
+      : "It cannot be changed afterwards.",
+  });
+}
+
+const removeObject = (kind, noun, item, done) => act({
+  title: `Remove ${noun} ${item.name}`, verb: "Remove", path: `objects/${kind}/${item.id}/remove`, done, isHarmful: true,
+  same: () => item.removal,
+  cost: () => ["No service uses it now." + (kind === "networks" ? "" : " Its content is lost for good."), ...item.problems].join("\n"),
+});
+
+async function showConfig(item) {
+  const content = await (await ask(`objects/configs/${item.id}`)).text();
+  const node = dialog(item.name, "wide", element("pre", {className: "output", tabIndex: 0}, content),
+    box("heading", commandLine(command("config", "inspect", "--pretty", item.name)), button("Close", () => node.close())));
+}
+
+function objectsView(kind) {
+  const noun = kind.slice(0, -1), place = box(""), gaps = element("p", {className: "faint"}), line = commandLine();
+  const columnsOf = titles => [
+    {title: "Name", isLong: true, text: item => item.name, mood: () => "name"},
+    ...titles.map((title, index) => ({title, isLong: true, text: item => item.cells[index]})),
+    {title: "Used by", isLong: true, parts: item => item.users.flatMap((user, index) =>
+      [...index ? [", "] : [], link(user.name, `#/services/${user.id}`)])},
+    {title: "", isLong: true, text: item => item.problems.join("; "), mood: () => "bad"},
+    {title: "", parts: item => [
+      ...kind === "configs" ? [button("Show", () => showConfig(item).catch(error => say(error.message)))] : [],
+      ...item.removal ? [button("Remove", () => removeObject(kind, noun, item, refresh))] : []]},
+  ];
+  async function refresh() {
+    try {
+      const found = await read(`objects/${kind}`, changeSeconds);
+      place.replaceChildren(table(columnsOf(found.columns), `There are no ${kind}.`, item => item.id));
+      place.firstChild.show(found.items);
+      put(gaps, found.gaps.join("\n"));
+      put(line, found.command);
+    } catch (error) { put(gaps, `Cannot list the ${kind}: ${error.message}`); }
+  }
+  // There is no timer, because the nodes measure their volumes for the list.
+  refresh();
+  const creates = ["secrets", "configs"].includes(kind) ? [button(`New ${noun}`, () => createObject(kind, noun, refresh), "primary")] : [];
+  return {parts: [heading(kind[0].toUpperCase() + kind.slice(1), button("Refresh", refresh), ...creates), place, gaps, line]};
+}

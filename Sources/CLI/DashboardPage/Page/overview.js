@@ -1,0 +1,56 @@
+// The first view: what is in trouble, the picture of the cluster, its usage and its events.
+"use strict";
+const shownEvents = 200, shownTroubles = 8;
+
+// The list of troubles: what, since when, why, and the last lines of the task that failed.
+function troubles() {
+  const list = element("ul", {className: "troubles", ariaLabel: "In trouble"}), more = element("p", {className: "faint"});
+  const create = ({kind, id, name}) => element("li", {},
+    box("", kind === "volume" ? link(`Volume ${name}`, "#/volumes") : link(name, `#/${kind}s/${id}`), element("time")),
+    element("p"), lastWords());
+  return Object.assign(box("", list, more), {show(items) {
+    match(list, items.slice(0, shownTroubles), item => item.kind + item.id, create, (node, item) => {
+      const [title, why, words] = node.children;
+      node.className = `card ${item.isFailure ? "failure" : "waiting"}`;
+      put(title.lastChild, item.since ? `since ${clock(item.since)}` : "");
+      put(why, item.reasons.join("\n"));
+      words.show(item.task);
+    });
+    put(more, items.length > shownTroubles ? `and ${items.length - shownTroubles} more: see Services and Nodes` : "");
+  }});
+}
+
+// Events are followed in all views, because each one hints that the view is out of date.
+const eventList = element("ol", {className: "card events", tabIndex: 0, ariaLabel: "Events"});
+
+function showEvents(events) {
+  const items = events.filter(event => event.time).slice(-shownEvents).map(({time, text}) =>
+    element("li", {}, element("time", {dateTime: time}, clock(time)), text));
+  if (!items.length) return;
+  eventList.prepend(...items.reverse());
+  while (eventList.children.length > shownEvents) eventList.lastChild.remove();
+  lookSoon();
+}
+
+const firstSteps = () => box("card first", element("p", {}, "There are no services yet. ",
+  link("Deploy a stack", "#/deploy"), " here, or type:"),
+commandLine(command("service", "create", "--name", "web", "--publish", "8080:80", "nginx")));
+
+function overviewView(closed) {
+  const trouble = troubles(), drawing = picture(), first = firstSteps();
+  return {
+    parts: [heading("Cluster", link("Deploy a stack", "#/deploy", "button primary")), trouble, first, drawing,
+      curves({}, closed), section("Events", [], eventList)],
+    async show(cluster) {
+      trouble.show(cluster.troubles);
+      first.hidden = cluster.services.length > 0;
+      drawing.show(cluster, await read("tasks"));
+    },
+  };
+}
+
+function logsView(closed) {
+  const log = logs({}, "cluster", closed);
+  log.className = "tall";
+  return {parts: [heading("Logs of all services"), log]};
+}

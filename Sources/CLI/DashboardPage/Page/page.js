@@ -1,0 +1,132 @@
+// Opens the view that the address names, and keeps it up to date.
+//
+// A view has `parts`, its elements, and optionally `show(cluster, row)`, which gets each new state of the cluster and
+// the row of its service or node. Its streams and timers end with the signal that it is created with.
+"use strict";
+const lookMilliseconds = 2000, soonMilliseconds = 1000, pastMilliseconds = 3600000;
+
+let cluster = null, view = null, isLooking = false, isStale = false, nextLook = null;
+// The earliest time of the next refresh, and the time of the last complete one.
+let restsUntil = 0, shownAt = null;
+
+function summarize(text, mood) {
+  put(get("summary"), text);
+  get("summary").className = mood;
+  get("view").classList.toggle("old", mood === "old");
+}
+
+function summary() {
+  const up = cluster.nodes.filter(node => node.Status === "Ready").length;
+  const failures = cluster.troubles.filter(item => item.isFailure).length;
+  const parts = [`Nodes up: ${up} of ${cluster.nodes.length}`, `services: ${cluster.services.length}`,
+    failures && `in trouble: ${failures}`, ...cluster.gaps];
+  summarize(parts.filter(Boolean).join("; "), `state ${failures ? "bad" : cluster.troubles.length ? "busy" : "good"}`);
+}
+
+// The view's kind and its arguments. A bare ID names a service.
+function place() {
+  if (/^#\w+$/.test(location.hash)) return ["services", location.hash.slice(1)];
+  try { return location.hash.slice(2).split("/").map(decodeURIComponent); } catch { return [""]; }
+}
+
+const rowOf = ([kind, id]) => ["services", "nodes"].includes(kind) ? cluster[kind].find(row => row.ID === id) : undefined;
+
+function create([kind, id, task], row, closed) {
+  if (objectKinds.includes(kind)) return objectsView(kind);
+  if (["services", "nodes"].includes(kind) && id && !row) {
+    return {parts: [heading(`No such ${kind.slice(0, -1)}`), element("p", {}, "It may have been removed.")]};
+  }
+  switch (kind) {
+    case "services": return !id ? servicesView() : task ? taskView(closed, row, task) : serviceView(closed, row);
+    case "nodes": return id ? nodeView(closed, row) : nodesView();
+    case "stacks": return id ? stackView(closed, id) : servicesView();
+    case "deploy": return deployView(closed, id);
+    case "logs": return logsView(closed);
+    default: return overviewView(closed);
+  }
+}
+
+// Opens another view if the address has changed or its subject has come or gone, and shows the cluster in it.
+async function show() {
+  const words = place(), row = rowOf(words);
+  if (view?.hash !== location.hash || view.hasRow !== Boolean(row)) {
+    const end = new AbortController(), isFirst = !view;
+    view?.end.abort();
+    view = {...create(words, row, end.signal), end, hash: location.hash, hasRow: Boolean(row)};
+    get("view").replaceChildren(...view.parts);
+    const current = `#/${["stacks", "deploy"].includes(words[0]) ? "services" : words[0]}`, title = get("view").querySelector("h1");
+    for (const item of get("pages").children) item.ariaCurrent = item.hash === current ? "page" : null;
+    document.title = `${title.textContent} · Swarm`;
+    if (!isFirst) title.focus({preventScroll: true});
+    scrollTo(0, 0);
+  }
+  await view.show?.(cluster, row);
+}
+
+function fail(error) {
+  if (error.isOut) return askPassword();
+  get("login").hidden = true;
+  summarize((shownAt ? `Old data, from ${shownAt.toLocaleTimeString()}: ` : "") + error.message, "old");
+}
+
+async function look() {
+  if (isLooking) { isStale = true; return; }
+  [isLooking, isStale] = [true, false];
+  const start = Date.now();
+  try {
+    cluster = await read("cluster");
+    // The stacks choose their colours first, so that they are the same after a reload.
+    for (const {Stack} of cluster.services) hueOf(Stack);
+    get("view").hidden = get("pages").hidden = false;
+    get("login").hidden = true;
+    get("leave").hidden = !cluster.hasLogin;
+    await show();
+    summary();
+    shownAt = new Date();
+  } catch (error) { fail(error); }
+  isLooking = false;
+  // Rest at least as long as the refresh took, so that a large cluster's managers have time for other work.
+  restsUntil = Date.now() + Math.max(soonMilliseconds, Date.now() - start);
+  if (isStale) lookSoon();
+}
+
+function lookSoon() {
+  nextLook ??= setTimeout(() => { nextLook = null; look(); }, Math.max(0, restsUntil - Date.now()));
+}
+
+// Reloads when the login has expired, to clear the cluster's data from the page.
+function askPassword() {
+  if (view?.hasDraft?.()) return summarize("The login has ended. Log in in another tab, or copy your text and reload.", "old");
+  if (cluster) return location.reload();
+  if (!get("login").hidden) return;
+  summarize("", "");
+  get("login").hidden = false;
+  get("login").password.focus();
+}
+
+get("login").onsubmit = async event => {
+  event.preventDefault();
+  const {password} = event.target;
+  try {
+    await ask("login", {method: "POST", body: JSON.stringify({password: password.value})});
+    password.value = "";
+    put(get("login-problem"), "");
+    look();
+  } catch (error) {
+    put(get("login-problem"), error.message);
+    password.select();
+  }
+};
+get("leave").onclick = () => ask("logout", {method: "POST"}).then(() => location.reload(), error => say(error.message));
+get("notice-close").onclick = () => say("");
+window.onhashchange = () => {
+  if (view?.hasDraft?.() && !confirm("Leave without deploying? Your text is lost.")) return history.replaceState(null, "", view.hash);
+  for (const node of document.querySelectorAll("dialog")) node.close();
+  if (get("notice").className !== "bad") say("");
+  if (cluster) show().catch(fail);
+};
+window.onbeforeunload = event => { if (view?.hasDraft?.()) event.preventDefault(); };
+document.addEventListener("visibilitychange", () => { if (!document.hidden) look(); });
+setInterval(() => { if (!document.hidden && !isLooking) lookSoon(); }, lookMilliseconds);
+look();
+follow("events", {since: new Date(Date.now() - pastMilliseconds).toISOString()}, new AbortController().signal, showEvents);

@@ -1,0 +1,90 @@
+// The views of a stack, and the editor that deploys one after showing the difference.
+"use strict";
+const exampleStack = "services:\n  web:\n    image: nginx\n    ports: [\"8080:80\"]\n    deploy:\n      replicas: 2";
+
+function stackView(closed, name) {
+  const trouble = troubles(), list = serviceTable("This stack has no services.");
+  return {
+    parts: [heading(name, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")), trouble,
+      section("Services", [], list), curves({stack: name}, closed), logs({stack: name}, name, closed)],
+    show(cluster) {
+      const services = cluster.services.filter(row => row.Stack === name), names = new Set(services.map(row => row.Name));
+      list.show(services);
+      trouble.show(cluster.troubles.filter(item => item.services.some(service => names.has(service))));
+    },
+  };
+}
+
+const differenceMoods = {"+": "good", "-": "bad", "~": "busy"};
+const differenceLine = text => box(differenceMoods[text.trimStart()[0]] ?? "", text || " ");
+
+// Sends the draft, and passes each line of the deployment's progress to `tell`. Throws if it fails.
+async function deploy(draft, closed, tell) {
+  for await (const texts of linesOf(await post("stack/deploy", draft, closed))) {
+    for (const line of texts.map(text => JSON.parse(text))) {
+      if (line.problem) throw new Error(line.problem);
+      if (line.done) return;
+      tell(line.text);
+    }
+  }
+  throw new Error("The connection has ended. The deployment may go on: look at the stack before you try again.");
+}
+
+// `edited` is the name of an existing stack, if the editor begins with its text.
+function deployView(closed, edited = "") {
+  const name = element("input", {name: "stack", required: true, spellcheck: false, value: edited, readOnly: edited !== ""});
+  const compose = element("textarea", {name: "compose", required: true, spellcheck: false, wrap: "off", placeholder: exampleStack});
+  const notes = element("p", {className: "busy cost"}), state = element("p", {className: "cost", role: "status"});
+  const output = element("pre", {className: "output", tabIndex: 0, ariaLabel: "Difference and progress"}), line = commandLine();
+  const prune = element("input", {name: "prune", type: "checkbox"});
+  const preview = element("button", {}, "Show the difference"), start = button("Deploy", null, "primary");
+  const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name),
+    element("label", {}, "Compose file", compose), box("controls", preview, start,
+      element("label", {}, prune, "Remove what the file lacks"))), box("", notes, state, output, line));
+  const typed = () => ({name: name.value, compose: compose.value, prune: prune.checked});
+  // The draft whose difference is on the screen. Only that one can be deployed.
+  let seen = null, isDeploying = false;
+  const offer = draft => { seen = draft; start.disabled = !draft; };
+  const tell = (mood, ...parts) => { state.className = `cost ${mood}`; state.replaceChildren(...parts); };
+  async function working(text, work) {
+    if (preview.ariaBusy === "true") return;
+    preview.ariaBusy = "true";
+    offer(null);
+    output.replaceChildren();
+    tell("", text);
+    await work().catch(error => tell("bad", error.message));
+    preview.ariaBusy = "false";
+  }
+  form.oninput = () => offer(null);
+  form.onsubmit = event => {
+    event.preventDefault();
+    working("Comparing…", async () => {
+      const draft = typed(), answer = await (await post("stack/preview", draft)).json();
+      output.replaceChildren(...answer.text.trimEnd().split("\n").map(differenceLine));
+      put(line, answer.command);
+      tell("", answer.isSame ? "Deploying changes nothing." : "Deploying changes this:");
+      if (JSON.stringify(draft) === JSON.stringify(typed())) offer({...draft, seen: answer.seen});
+    });
+  };
+  start.onclick = () => {
+    const draft = seen;
+    working("Deploying…", async () => {
+      isDeploying = true;
+      await deploy(draft, closed, text => { output.append(box("", text)); output.scrollTop = output.scrollHeight; })
+        .finally(() => { isDeploying = false; });
+      compose.defaultValue = draft.compose;
+      tell("good", "Deployed: ", link(draft.name, stackAddress(draft.name)));
+    });
+  };
+  offer(null);
+  if (edited) working("Reading the stack…", async () => {
+    const source = await read(address("stack", {name: edited}), changeSeconds);
+    compose.value = compose.defaultValue = source.compose;
+    put(notes, source.notes.join("\n"));
+    tell("");
+  });
+  return {
+    parts: [heading(edited ? `Edit ${edited}` : "Deploy a stack"), form],
+    hasDraft: () => !isDeploying && compose.value !== compose.defaultValue,
+  };
+}

@@ -1,0 +1,48 @@
+// Clicks and types like a user, and waits until the page shows the result. It precedes the scripts for browser.py.
+const faults = [];
+addEventListener("error", event => faults.push(event.message));
+addEventListener("unhandledrejection", event => faults.push(String(event.reason)));
+addEventListener("securitypolicyviolation", event => faults.push(`CSP: ${event.violatedDirective}`));
+
+async function until(what, look, seconds = 30) {
+  for (const end = Date.now() + seconds * 1000; Date.now() < end && !faults.length; await pause(50)) {
+    const found = await look();
+    if (found) return found;
+  }
+  throw new Error(`not seen: ${what}\n${faults.join("\n")}\n${document.body.innerText}`);
+}
+
+// While a dialog is open, users reach nothing else.
+const all = selector => [...(document.querySelector("dialog") ?? document).querySelectorAll(selector)];
+const text = selector => all(selector).map(node => node.innerText).join("\n");
+const see = (selector, wanted, seconds) => until(`${wanted} in ${selector}`, () => text(selector).includes(wanted), seconds);
+
+async function press(name) {
+  const isReady = node => node.checkVisibility() && !node.disabled && node.ariaBusy !== "true";
+  (await until(name, () => all("a, button").find(node => [node.innerText, node.ariaLabel].includes(name) && isReady(node)))).click();
+  await pause(0);
+}
+
+async function type(selector, value) {
+  const input = await until(selector, () => all(selector)[0]);
+  input.value = value;
+  input.dispatchEvent(new Event("input", {bubbles: true}));
+}
+
+// Confirms the open dialog, which must show the command.
+async function confirmWith(verb, same) {
+  await see(".command", same);
+  await press(verb);
+  await until("the end of the dialog", () => !document.querySelector("dialog"));
+}
+
+// Types a line on the keyboard.
+async function enter(line) {
+  for (const key of line) await devTools("Input.dispatchKeyEvent", {type: "char", text: key, key});
+  await devTools("Input.dispatchKeyEvent", {type: "keyDown", key: "Enter", windowsVirtualKeyCode: 13});
+}
+
+function mustFit(width) {
+  const wide = document.documentElement.scrollWidth;
+  if (wide > width) throw new Error(`${location.hash} is ${wide} pixels wide on a screen of ${width}`);
+}
