@@ -90,17 +90,21 @@ report() { # report NAME BUDGET_SECONDS
 # Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
 # separate process.
 waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
-# All tests of a process start at once, and one that awaits resumes only after those that compute meanwhile. So that
-# this wait stays far below the product's timeouts, each module with async tests has a process of its own.
+# Parallel tests all start at once, and one that awaits resumes only after those that compute meanwhile. That can take
+# longer than the product's timeouts, so the tests of modules with async tests run one after the other.
 awaiting=$(grep -rlE 'func .*\basync\b' Tests/*Tests | cut -d / -f 2 | sort -u | grep -vE '^(Lab|Simulation)Tests$')
 run "namespaces" 150 --filter "$waiting" &
 run "unit" 120 --skip LabTests --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
 wait
 for name in "unit 120" "namespaces 150"; do report $name; done
-for module in $awaiting; do
-    run "$module" 100 --filter "^$module\." --skip "$waiting"
-    report "$module" 100
-done
+in_turn() { run "$1" "$2" --no-parallel --filter "^$1\." --skip "$waiting"; }
+# The commands' tests take as long as the others together.
+others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
+in_turn SwarmCommandsTests 300 &
+for module in $others; do in_turn "$module" 100; done
+wait
+report SwarmCommandsTests 300
+for module in $others; do report "$module" 100; done
 # Run the simulations alone: they occupy all threads for so long that other tests would time out.
 run "simulation" 100 --filter SimulationTests
 report "simulation" 100
