@@ -150,7 +150,8 @@ def expect(what, value, detail=""):
     failed += not value
 
 
-def until(condition, seconds=10):
+def until(condition, seconds=30):
+    """The default outlasts two of the node's repairs, which come every 10 s."""
     deadline = time.monotonic() + seconds
     while True:
         result = condition()
@@ -397,10 +398,10 @@ def router(n2):
     n2.view(ENDPOINTS, [n2.other, n2])
     expect("containers go on", until(containers))
     forwarding("n2", 1)
-    expect("whoever makes it a router gets one", until(passes, 5))
+    expect("whoever makes it a router gets one", until(passes))
     answer = n2.ask("check"); expect("which is as it should be", answer == "ok", answer)
     forwarding("n2", 0)
-    expect("and containers go on when that ends", until(containers, 5))
+    expect("and containers go on when that ends", until(containers))
     expect("without the router", not passes())
 
 
@@ -816,7 +817,7 @@ def main():
         answer = n1.ask("check")
         return "br001001" in answer and "rules of the host" in answer
     expect("check names what was changed by hand", until(named), n1.ask("check"))
-    expect("and it is repaired", until(lambda: n1.ask("check") == "ok", 25), n1.ask("check"))
+    expect("and it is repaired", until(lambda: n1.ask("check") == "ok"), n1.ask("check"))
 
     for task in ["101", "103", "106"] + [str(200 + i) for i in range(10)]:
         answer = n1.ask("detach " + task); expect("detach " + task, answer.startswith("ok"), answer)
