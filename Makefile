@@ -38,7 +38,7 @@ PACKAGE_DEPS := debootstrap e2fsprogs zsh fish
 # File servers and a volume plugin, which run only in the VM that tests shared storage.
 STORAGE_DEPS := nfs-kernel-server samba rclone fuse3
 # Programs that the benchmarks compare with; their services are never started.
-BENCH_DEPS := etcd-server openssl docker.io runc docker-registry
+BENCH_DEPS := etcd-server openssl docker.io runc crun docker-registry
 BENCH_DEPS += rsync restic postgresql-15
 BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 
@@ -123,6 +123,7 @@ test-all: client-deps storage-deps bench-deps build ## Run all tests: also more 
 	@Tests/scripts/shop.sh $(RELEASE)
 	@for tool in raft-bench control-bench snapshot-bench runtime-bench names-bench overlay-bench; do $(SWIFT_RELEASE) --product $$tool; done
 	@Tests/scripts/benchmarks.sh $(RELEASE)
+	@ROUNDS=1 RUNS=2 Tests/scripts/runtimes.sh
 
 .PHONY: screenshots
 screenshots: client-deps build ## Make the manual's pictures of the dashboard again: six minutes.
@@ -203,6 +204,11 @@ bench-api: bench-deps build ## Measure how long a manager's lists take, compared
 bench-run: bench-deps build ## Measure `docker run` and `exec` against Docker, and the runtime against runc.
 	$(SWIFT_RELEASE) --product runtime-bench
 	@Tests/benchmarks/run.py $(RELEASE)
+
+.PHONY: bench-runtimes
+bench-runtimes: test-deps bench-deps build ## Measure the runtime against crun and runc on cgroup v2, in a virtual machine (QEMU).
+	$(SWIFT_RELEASE) --product runtime-bench
+	@Tests/scripts/runtimes.sh
 
 .PHONY: bench-pull
 bench-pull: bench-deps build ## Measure `docker pull`, compared with Docker and tar.

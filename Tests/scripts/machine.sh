@@ -1,5 +1,5 @@
-# The virtual machine of cgroup2.sh and storage.sh, which source this file: Debian's kernel, the built programs and
-# busybox, in QEMU without KVM, which is not available everywhere. The machine has no network device and no disk.
+# The virtual machine of cgroup2.sh, storage.sh and runtimes.sh, which source this file: Debian's kernel, the built
+# programs and busybox, in QEMU without KVM, which is not available everywhere. It has no network device and no disk.
 # The caller sets title (for the last line), work (a folder), programs, timeout_seconds and timeout_variable (its name in
 # the environment), and then calls fetch_kernel, make_root and run_machine.
 kernel=.build/cgroup2/kernel
