@@ -139,4 +139,12 @@ import Testing
             #expect(names.split(separator: "\n").sorted() == ["web", "web-app", "web-app-2", "web-app-3"])
         }
     }
+
+    @Test func execWithoutACommandShowsItsOwnUsage() async throws {
+        try await FakeEngine.serve { engine in
+            let output = try await swarmctl("exec", "web.1", on: engine)
+            #expect(output.status == 125 && output.stderr.contains("the command is missing"), "\(output)")
+            #expect(output.stderr.contains("swarmctl exec [OPTIONS] CONTAINER COMMAND"), "\(output)")
+        }
+    }
 }

@@ -11,8 +11,10 @@ protocol ProgramCommand: EngineCommand {
 extension ProgramCommand {
     static var spelling: OptionSpelling? { nil }
 
+    mutating func validate() throws { try refuseUnknownOption() }
+
     /// ArgumentParser treats an unknown option as the first word, so reject it here.
-    mutating func validate() throws {
+    func refuseUnknownOption() throws {
         if let first = words.first, first.hasPrefix("-") { throw ValidationError("Unknown option '\(first)'") }
     }
 }

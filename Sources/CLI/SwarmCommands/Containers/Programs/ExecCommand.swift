@@ -35,10 +35,13 @@ struct ExecCommand: ProgramCommand {
     @Argument(parsing: .captureForPassthrough, help: "Container, command and its arguments")
     var words: [String]
 
+    /// ArgumentParser shows this command's usage only for errors that are thrown while it parses.
+    mutating func validate() throws {
+        try refuseUnknownOption()
+        if words.count == 1 { throw ValidationError("the command is missing: swarmctl exec \(words[0]) COMMAND") }
+    }
+
     func run(_ engine: EngineClient) async throws {
-        guard words.count > 1 else {
-            throw ValidationError("the command is missing: swarmctl exec \(words[0]) COMMAND")
-        }
         let name = ContainerName(words[0])
         let keys = try DetachKeys(option: detachKeys)
         let request = try request(Surroundings.current)
