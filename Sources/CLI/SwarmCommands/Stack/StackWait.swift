@@ -51,7 +51,8 @@ struct StackWait {
                 since = nil
             }
             canaryTime = progress.services.map(\.progress.canaryTime).reduce(canaryTime, max)
-            if let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
+            // A converged stack may finish settling after the timeout.
+            if since == nil, let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
                 printer.end()
                 let text =
                     [progress.incomplete.joined(separator: ", ")].filter { !$0.isEmpty } + progress.failures

@@ -73,7 +73,8 @@ struct ServiceWait {
             case .working: since = nil
             }
             canaryTime = max(canaryTime, progress.canaryTime)
-            if let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
+            // A converged service may finish settling after the timeout.
+            if since == nil, let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
                 printer.end()
                 let problems = TaskProblems.grouped(progress.problems + progress.activities.prefix(1).map(\.line)).map {
                     "; " + $0
