@@ -147,6 +147,22 @@ import Testing
         #expect(try verdict("rollback_completed", isAsRequested: true) == .converged)
     }
 
+    @Test func aFailedUpdateNamesItsStateOnce() throws {
+        func verdict(_ state: String, _ message: String) throws -> ServiceProgress.Verdict {
+            var failed = try service(update: state)
+            failed.UpdateStatus?.Message = message
+            return ServiceProgress(failed, tasks: [], current: []).verdict
+        }
+        #expect(try verdict("paused", "update paused due to failure") == .failed("the update is paused: failure"))
+        #expect(try verdict("paused", "update paused: no canary") == .failed("the update is paused: no canary"))
+        #expect(
+            try verdict("rollback_paused", "rollback paused due to failure")
+                == .failed("the rollback is paused: failure"))
+        #expect(
+            try verdict("rollback_completed", "rollback completed: update rolled back due to failure")
+                == .failed("the update was rolled back: failure"))
+    }
+
     @Test func aGlobalServiceWaitsForItsTasks() throws {
         let global = try service(#"{"Global":{}}"#)
         #expect(ServiceProgress(global, tasks: [], current: []).verdict == .working)

@@ -137,7 +137,7 @@ struct ServiceProgress: Hashable {
 
     private mutating func judgeUpdate(_ update: Docker.UpdateStatus?, _ isAsRequested: Bool, _ cause: String?) {
         guard let update, let state = update.State, state != "completed" else { return }
-        let message = cause ?? String((update.Message ?? "").trimmingPrefix("rollback completed: "))
+        let message = cause ?? ServiceProgress.withoutState(update.Message ?? "")
         let reason = ([message] + problems.prefix(1)).filter { !$0.isEmpty }.joined(separator: "; ")
         switch state {
         case "updating", "rollback_started": verdict = .working
@@ -147,6 +147,17 @@ struct ServiceProgress: Hashable {
         case "paused": verdict = .failed("the update is paused: \(reason)")
         default: break
         }
+    }
+
+    /// Removes the state from the start of an update's message, because the verdict names it.
+    private static func withoutState(_ message: String) -> String {
+        let prefixes = [
+            "rollback completed: ", "update rolled back due to ", "update paused due to ", "update paused: ",
+            "rollback paused due to ",
+        ]
+        var rest = message
+        for prefix in prefixes where rest.hasPrefix(prefix) { rest.removeFirst(prefix.count) }
+        return rest
     }
 
     /// Returns the error of a task that is not restarted, if no other task may still come up.
