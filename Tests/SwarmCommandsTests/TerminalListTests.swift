@@ -92,6 +92,29 @@ import Testing
         #expect(try note("completed", []) == nil)
     }
 
+    @Test func aStackWithAPausedUpdateHasANoteOnATerminalOnly() throws {
+        func service(_ stack: String, _ name: String, _ state: String) throws -> Docker.Service {
+            let json = """
+                {"ID":"s","Version":{"Index":1},"CreatedAt":"","UpdatedAt":"","Endpoint":{},
+                "UpdateStatus":{"State":"\(state)"},
+                "Spec":{"Name":"\(stack)_\(name)","Labels":{"com.docker.stack.namespace":"\(stack)"}}}
+                """
+            return try DockerJSON.decode(Docker.Service.self, from: json.utf8)
+        }
+        let services = [
+            try service("shop", "web", "paused"), try service("shop", "db", "completed"),
+            try service("blog", "web", "completed"),
+        ]
+        let shown = StackList.listing(of: services, isForTerminal: true)
+        let notes: [String?] = shown.rows.map { $0["Note"] }
+        #expect(notes == [nil, "shop_web: update paused"])
+        #expect(shown.columns.count == 3)
+        let piped = StackList.listing(of: services, isForTerminal: false)
+        let rows: [[String: String]] = [["Name": "blog", "Services": "1"], ["Name": "shop", "Services": "2"]]
+        #expect(piped.rows == rows)
+        #expect(piped.columns.count == 2)
+    }
+
     @Test func aNearlyFullDiskIsPartOfTheNodesStatus() {
         var disk = Docker.DiskStats()
         (disk.used_bytes, disk.available_bytes) = (899, 100)

@@ -24,6 +24,16 @@ enum ServiceTrouble {
         return parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 
+    /// The note of `stack ls`: `shop_db: updating; shop_web: update paused`. Nil if no update is worth a note.
+    static func note(onStack services: [Docker.Service]) -> String? {
+        let updates: [String] = services.compactMap { service in
+            // A job's message may be long.
+            guard service.JobStatus == nil, let state = update(of: service) else { return nil }
+            return "\(service.Spec.Name ?? service.ID): \(state)"
+        }
+        return updates.isEmpty ? nil : TaskProblems.grouped(updates.sorted()).joined(separator: "; ")
+    }
+
     private static func update(of service: Docker.Service) -> String? {
         guard let status = service.UpdateStatus else { return nil }
         // The message of a paused job says why its run has failed.

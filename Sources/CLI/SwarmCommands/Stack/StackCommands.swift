@@ -117,11 +117,25 @@ struct StackList: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let services = try await engine.get(
             ["services"], try EngineClient.filters([("label", StackLabels.namespace)]), as: [Docker.Service].self)
-        let names = services.compactMap { $0.Spec.Labels?[StackLabels.namespace] }
-        let rows = Dictionary(grouping: names) { $0 }.sorted { $0.key < $1.key }.map { name, services in
-            ["Name": name, "Services": String(services.count)]
+        try StackList.listing(of: services, isForTerminal: output.isForTerminal).print(output)
+    }
+
+    static func listing(of services: [Docker.Service], isForTerminal: Bool) -> Listing {
+        var stacks: [String: [Docker.Service]] = [:]
+        for service in services {
+            if let name = service.Spec.Labels?[StackLabels.namespace] { stacks[name, default: []].append(service) }
         }
-        try Listing(columns: [("NAME", "Name"), ("SERVICES", "Services")], rows: rows, key: "Name").print(output)
+        var listing = Listing(columns: [("NAME", "Name"), ("SERVICES", "Services")], rows: [], key: "Name")
+        for (name, own) in stacks.sorted(by: { $0.key < $1.key }) {
+            var row = ["Name": name, "Services": String(own.count)]
+            if isForTerminal { row["Note"] = ServiceTrouble.note(onStack: own) }
+            listing.rows.append(row)
+        }
+        if listing.rows.contains(where: { $0["Note"] != nil }) {
+            listing.columns.append(("NOTE", "Note"))
+            listing.whole = "Note"
+        }
+        return listing
     }
 }
 
