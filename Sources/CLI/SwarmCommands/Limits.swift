@@ -30,6 +30,8 @@ enum CommandLimits {
     static let jobRemovalSeconds = 3
     /// Tasks with the same error that a message names.
     static let namedTasks = 3
+    /// Services with the same warning that a deployment names.
+    static let namedServices = 3
     /// Minimum width of a truncated column.
     static let columnCharacters = 8
     /// A list leaves a column out rather than truncate it below this width.

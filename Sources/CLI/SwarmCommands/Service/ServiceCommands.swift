@@ -237,7 +237,7 @@ extension EngineClient {
     @discardableResult
     func updateService(
         _ service: Docker.Service, to spec: Docker.ServiceSpec, resolvesImage: Bool = false, scales: Bool = false,
-        portsFrom givers: [Docker.Service] = [], headers: [(String, String)] = []
+        portsFrom givers: [Docker.Service] = [], headers: [(String, String)] = [], printsWarnings: Bool = true
     ) async throws -> Docker.Updated {
         var query = [("version", String(service.Version.Index))]
         if resolvesImage { query.append(("resolveImage", "true")) }
@@ -248,7 +248,7 @@ extension EngineClient {
             spec.clearingOmittedAddresses(of: service.Spec).clearingOmittedHostSettings(of: service.Spec),
             headers: headers,
             as: Docker.Updated.self)
-        for warning in answer.Warnings ?? [] { Console.error("WARNING: \(warning)") }
+        for warning in answer.Warnings ?? [] where printsWarnings { Console.error("WARNING: \(warning)") }
         return answer
     }
 

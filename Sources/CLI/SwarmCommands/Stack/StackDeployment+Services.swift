@@ -23,7 +23,10 @@ extension StackDeployment {
     mutating func deployServices() async throws {
         var progress = Progress(
             dependencies: DependencyWait(limit: try wait.limit()), printer: ProgressPrinter(isQuiet: wait.quiet))
-        defer { progress.printer.end() }
+        defer {
+            progress.printer.end()
+            for warning in serviceWarnings.grouped { Console.error("WARNING: \(warning)") }
+        }
         var open = plan.services
         while !open.isEmpty {
             (progress.look, progress.waits) = (nil, [])
@@ -183,7 +186,7 @@ extension StackDeployment {
             let created = try await engine.post(
                 ["services", "create"], asksRegistry + givers.query, Docker.ServiceSpec(spec), headers: headers,
                 as: Docker.Created.self)
-            for warning in created.Warnings ?? [] { Console.error("WARNING: \(warning)") }
+            warn(created.Warnings ?? [], of: name)
             noteCreated(StackObjects.Unused(kind: "services", id: created.ID, name: name))
             try await note(RequestedSpec(Docker.ServiceSpec(spec), version: created.Version), of: created.ID)
             try await notePorts(of: givers)
@@ -200,7 +203,8 @@ extension StackDeployment {
             let givers = portGivers(for: spec)
             let updated = try await engine.updateService(
                 existing, to: Docker.ServiceSpec(spec), resolvesImage: !asksRegistry.isEmpty,
-                portsFrom: givers.services, headers: headers)
+                portsFrom: givers.services, headers: headers, printsWarnings: false)
+            warn(updated.Warnings ?? [], of: name)
             let move = StackImage.move(
                 from: existing.Spec.TaskTemplate?.ContainerSpec?.Image, to: spec.task.container.image)
             say("\(restarts ? "Restarting" : "Updating") service \(name)" + (move.map { ": " + $0 } ?? ""))
@@ -208,6 +212,10 @@ extension StackDeployment {
             try await notePorts(of: givers)
             return true
         }
+    }
+
+    private mutating func warn(_ warnings: [String], of service: String) {
+        for warning in serviceWarnings.add(warnings, of: service) { Console.error("WARNING: \(warning)") }
     }
 
     /// Records the spec just written, as the managers have stored it.

@@ -29,6 +29,7 @@ struct StackDeployment {
     var preparedImages: [String: PinnedImage] = [:]
     /// The resolved tags, by image name as written in the files.
     var pinnedImages: [String: PinnedImage] = [:]
+    var serviceWarnings = ServiceWarnings()
 
     init(
         engine: EngineClient, plan: StackPlan, resolution: ImageResolution, registry: RegistryAuthOptions,
