@@ -175,6 +175,22 @@ import Testing
         }
     }
 
+    @Test func `A frame without a mask closes the connection`() async throws {
+        try await withBrowser { browser in
+            try await browser.open { socket in
+                let pid = try await socket.result(of: "echo $$")
+                let unmasked: [UInt8] = [0x80 | Socket.binary, 1, UInt8(ascii: "x")]
+                try await socket.connection.sender.send(ByteBuffer(bytes: unmasked))
+                var last = try await socket.frame()
+                while last.kind != Socket.close { last = try await socket.frame() }
+                // 1002 is a protocol error.
+                let code: [UInt8] = [0x03, 0xea]
+                #expect(last.bytes == code)
+                try await awaitEnd(ofProcess: pid)
+            }
+        }
+    }
+
     @Test func `An idle shell ends with its login`() async throws {
         try await withBrowser { browser in
             try await browser.open { socket in

@@ -74,10 +74,30 @@ struct DashboardSocket: Sendable {
         try pipeline.addHandlers(
             WebSocketFrameEncoder(),
             ByteToMessageHandler(WebSocketFrameDecoder(maxFrameSize: CommandLimits.socketMessageBytes)),
+            DashboardSocketMaskCheck(),
             NIOWebSocketFrameAggregator(
                 minNonFinalFragmentSize: 0, maxAccumulatedFrameCount: CommandLimits.socketMessageFrames,
                 maxAccumulatedFrameSize: CommandLimits.socketMessageBytes), DashboardSocketControl())
         return try NIOAsyncChannel(wrappingChannelSynchronously: channel)
+    }
+}
+
+/// Fails the connection at a frame without a mask (RFC 6455 §5.1). It precedes the aggregator, which removes the masks
+/// of fragments.
+private final class DashboardSocketMaskCheck: ChannelInboundHandler {
+    typealias InboundIn = WebSocketFrame
+    typealias InboundOut = WebSocketFrame
+
+    /// The decoder may still deliver frames that arrived together with the unmasked one.
+    private var hasFailed = false
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard !hasFailed else { return }
+        guard unwrapInboundIn(data).maskKey == nil else { return context.fireChannelRead(data) }
+        hasFailed = true
+        // Write through the whole pipeline, so that no frame follows the close frame.
+        context.channel.writeAndFlush(WebSocketFrame.closure(.protocolError), promise: nil)
+        context.close(promise: nil)
     }
 }
 
@@ -152,9 +172,11 @@ private final class DashboardSocketControl: ChannelDuplexHandler {
 }
 
 extension WebSocketFrame {
-    fileprivate static var normalClosure: WebSocketFrame {
+    fileprivate static var normalClosure: WebSocketFrame { closure(.normalClosure) }
+
+    fileprivate static func closure(_ reason: WebSocketErrorCode) -> WebSocketFrame {
         var code = ByteBuffer()
-        code.write(webSocketErrorCode: .normalClosure)
+        code.write(webSocketErrorCode: reason)
         return WebSocketFrame(fin: true, opcode: .connectionClose, data: code)
     }
 }
