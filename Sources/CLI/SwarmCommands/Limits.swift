@@ -5,6 +5,8 @@ enum CommandLimits {
     static let connectSeconds: Int64 = 10
     /// How long a waiting command retries after its daemon has gone away.
     static let restartSeconds = 30
+    /// How long a resumed log must stay open before its next loss counts as a new outage.
+    static let steadyLogSeconds = 3
     /// Time without output before a command says what it is waiting for.
     static let silenceSeconds = 3
     /// Time before a command says that it waits for a registry lookup, which times out after ``imageAnswerSeconds``.

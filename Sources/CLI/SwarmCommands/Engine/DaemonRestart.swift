@@ -70,6 +70,11 @@ struct DaemonOutage {
 final class DaemonRestart: Sendable {
     private let outage = Mutex(DaemonOutage())
 
+    static func announce() {
+        if Console.isTerminal { Console.status("") }
+        Console.error("The daemon is away: trying again for \(CommandLimits.restartSeconds) s")
+    }
+
     func outlast<Value>(isRead: Bool, _ attempt: () async throws -> Value) async throws -> Value {
         while true {
             do {
@@ -81,10 +86,7 @@ final class DaemonRestart: Sendable {
                 guard let disconnection = failure.disconnection,
                     case .retry(let isFirst) = outage.withLock({ $0.on(disconnection, isRead: isRead, now: .now) })
                 else { throw failure }
-                if isFirst {
-                    if Console.isTerminal { Console.status("") }
-                    Console.error("The daemon is away: trying again for \(CommandLimits.restartSeconds) s")
-                }
+                if isFirst { DaemonRestart.announce() }
                 try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
             }
         }

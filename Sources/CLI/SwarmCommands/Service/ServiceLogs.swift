@@ -33,19 +33,26 @@ struct ServiceLogs: EngineCommand {
             path: path, isTerminal: isTerminal, tail: tail, follows: follow, hasTimes: timestamps, hasDetails: !isRaw)
         try request.search(for: grep)
         if let since { request.parameters.append(("since", try ServiceLogs.time(since, now: Date()))) }
-        let response = try await engine.logs(request)
         var printer = LogPrinter(
             names: isRaw || noResolve ? [:] : try await names(engine), isWhole: isWhole, showsTaskIDs: !noTaskIds,
             hasTime: timestamps, isRaw: isRaw)
         var asked: Set<String> = []
+        func show(_ frame: LogDemultiplexer.Frame) async throws {
+            // Fetch the names again for a task that was created since the last fetch.
+            if !noResolve, let task = printer.unknownTask(of: frame), !asked.contains(task) {
+                printer.names = try await names(engine)
+                asked.insert(task)
+            }
+            Console.write(bytes: printer.text(of: frame), toError: frame.stream != 1)
+        }
         do {
-            try await response.read { frames in
-                for frame in frames {
-                    // Fetch the names again for a task that was created since the last fetch.
-                    if !noResolve, let task = printer.unknownTask(of: frame), asked.insert(task).inserted {
-                        printer.names = try await names(engine)
-                    }
-                    Console.write(bytes: printer.text(of: frame), toError: frame.stream != 1)
+            if LogPosition.canResume(request) {
+                var log = try await FollowedLog(request, engine)
+                try await log.read(show)
+            } else {
+                let response = try await engine.logs(request)
+                try await response.read { frames in
+                    for frame in frames { try await show(frame) }
                 }
             }
         } catch let failure as CommandFailure {
