@@ -67,6 +67,17 @@ import Testing
         }
     }
 
+    @Test func forcedRemovalOfAServiceNamesTheRightCommand() async throws {
+        try await FakeEngine.serve { engine in
+            _ = try await swarmctl("service", "create", "-d", "--name", "db", "web:1", on: engine)
+            let service = try await swarmctl("rm", "-f", "db", on: engine)
+            #expect(service.status == 0 && service.stdout.isEmpty, "\(service)")
+            #expect(service.stderr == "db is a service: `swarmctl service rm db` removes it\n")
+            let nothing = try await swarmctl("rm", "-f", "none", on: engine)
+            #expect(nothing.status == 0 && nothing.stderr == "No such container: none\n", "\(nothing)")
+        }
+    }
+
     @Test func prettyInspectionSummarizesServicesAndNodes() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl(

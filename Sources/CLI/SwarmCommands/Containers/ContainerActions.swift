@@ -133,6 +133,10 @@ struct RemoveCommand: EngineCommand {
     @Flag(name: .shortAndLong, help: "Remove the link with this name, not the container") var link = false
     @Argument(help: "Names or IDs of containers") var containers: [ContainerName]
 
+    static func hint(forService name: String) -> String {
+        "\(name) is a service: `swarmctl service rm \(name)` removes it"
+    }
+
     func run(_ engine: EngineClient) async throws {
         let query = [("force", force), ("v", volumes), ("link", link)].filter(\.1).map { ($0.0, "1") }
         try await engine.forEach(containers) { [force] name in
@@ -140,7 +144,8 @@ struct RemoveCommand: EngineCommand {
                 try await engine.send("DELETE", name.path(), query)
             } catch let failure as CommandFailure where force && failure.httpStatus == 404 {
                 // The container is already gone. Docker also prints the message and succeeds.
-                Console.error(failure.message)
+                let isService = await engine.runningTasks(ofService: name.text) != nil
+                Console.error(isService ? RemoveCommand.hint(forService: name.text) : failure.message)
                 return nil
             }
             return name.text

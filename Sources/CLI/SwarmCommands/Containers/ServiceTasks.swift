@@ -38,7 +38,7 @@ extension EngineClient {
         switch command {
         case is RestartCommand, is StartCommand:
             return "\(name) is a service: `swarmctl service update --force \(name)` replaces its tasks"
-        case is RemoveCommand: return "\(name) is a service: `swarmctl service rm \(name)` removes it"
+        case is RemoveCommand: return RemoveCommand.hint(forService: name)
         case is ContainerUpdateCommand: return "\(name) is a service: `swarmctl service update \(name)` changes it"
         default: break
         }
