@@ -158,4 +158,11 @@ import Testing
             #expect(output.stderr.contains("swarmctl exec [OPTIONS] CONTAINER COMMAND"), "\(output)")
         }
     }
+
+    @Test func removingAStackWithAnEmptyNameIsAnError() async throws {
+        try await FakeEngine.serve { engine in
+            let output = try await swarmctl("stack", "rm", "", on: engine)
+            #expect(output.status == 64 && output.stderr.contains("cannot be empty"), "\(output)")
+        }
+    }
 }

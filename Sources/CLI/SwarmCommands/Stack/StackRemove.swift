@@ -16,6 +16,10 @@ struct StackRemove: EngineCommand {
     @OptionGroup var wait: WaitOptions
     @Argument(help: "Names of the stacks") var names: [String]
 
+    func validate() throws {
+        if names.contains("") { throw ValidationError("the name of a stack cannot be empty") }
+    }
+
     func run(_ engine: EngineClient) async throws {
         var removed: Set<String> = []
         var found: Set<String> = []
