@@ -159,6 +159,14 @@ import Testing
         }
     }
 
+    @Test(arguments: ["service", "node", "secret", "network"])
+    func anEmptyNameDoesNotMeanAllObjects(_ kind: String) async throws {
+        try await FakeEngine.serve { engine in
+            let output = try await swarmctl(kind, "inspect", "", on: engine)
+            #expect(output.status == 1 && output.stderr.contains("cannot be empty"), "\(output)")
+        }
+    }
+
     @Test func removingAStackWithAnEmptyNameIsAnError() async throws {
         try await FakeEngine.serve { engine in
             let output = try await swarmctl("stack", "rm", "", on: engine)

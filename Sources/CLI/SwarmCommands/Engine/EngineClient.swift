@@ -133,6 +133,10 @@ struct EngineClient: Sendable {
         _ method: String, _ path: [String], _ query: [(String, String)] = [], headers: [(String, String)] = [],
         body: HTTPClientRequest.Body? = nil, within seconds: Int64? = nil
     ) async throws -> HTTPClientResponse {
+        // An empty name would vanish from the path, which then means all objects.
+        guard !path.contains(where: { $0.allSatisfy { $0 == "/" } }) else {
+            throw CommandFailure("a name or ID cannot be empty")
+        }
         var request = HTTPClientRequest(url: base + EngineClient.target(path, query))
         request.method = HTTPMethod(rawValue: method)
         request.headers.add(name: "User-Agent", value: "swarmctl")
