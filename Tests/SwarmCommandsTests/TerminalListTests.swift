@@ -109,6 +109,9 @@ import Testing
         let notes: [String?] = shown.rows.map { $0["Note"] }
         #expect(notes == [nil, "shop_web: update paused"])
         #expect(shown.columns.count == 3)
+        var canary = try service("shop", "web", "updating")
+        canary.UpdateStatus?.Canary = true
+        #expect(ServiceTrouble.note(onStack: [canary]) == "shop_web: canary")
         let piped = StackList.listing(of: services, isForTerminal: false)
         let rows: [[String: String]] = [["Name": "blog", "Services": "1"], ["Name": "shop", "Services": "2"]]
         #expect(piped.rows == rows)

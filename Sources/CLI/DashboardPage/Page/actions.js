@@ -91,7 +91,8 @@ const rollBack = service => act({
   title: `Roll back ${service.Name}`, verb: "Roll back", path: `services/${service.ID}/rollback`,
   same: () => command("service", "rollback", service.Name),
   cost: () => `The service returns to what it was before its last update, with the image ${service.Former}. `
-    + "Tasks that differ from that are replaced.",
+    + "Tasks that differ from that are replaced."
+    + (service.UpdateState?.startsWith("rollback") ? " That update was itself a rollback: the version that it took back returns." : ""),
 });
 
 const promote = service => act({

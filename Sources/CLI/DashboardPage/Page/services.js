@@ -80,7 +80,7 @@ function serviceView(closed, opened) {
       trouble.show(cluster.troubles.filter(item => item.services.includes(row.Name)));
       const inside = await read(`services/${row.ID}`);
       about.show([["State", inside.summary], ["Mode", row.Mode], ["Image", row.Image], ["Ports", row.Ports?.replaceAll(",", ", ")],
-        ["Last update", row.UpdateMessage || row.UpdateState]]);
+        ["Last update", row.UpdateMessage === inside.summary ? row.UpdateState : row.UpdateMessage || row.UpdateState]]);
       const isPast = task => !["Running", "Ready"].includes(task.DesiredState) && stateOf(task) !== "Running";
       const ended = inside.tasks.filter(isPast);
       tasks.show(inside.tasks.filter(task => !isPast(task)));

@@ -29,7 +29,7 @@ enum ServiceTrouble {
         let updates: [String] = services.compactMap { service in
             // A job's message may be long.
             guard service.JobStatus == nil, let state = update(of: service) else { return nil }
-            return "\(service.Spec.Name ?? service.ID): \(state)"
+            return "\(service.Spec.Name ?? service.ID): \(service.isTestingCanary ? "canary" : state)"
         }
         return updates.isEmpty ? nil : TaskProblems.grouped(updates.sorted()).joined(separator: "; ")
     }
