@@ -65,7 +65,7 @@ actor DashboardBackend {
         }
     }
 
-    /// What a drain costs, as paragraphs.
+    /// The cost of a drain, as paragraphs.
     nonisolated func costOfDraining(_ node: String) async throws -> [String] {
         let filters = try EngineClient.filters([("node", node), ("desired-state", "running")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self).filter { !$0.hasEnded }

@@ -30,7 +30,7 @@ struct DashboardObjects: Codable, Hashable {
     /// The titles of the columns besides name and users.
     var columns: [String]
     var items: [Item]
-    /// What the list lacks, and why.
+    /// The parts that are missing from the list, each with its reason.
     var gaps: [String] = []
     /// The command that lists the same.
     var command: String

@@ -8,7 +8,7 @@ struct DashboardOverview: Codable, Hashable {
     var services: [[String: String]]
     /// The nodes whose usage figures are missing, and why.
     var gaps: [String]
-    /// Those of nodes, then of services, then of volumes; failures first.
+    /// The troubles of nodes, then of services, then of volumes; failures first.
     var troubles: [DashboardTrouble]
     /// Whether the dashboard has a login, so that users can log out.
     var hasLogin = false
@@ -93,7 +93,7 @@ extension Docker.Service {
     /// Empty outside of stacks.
     var stackName: String { Spec.Labels?[ClusterTask.stackLabel] ?? "" }
 
-    /// What replacing its tasks costs, as sentences.
+    /// The cost of replacing the service's tasks, as sentences.
     var paceOfUpdates: String {
         if JobStatus != nil {
             return Spec.Labels?.keys.contains(where: JobSchedule.isLabel) == true ? "" : "The job runs again."

@@ -53,7 +53,7 @@ struct DashboardStackDraft: Codable, Hashable {
 /// A deployed stack as a compose text.
 struct DashboardStackSource: Codable, Hashable {
     var compose: String
-    /// What the text lacks.
+    /// Notes on the parts that are missing from the text.
     var notes: [String]
 
     init(_ stack: String, _ objects: StackObjects) throws {

@@ -12,7 +12,7 @@ struct DashboardTask: Codable, Hashable {
     /// The task's state; `unhealthy` or `not ready` if it runs but gets no clients.
     var state: String
     var error: String?
-    /// What it is doing while it prepares.
+    /// The task's activity while it prepares.
     var message: String?
 
     /// In the order of stacks, services and slots.

@@ -1,7 +1,7 @@
 import DockerSchema
 
 extension Docker.Task {
-    /// What a preparing task is doing: `pulling web:2 from node n1: 12.3 of 80.0 MB`. Nil if its node does not say.
+    /// A preparing task's activity: `pulling web:2 from node n1: 12.3 of 80.0 MB`. Nil if its node does not say.
     var activity: String? {
         guard Status.State == "preparing", !["shutdown", "remove"].contains(DesiredState) else { return nil }
         // The daemon appends other notes after a semicolon.
