@@ -4,8 +4,8 @@ public struct EngineVersion: Hashable, Sendable, Comparable, CustomStringConvert
     public var minor: UInt32
     public var patch: UInt32
 
-    /// The version of this build. Raised whenever the set of storable features changes.
-    public static let current = EngineVersion(0, 3, 0)
+    /// The version of this build. Raised after each release, so that a new stored feature gets a version of its own.
+    public static let current = EngineVersion(0, 4, 0)
 
     public init(_ major: UInt32, _ minor: UInt32, _ patch: UInt32) {
         (self.major, self.minor, self.patch) = (major, minor, patch)
