@@ -187,6 +187,25 @@ extension NodeNetwork {
         #expect(table.containerPorts == [BoundPort(protocol: .tcp, number: 8080): "container db"])
     }
 
+    @Test func `A prepared task gets a host-mode port after the task of its service that it replaces`() async throws {
+        let network = NodeNetwork(runFolder: "/nowhere/network")
+        let ports = [PortConfig(targetPort: 80, publishedPort: 8080, mode: .host)]
+        var (old, new) = (Example.task(21, ports: ports), Example.task(22, ports: ports))
+        (old.place, new.place) = (.lone(IPv4Address(172, 30, 0, 2)), .lone(IPv4Address(172, 30, 0, 3)))
+        new.awaitsStart = true
+        #expect(new.conflicts(with: old) == false)
+        var stranger = new
+        stranger.task.serviceID = ServiceID(value: 99)
+        #expect(stranger.conflicts(with: old))
+
+        let table = PortTable(view: nil, node: nil, tasks: [old.task.id: old, new.task.id: new])
+        #expect(table.ports.flatMap(\.targets).map(\.address) == [IPv4Address(172, 30, 0, 2)])
+        await network.add(old)
+        await network.add(new)
+        let refusal = await #expect(throws: Failure.self) { try await network.takePorts(for: new.task.id) }
+        #expect(refusal?.code == .alreadyExists)
+    }
+
     @Test func `Bound sockets are parsed from procfs, and overlap as in the kernel`() {
         let first = """
               sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode

@@ -60,6 +60,9 @@ public struct ClusterNetwork: Sendable {
         try await machine.attach(task: task, containerPID: pid)
     }
 
+    /// Publishes the host-mode ports of a task that was attached before it was told to run. Call this before it starts.
+    public func takePorts(for task: TaskID) async throws { try await machine.takePorts(for: task) }
+
     /// The task's address on the node-local bridge for tasks. Nil if it reaches the outside through a cluster network.
     public func loneAddress(of task: TaskID) async -> IPv4Address? { await machine.loneAddress(of: task) }
 

@@ -116,6 +116,8 @@ struct LocalTask: Hashable, Sendable {
 
     var task: ClusterTask
     var place = Place.cluster
+    /// The task is prepared and starts later, so its host-mode ports may still lead to the task that it replaces.
+    var awaitsStart = false
 
     var isPlain: Bool {
         if case .plain = place { true } else { false }

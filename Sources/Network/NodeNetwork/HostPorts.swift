@@ -24,8 +24,17 @@ extension NodeNetwork {
         }
     }
 
+    /// Leads the host-mode ports of a prepared task to it. Throws if one of them is still in use.
+    func takePorts(for id: TaskID) async throws {
+        guard var local = tasks[id], local.awaitsStart else { return }
+        local.awaitsStart = false
+        try await checkPorts(of: local)
+        tasks[id]?.awaitsStart = false
+        if local.task.ports.contains(where: { $0.mode == .host }) { try await reconcile() }
+    }
+
     private func owner(of port: PortConfig, at binding: HostBinding, for local: LocalTask) async throws -> String? {
-        if let other = holder(of: port, at: binding, except: local.task.id) { return other.title }
+        if let other = holder(of: port, at: binding, against: local) { return other.title }
         // A plain container conflicts with a service's ingress port, because each would get the other's clients. The
         // exception is a container's port that is bound to a single IPv4 address.
         if local.isPlain, binding.ipv4Address == nil, let service = service(with: port) { return "service \(service)" }
@@ -41,9 +50,9 @@ extension NodeNetwork {
         }
     }
 
-    private func holder(of port: PortConfig, at binding: HostBinding, except id: TaskID) -> LocalTask? {
+    private func holder(of port: PortConfig, at binding: HostBinding, against local: LocalTask?) -> LocalTask? {
         tasks.values.sorted { $0.task.id < $1.task.id }.first { other in
-            other.task.id != id
+            local?.conflicts(with: other) != false
                 && other.task.ports.contains { taken in
                     taken.publishedPort == port.publishedPort && taken.protocol == port.protocol
                         && taken.mode == .host && (taken.binding ?? .everywhere).overlaps(binding)
@@ -75,7 +84,7 @@ extension NodeNetwork {
         let free = candidates.first { number in
             let port = PortConfig(protocol: kind, targetPort: 0, publishedPort: number, mode: .host)
             return !taken.contains(number) && !bound.contains(number)
-                && holder(of: port, at: binding, except: TaskID(value: 0)) == nil && service(with: port) == nil
+                && holder(of: port, at: binding, against: nil) == nil && service(with: port) == nil
         }
         guard let free else {
             throw Failure(
@@ -84,6 +93,15 @@ extension NodeNetwork {
             )
         }
         return free
+    }
+}
+
+extension LocalTask {
+    /// Whether the two cannot have the same host port. Tasks of one service take turns at it: a new one is prepared
+    /// while the old one runs.
+    func conflicts(with other: LocalTask) -> Bool {
+        let takeTurns = (awaitsStart || other.awaitsStart) && task.serviceID == other.task.serviceID
+        return task.id != other.task.id && !takeTurns
     }
 }
 

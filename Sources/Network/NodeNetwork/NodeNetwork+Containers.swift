@@ -24,7 +24,7 @@ extension NodeNetwork {
 
     func attach(task: ClusterTask, containerPID pid: Int32) async throws {
         try await waitUntilRestored(task)
-        let local = LocalTask(task: task)
+        let local = LocalTask(task: task, awaitsStart: task.desiredState < .running)
         try await wait(for: clusterNetworks(of: local), of: local)
         if task.spec.container.readiness != nil { unready.insert(task.id) }
         try await attach(local, pid)

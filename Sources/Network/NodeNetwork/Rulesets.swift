@@ -125,7 +125,7 @@ struct PortTable: Hashable, Sendable {
                 for port in published { add(port, at: address) }
             }
         }
-        for task in tasks.values where !unready.contains(task.task.id) {
+        for task in tasks.values where !task.awaitsStart && !unready.contains(task.task.id) {
             for port in task.task.ports where port.mode == .host { enter(task).map { add(port, at: $0) } }
         }
         (localAddresses, hiddenFromClients) = (local.sorted(), hidden.sorted())

@@ -196,6 +196,7 @@ public final class ContainerTasks: Sendable {
         do {
             try await volumes.awaitArrival(of: container.id)
             try await volumes.awaitHandover(to: container.id)
+            try await network.takePorts(for: id)
             try await container.start()
             tell(record.task, .started(container.startedAt))
             forwardLog(of: record)
