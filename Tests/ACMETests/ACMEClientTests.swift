@@ -34,7 +34,7 @@ import X509
     }
 
     private func order(_ status: String) throws -> ACMEClient.Answer {
-        let body = try Data(json: ["status": status, "authorizations": [String](), "finalize": ""])
+        let body = try JSONSerialization.data(withJSONObject: ["status": status, "authorizations": [], "finalize": ""])
         return ACMEClient.Answer(status: 200, body: body)
     }
 

@@ -1,6 +1,6 @@
 public import AsyncHTTPClient
 public import ClusterModel
-import Foundation
+import FoundationEssentials
 import LinuxSystem
 import NIOCore
 import NIOHTTP1
@@ -71,8 +71,7 @@ public final class ACMEClient {
         let listing = try await retrying { try await exchange(settings.directoryURL, nil, "its directory") }
         directory = try decode(listing, "its directory")
         let contact = settings.email.isEmpty ? [] : ["mailto:" + settings.email]
-        let answer = try await post(
-            directory.newAccount, ["termsOfServiceAgreed": true, "contact": contact], "the account")
+        let answer = try await post(directory.newAccount, ACMENewAccount(contact: contact), "the account")
         let url = try location(in: answer, "the account")
         account = url
         let stored: Account = try decode(answer, "the account")
@@ -105,7 +104,7 @@ public final class ACMEClient {
     /// Asks the authority to validate a challenge of the authorization at `url`.
     public func accept(_ challenge: ACMEAuthorization.Challenge, of url: String) async throws {
         do {
-            _ = try await post(challenge.url, [:], "the challenge")
+            _ = try await post(challenge.url, [String: String](), "the challenge")
         } catch let refusal as ACMERefusal where refusal.isFinal {
             // A former leader's request may have got there first.
             let present = try await authorization(at: url)
@@ -149,8 +148,8 @@ public final class ACMEClient {
     }
 
     /// - Parameter payload: nil for POST-as-GET.
-    private func post(_ url: String, _ payload: [String: Any]?, _ subject: String) async throws -> Answer {
-        let content = try payload.map(Data.init(json:)) ?? Data()
+    private func post(_ url: String, _ payload: (any Encodable)?, _ subject: String) async throws -> Answer {
+        let content = try payload.map { try Data(json: $0) } ?? Data()
         return try await retrying {
             if nonce == nil { _ = try await exchange(directory.newNonce, nil, "a nonce") }
             guard let fresh = nonce.take() else { throw Failure(.unknown, "the authority sent no nonce") }

@@ -1,6 +1,6 @@
 import ClusterModel
 import Crypto
-import Foundation
+import FoundationEssentials
 public import Primitives
 import SwiftASN1
 import X509
@@ -35,15 +35,20 @@ public struct ACMEKey: Sendable {
         return #"{"crv":"P-256","kty":"EC","x":"\#(point.prefix(32).base64URL)","y":"\#(point.suffix(32).base64URL)"}"#
     }
 
+    private struct ProtectedHeader: Encodable {
+        var alg = "ES256"
+        var nonce, url: String
+        var kid: String?
+        var jwk: [String: String]?
+    }
+
     /// The body of a request (RFC 8555, section 6.2).
     ///
     /// - Parameter account: the account's URL; nil sends the public key instead.
     func signed(_ payload: Data, url: String, nonce: String, account: String?) throws -> Data {
-        var header: [String: Any] = ["alg": "ES256", "nonce": nonce, "url": url]
-        if let account {
-            header["kid"] = account
-        } else {
-            header["jwk"] = try JSONSerialization.jsonObject(with: Data(ACMEKey.jwk(key.publicKey).utf8))
+        var header = ProtectedHeader(nonce: nonce, url: url, kid: account)
+        if account == nil {
+            header.jwk = try JSONDecoder().decode([String: String].self, from: Data(ACMEKey.jwk(key.publicKey).utf8))
         }
         let (protected, content) = (try Data(json: header).base64URL, payload.base64URL)
         let signature = try key.signature(for: Data("\(protected).\(content)".utf8)).rawRepresentation
@@ -69,7 +74,9 @@ extension Sequence<UInt8> {
 }
 
 extension Data {
-    init(json: [String: Any]) throws {
-        self = try JSONSerialization.data(withJSONObject: json, options: .withoutEscapingSlashes)
+    init(json: some Encodable) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .withoutEscapingSlashes
+        self = try encoder.encode(json)
     }
 }

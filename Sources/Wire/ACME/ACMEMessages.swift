@@ -1,9 +1,13 @@
-import Foundation
 import Primitives
 
 /// The status of an order, authorization or challenge (RFC 8555, section 7.1.6).
 public enum ACMEStatus: String, Decodable, Sendable {
     case pending, ready, processing, valid, invalid, deactivated, expired, revoked
+}
+
+struct ACMENewAccount: Encodable {
+    var termsOfServiceAgreed = true
+    var contact: [String]
 }
 
 public struct ACMEOrder: Decodable, Sendable {

@@ -1,6 +1,6 @@
 import AsyncHTTPClient
 public import ClusterModel
-import Foundation
+import FoundationEssentials
 import NIOCore
 import NIOHTTP1
 import NIOSSL
@@ -21,7 +21,7 @@ public enum ChallengeProbe {
                     try await fetch("/.well-known/acme-challenge/" + token, from: host, http)
                 }
             }
-            if status == 200, body.trimmingCharacters(in: .whitespacesAndNewlines) == "\(token).\(thumbprint)" {
+            if status == 200, body.stripped == "\(token).\(thumbprint)" {
                 return nil
             }
             return "\(host) leads to a server that does not answer this cluster's challenge (HTTP status \(status)): "

@@ -1,6 +1,6 @@
 public import ClusterModel
 import Crypto
-import Foundation
+import FoundationEssentials
 public import Primitives
 import SwiftASN1
 import X509

@@ -1,7 +1,7 @@
 import ACME
 import AsyncHTTPClient
 import ClusterModel
-import Foundation
+import FoundationEssentials
 import ImageStore
 import LinuxSystem
 import Logging

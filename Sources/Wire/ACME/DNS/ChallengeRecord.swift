@@ -1,5 +1,6 @@
 public import ClusterModel
-import Foundation
+import FoundationEssentials
+import Glibc
 import LinuxSystem
 import Primitives
 
@@ -67,9 +68,7 @@ public struct ChallengeRecord: Sendable {
         let pid = try spawn([hook, verb, name + ".", value])
         let process = try? SharedDescriptor(Signal.openProcess(pid))
         let end = try await withTaskCancellationHandler {
-            try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<ProcessEnd, any Error>) in
-                Thread.detachNewThread { continuation.resume(with: Result { try ChildProcess.wait(pid) }) }
-            }
+            try await OwnThread.run("dns-hook") { try ChildProcess.wait(pid) }
         } onCancel: {
             if let process { try? Signal.send(Signal.terminate, to: process.descriptor) }
         }

@@ -1,5 +1,5 @@
 import Crypto
-import Foundation
+import FoundationEssentials
 import Primitives
 
 /// A TSIG key (RFC 8945).
@@ -10,7 +10,7 @@ struct TransactionKey: Sendable {
 
     /// - Parameter text: `ALGORITHM:NAME:BASE64`.
     init(_ text: String) throws(Failure) {
-        let parts = text.trimmingCharacters(in: .whitespacesAndNewlines).split(separator: ":").map(String.init)
+        let parts = text.stripped.split(separator: ":").map(String.init)
         guard parts.count == 3, let secret = Data(base64Encoded: parts[2]) else {
             throw Failure(.invalidArgument, "the DNS key is not ALGORITHM:NAME:BASE64: set it with --dns-key-file")
         }
