@@ -9,10 +9,11 @@ import Testing
 
     private func addresses(
         _ listen: String = "", _ advertise: String = "", _ dataPath: String = "", former: NodeMembership? = nil,
-        of interfaces: [Interfaces.Address] = NodeAddressesTests.two
+        route: String? = nil, of interfaces: [Interfaces.Address] = NodeAddressesTests.two
     ) throws(Failure) -> String {
         let found = try NodeAddresses(
-            listen: listen, advertise: advertise, dataPath: dataPath, former: former, interfaces: interfaces)
+            listen: listen, advertise: advertise, dataPath: dataPath, former: former,
+            towardManagers: route.flatMap { IPAddress($0) }, interfaces: interfaces)
         return "\(found.listen) \(found.advertise) \(found.dataPath) \(found.interface)"
     }
 
@@ -39,6 +40,33 @@ import Testing
         #expect(try addresses(of: both) == "0.0.0.0:2377 10.0.0.1:2377 10.0.0.1 eth0")
         let alone = [Interfaces.Address]("lo 127.0.0.1", "lo ::1", "eth0 fe80::1", "eth0 2001:db8::1")
         #expect(try addresses(of: alone) == "[::]:2377 [2001:db8::1]:2377 2001:db8::1 eth0")
+    }
+
+    @Test(arguments: ["docker0", "docker_gwbridge", "br-0123456789ab", "podman1", "cni0", "virbr0", "lxdbr0"])
+    func aBridgeOfContainersIsNotAdvertised(bridge: String) throws {
+        let inner = [Interfaces.Address]("\(bridge) 172.17.0.1")
+        #expect(try addresses(of: inner + Self.one) == "0.0.0.0:2377 10.0.0.1:2377 10.0.0.1 eth0")
+        #expect(try addresses(of: inner + .init("eth0 2001:db8::1")).hasSuffix("2001:db8::1 eth0"))
+        let refusal = #expect(throws: Failure.self) { try addresses(of: inner + Self.two) }
+        #expect(refusal?.message.contains("(10.0.0.1 on eth0, 10.1.0.1 on eth1)") == true)
+        // A laptop without a network still gets a cluster of its own.
+        #expect(try addresses(of: inner).hasSuffix("172.17.0.1 \(bridge)"))
+    }
+
+    @Test func theInterfaceOfTheDefaultRouteCountsWhateverItsName() throws {
+        var interfaces = [Interfaces.Address]("docker0 172.17.0.1", "veth0 10.0.0.1")
+        interfaces[1].isDefault = true
+        #expect(try addresses(of: interfaces).hasSuffix("10.0.0.1 veth0"))
+    }
+
+    @Test func aJoiningMachineTakesTheAddressThatLeadsToTheManagers() throws {
+        #expect(try addresses(route: "10.1.0.1") == "0.0.0.0:2377 10.1.0.1:2377 10.1.0.1 eth1")
+        #expect(try addresses("", "eth0", route: "10.1.0.1").hasSuffix("10.0.0.1 eth0"))
+        #expect(try addresses(route: "127.0.0.1", of: Self.one).hasSuffix("10.0.0.1 eth0"))
+    }
+
+    @Test(arguments: ["127.0.0.1:2377", "localhost"]) func theRouteToAHostIsFound(host: String) async throws {
+        #expect(try await Interfaces.source(toward: ["[", host]) == IPAddress("127.0.0.1"))
     }
 
     @Test func autodetectionFailsWithSeveralAddressesOrNone() {

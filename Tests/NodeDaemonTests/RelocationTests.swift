@@ -46,7 +46,7 @@ import Testing
     @Test func aMissingInterfaceIsReplacedOnlyByASingleCandidate() throws {
         var known = NodeMembership.manager
         known.interface = "gone0"
-        #expect(try settle(known, of: .init("lo 127.0.0.1", "eth1 10.9.0.1")).host == "10.9.0.1")
+        #expect(try settle(known, of: .init("lo 127.0.0.1", "docker0 172.17.0.1", "eth1 10.9.0.1")).host == "10.9.0.1")
         known.interface = "gone1"
         #expect(try settle(known, of: .init("eth1 10.8.0.1", "eth2 10.7.0.1")).host == "10.0.0.1")
     }

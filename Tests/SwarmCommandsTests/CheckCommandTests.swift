@@ -1,5 +1,6 @@
 import ArgumentParser
 import HostCheck
+import Primitives
 import Testing
 
 @testable import SwarmCommands
@@ -30,7 +31,9 @@ import Testing
     }
 
     @Test(arguments: [("br-0123456789ab", true), ("br-lan", false), ("br0", false), ("veth12", true), ("eth0", false)])
-    func containerLinksAreRecognized(link: String, isInner: Bool) { #expect(HostReader.isInner(link) == isInner) }
+    func containerLinksAreRecognized(link: String, isInner: Bool) {
+        #expect(KernelNames.isInner(link: link) == isInner)
+    }
 
     @Test func modulesAreReadByTheirNames() {
         let text = """

@@ -1,4 +1,4 @@
-/// Names of Linux constants, in the order of their numbers.
+/// Names of Linux constants and interfaces.
 public enum KernelNames {
     /// Names of capabilities(7), without `CAP_`, in the order of linux/capability.h.
     public static let capabilities = [
@@ -29,6 +29,19 @@ public enum KernelNames {
     public static func fault(ofResourceLimit name: String) -> String? {
         if resourceLimits.contains(name) { return nil }
         return "\"\(name)\" is not a limit of processes" + advice(for: name, among: resourceLimits, "setrlimit(2)")
+    }
+
+    /// Name prefixes of the interfaces that container engines and hypervisors create.
+    private static let innerLinks = [
+        "cali", "cilium_", "cni", "docker", "flannel", "incusbr", "kube-", "lxcbr", "lxdbr", "mpqemubr", "nerdctl",
+        "podman", "swarm", "vboxnet", "veth", "virbr", "vmnet", "vnet",
+    ]
+
+    /// Whether the interface leads to this machine's containers or VMs, and not to other machines. Docker's bridges are
+    /// named `br-` plus 12 digits of an ID. Other bridges, such as `br-lan`, may carry the machine's address.
+    public static func isInner(link: String) -> Bool {
+        innerLinks.contains { link.hasPrefix($0) }
+            || link.hasPrefix("br-") && link.count == 15 && link.dropFirst(3).allSatisfy(\.isHexDigit)
     }
 
     private static func advice(for name: String, among known: [String], _ page: String) -> String {

@@ -91,7 +91,8 @@ extension HostReadings {
             Finding(
                 .addresses, .note,
                 "this machine has several addresses for other nodes: \(choice.joined(separator: ", "))",
-                "Choose one: swarmctl init --advertise-addr \(reachable[0].name)")
+                "`join` takes the one that leads to the manager. For a new cluster choose one: swarmctl init --advertise-addr \(reachable[0].name)"
+            )
         ]
     }
 

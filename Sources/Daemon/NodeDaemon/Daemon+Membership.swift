@@ -19,16 +19,12 @@ extension Daemon {
         }
     }
 
-    private func addresses(_ listen: String, _ advertise: String, _ dataPath: String) throws -> NodeAddresses {
-        try NodeAddresses(
-            listen: listen, advertise: advertise, dataPath: dataPath, interfaces: Interfaces.all())
-    }
-
     func initialize(_ request: InitRequest) async throws -> NodeID {
         try await changing { daemon in
             try daemon.requireOutside()
-            let addresses = try daemon.addresses(
-                request.listenAddress, request.advertiseAddress, request.dataPathAddress)
+            let addresses = try NodeAddresses(
+                listen: request.listenAddress, advertise: request.advertiseAddress, dataPath: request.dataPathAddress,
+                interfaces: Interfaces.all())
             let founding = try Founding(request, addresses, try await daemon.machine.description())
             let admitted = Admitted(
                 membership: founding.membership, credentials: founding.credentials, keys: founding.keys,
@@ -46,8 +42,11 @@ extension Daemon {
                 return nil
             }
             try daemon.requireOutside()
-            let addresses = try daemon.addresses(
-                request.listenAddress, request.advertiseAddress, request.dataPathAddress)
+            let managers = request.managers.isEmpty ? try JoinToken(parsing: request.token).addresses : request.managers
+            let addresses = try NodeAddresses(
+                listen: request.listenAddress, advertise: request.advertiseAddress, dataPath: request.dataPathAddress,
+                towardManagers: request.advertiseAddress.isEmpty ? try await Interfaces.source(toward: managers) : nil,
+                interfaces: Interfaces.all())
             let key = JoinerKeyFile(path: "\(daemon.settings.run)/join.key")
             let joining = try Joining(request, addresses, try await daemon.machine.description(), try key.load())
             let admission = try await joining.run()

@@ -45,6 +45,20 @@ public enum InternetSocket {
         UInt16(truncatingIfNeeded: try checked(clinux_inet_port(socket.number)))
     }
 
+    /// The local address of the route to a numeric address; nil if there is no route. Sends nothing.
+    public static func source(toward address: String) -> IPAddress? {
+        guard let socket = try? connectUDP(address, port: 9) else { return nil }
+        var (storage, length) = (sockaddr_storage(), socklen_t(MemoryLayout<sockaddr_storage>.size))
+        return withUnsafeMutableBytes(of: &storage) { bytes in
+            let name = bytes.bindMemory(to: sockaddr.self).baseAddress
+            guard getsockname(socket.number, name, &length) == 0 else { return nil }
+            // The offsets of sin_addr and sin6_addr.
+            return name?.pointee.sa_family == sa_family_t(AF_INET)
+                ? IPv4Address(networkOrder: Array(bytes[4..<8])).map(IPAddress.v4)
+                : IPv6Address(networkOrder: Array(bytes[8..<24])).map(IPAddress.v6)
+        }
+    }
+
     /// Sends one datagram, or drops it if it cannot be sent now.
     public static func send(
         _ bytes: [UInt8], to address: IPv4Address, port: UInt16, on socket: borrowing OwnedDescriptor

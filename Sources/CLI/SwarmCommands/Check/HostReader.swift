@@ -157,23 +157,11 @@ extension HostReader {
         }
     }
 
-    /// Name prefixes of container and VM interfaces, which do not lead to other machines.
-    private static let inner = [
-        "cali", "cni", "docker", "flannel", "lxcbr", "lxdbr", "podman", "swarm", "veth", "virbr", "vnet",
-    ]
-
-    /// Whether the interface belongs to containers or VMs. Docker's bridges are named `br-` plus 12 digits of an ID.
-    /// Other bridges, such as `br-lan`, may carry the machine's address.
-    static func isInner(_ link: String) -> Bool {
-        inner.contains { link.hasPrefix($0) }
-            || link.hasPrefix("br-") && link.count == 15 && link.dropFirst(3).allSatisfy(\.isHexDigit)
-    }
-
     private static func interfaces() -> [HostReadings.Interface] {
         guard var netlink = try? NetlinkSocket(), let links = try? netlink.links(), let known = try? netlink.addresses()
         else { return [] }
         let table = text("/proc/net/if_inet6").split(separator: "\n").map { $0.split(separator: " ") }
-        return links.filter { $0.name != "lo" && !isInner($0.name) }.map { link in
+        return links.filter { $0.name != "lo" && !KernelNames.isInner(link: $0.name) }.map { link in
             let ipv4 = known.filter { $0.link == link.index && $0.address.value >> 16 != 0xa9fe }
             // "ADDRESS LINK PREFIX SCOPE FLAGS NAME", in hexadecimal; scope 0 is global.
             let ipv6 = table.filter { $0.count > 5 && $0[5] == link.name && Int($0[3], radix: 16) == 0 }

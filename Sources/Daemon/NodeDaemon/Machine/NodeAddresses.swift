@@ -11,7 +11,7 @@ struct NodeAddresses: Sendable {
     /// The interface with the advertised address; empty for a host name or a NAT address.
     var interface: String
 
-    /// Fills in defaults: the port, and the machine's address if it has only one.
+    /// Fills in defaults: the port, and the address that leads to the managers or is the machine's only one.
     ///
     /// - Parameters:
     ///   - listen: `ADDRESS[:PORT]`, or empty: all addresses.
@@ -19,11 +19,12 @@ struct NodeAddresses: Sendable {
     ///   - dataPath: `ADDRESS|INTERFACE`, or empty.
     ///   - former: the node's previous addresses, if any. The previous data path address is kept if it differed from
     ///     the advertised one, or if the new advertised address is not local.
+    ///   - towardManagers: the local address of the route to the managers, for a machine that joins.
     ///   - interfaces: the addresses of this machine.
     /// - Throws: ``Failure`` `invalidArgument`, listing the candidate addresses if there are several.
     init(
         listen: String, advertise: String, dataPath: String, former: NodeMembership? = nil,
-        interfaces: [Interfaces.Address]
+        towardManagers: IPAddress? = nil, interfaces: [Interfaces.Address]
     ) throws(Failure) {
         var listened = try NodeAddresses.read(
             listen.isEmpty ? "0.0.0.0" : listen, port: HostPort.usualPort, interfaces, "listen address")
@@ -31,7 +32,9 @@ struct NodeAddresses: Sendable {
         if !advertise.isEmpty {
             (host, port) = try NodeAddresses.read(advertise, port: listened.port, interfaces, "advertise address")
         } else if ["0.0.0.0", "::"].contains(host) {
-            host = try NodeAddresses.onlyOne(of: interfaces)
+            // A route over the loopback interface, as to a tunnel's end, does not tell where others reach this machine.
+            let routed = interfaces.first { $0.address == towardManagers && $0.isShared }
+            host = try (routed ?? NodeAddresses.onlyOne(of: interfaces)).address.description
         }
         // Default to `::` only for an IPv6 address, because a machine without IPv6 could not listen there.
         if listen.isEmpty, IPv6Address(host) != nil { listened.host = "::" }
@@ -64,8 +67,9 @@ struct NodeAddresses: Sendable {
                 + "address for traffic between containers with --data-path-addr")
     }
 
-    private static func onlyOne(of interfaces: [Interfaces.Address]) throws(Failure) -> String {
-        let shared = interfaces.filter(\.isShared)
+    private static func onlyOne(of interfaces: [Interfaces.Address]) throws(Failure) -> Interfaces.Address {
+        let outer = interfaces.filter { $0.isShared && !$0.isInner }
+        let shared = outer.isEmpty ? interfaces.filter(\.isShared) : outer
         // Prefer IPv4: a machine usually has one IPv4 address but many IPv6 addresses.
         let ipv4 = shared.filter { if case .v4 = $0.address { true } else { false } }
         let candidates = ipv4.isEmpty ? shared : ipv4
@@ -79,7 +83,7 @@ struct NodeAddresses: Sendable {
                 "could not choose an IP address to advertise since this system has multiple addresses (\(list)) - "
                     + "specify one with --advertise-addr")
         }
-        return first.address.description
+        return first
     }
 
     /// Parses an address given by the user.

@@ -61,7 +61,8 @@ struct Relocation {
             return isSameKind && entry.isShared
         }
         if let same = usable.first(where: { $0.name == membership.interface }) { return same.address.description }
-        return if_nametoindex(membership.interface) == 0 && usable.count == 1 ? usable[0].address.description : nil
+        let outer = usable.filter { !$0.isInner }
+        return if_nametoindex(membership.interface) == 0 && outer.count == 1 ? outer[0].address.description : nil
     }
 }
 
