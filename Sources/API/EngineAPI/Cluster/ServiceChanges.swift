@@ -6,6 +6,24 @@ import Primitives
 
 /// Applies requests to services. The functions are pure, so that they can be retried on a newer state.
 enum ServiceChanges {
+    /// Reads and validates the spec of an update, including the settings that its client does not know.
+    static func asked(
+        by body: RequestBody<Docker.ServiceSpec>, from client: SpecClient, of current: ServiceSpec,
+        resolving references: References
+    ) throws(Failure) -> ServiceSpec {
+        var spec = try ServiceSpec(body.value, resolving: references)
+        let update = try SpecUpdate(body, from: client, current: current, resolving: references)
+        if !update.kept.isEmpty {
+            do { spec = try ServiceSpec(update.spec, resolving: references) } catch { throw update.explain(error) }
+        }
+        // Stable names are a label, which older versions of swarmctl replace with their default, `dnsrr`.
+        if client == .swarmctl(EngineVersion(0, 2, 0)), current.hasStableNames, spec.endpointMode == .dnsrr {
+            spec.hasStableNames = true
+        }
+        try ServiceValidation.validateAlone(spec)
+        return spec
+    }
+
     /// - Returns: the service after the user's update; nil if nothing changes.
     /// - Throws: ``Failure`` for an unsupported change, or for a new run that a job's schedule forbids.
     static func updated(
@@ -111,18 +129,6 @@ enum ServiceChanges {
             return
         }
         spec.task.placement.platforms = current.task.placement.platforms
-    }
-
-    /// Keeps a service's fixed addresses, which Docker clients do not know and omit when they send the spec back. An
-    /// empty string releases the address.
-    static func keepAddresses(of current: ServiceSpec, in spec: inout ServiceSpec, asked: Docker.ServiceSpec) {
-        let template = asked.TaskTemplate?.Networks ?? []
-        let attachments = template.isEmpty ? asked.Networks ?? [] : template
-        for (index, attachment) in attachments.enumerated()
-        where attachment.IPv4Address == nil && spec.task.networks.indices.contains(index) {
-            let network = spec.task.networks[index].network
-            spec.task.networks[index].address = current.task.networks.first { $0.network == network }?.address
-        }
     }
 
     /// - Returns: Docker's warning for published ports in the host network.

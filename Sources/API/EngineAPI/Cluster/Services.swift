@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Orchestration
 import Primitives
 
@@ -63,7 +63,8 @@ extension Service: UpdatableKind {
 
     static func update(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let version = try exchange.query.version()
-        if let rollback = exchange.query["rollback"] {
+        // Docker's CLI 29 sends `none` with every update.
+        if let rollback = exchange.query["rollback"], !["", "none"].contains(rollback) {
             let now = api.cluster.now()
             let written = try await api.write { tables in
                 let service = try Lookup.service(name, in: tables)
@@ -76,12 +77,12 @@ extension Service: UpdatableKind {
         let body = try await exchange.body(Docker.ServiceSpec.self)
         let tables = try await api.managerTables()
         var warnings = try body.warnings()
-        var spec = try ServiceSpec(
-            body.value, resolving: ServiceChanges.references(in: tables, locals: try await api.localNetworks()))
-        try ServiceValidation.validateAlone(spec)
+        let current = try Lookup.service(name, in: tables)
+        var spec = try ServiceChanges.asked(
+            by: body, from: exchange.specClient, of: current.spec,
+            resolving: ServiceChanges.references(in: tables, locals: try await api.localNetworks()))
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
-        let current = try Lookup.service(name, in: tables)
         // docker-py sends the mode only to change it. Falling back to the default replica count would stop replicas.
         if body.value.Mode?.chosen.isEmpty ?? true {
             spec.mode = current.spec.mode
@@ -98,9 +99,6 @@ extension Service: UpdatableKind {
             spec.endpointMode = current.spec.endpointMode
             if current.spec.hasStableNames { spec.hasStableNames = true }
         }
-        ServiceChanges.keepAddresses(of: current.spec, in: &spec, asked: body.value)
-        try spec.task.keepHost(
-            of: current.spec.task, asked: body.value.TaskTemplate, client: exchange.target.version)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec, current.spec)
         var wanted = current
@@ -273,6 +271,14 @@ extension EngineAPI {
             wanted = expectsFinished ? count : count - min(count, finished)
         }
         return Docker.ServiceStatus(RunningTasks: running, DesiredTasks: wanted, CompletedTasks: completed)
+    }
+}
+
+extension Exchange {
+    fileprivate var specClient: SpecClient {
+        SpecClient(
+            userAgent: request.headers[.userAgent], hasHost: request.head.authority?.isEmpty == false,
+            version: target.version)
     }
 }
 

@@ -139,7 +139,7 @@ struct EngineClient: Sendable {
         }
         var request = HTTPClientRequest(url: base + EngineClient.target(path, query))
         request.method = HTTPMethod(rawValue: method)
-        request.headers.add(name: "User-Agent", value: "swarmctl")
+        request.headers.add(name: "User-Agent", value: SpecClient.ownAgent)
         // The client derives no Host from a socket's path, and HTTP/1.1 requires one.
         if base.hasPrefix("http+unix:") { request.headers.add(name: "Host", value: "localhost") }
         for (name, value) in headers { request.headers.add(name: name, value: value) }

@@ -102,6 +102,9 @@ public struct RequestBody<Value: Codable & Sendable>: Sendable {
         }
     }
 
+    /// The body as the client wrote it.
+    var json: JSONValue { JSONValue(text) }
+
     /// The paths of unsupported fields as the client spelled them:
     /// `TaskTemplate.ContainerSpec.Privileges.SELinuxContext`.
     public func unsupported() throws(Failure) -> [String] {

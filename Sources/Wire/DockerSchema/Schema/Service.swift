@@ -137,7 +137,7 @@ extension Docker {
         public var TargetPort: UInt16?
         public var PublishedPort: UInt16?
         public var PublishMode: String?
-        /// Not in Docker's API: the host address to bind; nil for all addresses.
+        /// Not in Docker's API: the host address to bind; nil or empty for all addresses.
         public var HostIP: String?
 
         public init(

@@ -56,56 +56,9 @@ extension ClusterModel.ContainerSpec {
         }
     }
 
-    fileprivate func checkHostname(field: String) throws(Failure) {
+    private func checkHostname(field: String) throws(Failure) {
         guard host.sharesHostname, !hostname.isEmpty else { return }
         throw Failure(.invalidArgument, "\(field): conflicting options: hostname and the UTS mode")
-    }
-
-    /// Keeps fields that are newer than the client's API version: it cannot have omitted them on purpose.
-    fileprivate mutating func keepWhatIsNewer(
-        than client: APIVersion, of current: ClusterModel.ContainerSpec, _ asked: Docker.ContainerSpec?
-    ) {
-        if client < APIVersion(major: 1, minor: 44) {
-            if asked?.Privileges?.Seccomp == nil { host.systemCalls = current.host.systemCalls }
-            if asked?.Privileges?.NoNewPrivileges == nil { noNewPrivileges = current.noNewPrivileges }
-        }
-        guard client < APIVersion(major: 1, minor: 45) else { return }
-        for index in mounts.indices {
-            let (source, target) = (mounts[index].source, mounts[index].target)
-            guard let former = current.mounts.first(where: { $0.source == source && $0.target == target }) else {
-                continue
-            }
-            if mounts[index].subpath.isEmpty { mounts[index].subpath = former.subpath }
-            if client < APIVersion(major: 1, minor: 44), mounts[index].recursion == .enabled {
-                mounts[index].recursion = former.recursion
-            }
-        }
-    }
-}
-
-extension ClusterModel.TaskSpec {
-    /// Keeps the host settings and hooks that Docker clients do not know, and therefore omit when they send a spec
-    /// back.
-    ///
-    /// - Parameters:
-    ///   - asked: the spec that the client sent.
-    ///   - client: the client's API version; nil means the newest.
-    /// - Throws: ``Failure`` if a kept setting conflicts with one that was sent.
-    public mutating func keepHost(
-        of current: ClusterModel.TaskSpec, asked: Docker.TaskSpec?, client: APIVersion?
-    ) throws(Failure) {
-        let (former, sent) = (current.container, asked?.ContainerSpec)
-        if sent?.HostConfig == nil {
-            let own = container.host
-            container.host = former.host
-            (container.host.systemCalls, container.host.swappiness) = (own.systemCalls, own.swappiness)
-        }
-        if asked?.Resources?.MemorySwappiness == nil { container.host.swappiness = former.host.swappiness }
-        if sent?.PostStart == nil { container.startHooks = former.startHooks }
-        if sent?.PreStop == nil { container.stopHooks = former.stopHooks }
-        container.keepWhatIsNewer(than: client ?? Docker.apiVersion, of: former, sent)
-        try container.checkHostname(field: "TaskTemplate.ContainerSpec")
-        try checkProcessorTime()
     }
 }
 

@@ -1,0 +1,140 @@
+public import ClusterModel
+public import Primitives
+
+/// The spec that an update asks for: what its client sent, and all fields of the current spec that the client does not
+/// know. Such a client drops them when it reads a spec and sends it back.
+///
+/// A client removes a field that it knows by omitting it. Any client removes any field by sending it empty or `null`.
+public struct SpecUpdate: Sendable {
+    public private(set) var spec: Docker.ServiceSpec
+    /// The paths of the fields that were kept, sorted.
+    public private(set) var kept: [String] = []
+    private let client: SpecClient
+
+    /// - Throws: ``Failure`` with code `invalidArgument` for a network that does not exist.
+    public init(
+        _ body: RequestBody<Docker.ServiceSpec>, from client: SpecClient, current: ServiceSpec,
+        resolving references: References
+    ) throws(Failure) {
+        spec = try body.value.withKeysOfLists(resolving: references)
+        self.client = client
+        let (sent, former) = (try JSONValue(encoding: spec), try JSONValue(encoding: Docker.ServiceSpec(current)))
+        let merged = merge(Sent(value: sent, raw: body.json), former, KnownField.service, at: "")
+        if kept.isEmpty { return }
+        kept.sort()
+        spec = try DockerJSON.decode(Docker.ServiceSpec.self, from: try JSONValue.bytes(of: merged))
+        // A limit of swap is relative to the limit of memory, and ends with it.
+        let resources = body.value.TaskTemplate?.Resources
+        if resources?.SwapBytes == nil, resources?.Limits?.MemoryBytes ?? 0 == 0 {
+            spec.TaskTemplate?.Resources?.SwapBytes = nil
+        }
+    }
+
+    /// Explains an error that the client cannot understand from what it sent.
+    public func explain(_ failure: Failure) -> Failure {
+        guard !kept.isEmpty, failure.code == .invalidArgument else { return failure }
+        return Failure(
+            failure.code,
+            "\(failure.message) (the service keeps \(kept.joined(separator: ", ")), which this client does not know; "
+                + "swarmctl changes them)")
+    }
+
+    /// A part of the request. Decoding makes the case of names uniform, but loses which fields are `null`.
+    private struct Sent {
+        var value: JSONValue?
+        var raw: JSONValue?
+
+        subscript(name: String) -> Sent {
+            let lowercased = name.lowercased()
+            return Sent(value: value?[name], raw: raw?.members.first { $0.key.lowercased() == lowercased }?.value)
+        }
+    }
+
+    /// - Returns: the field's new value; nil if it is absent.
+    private mutating func merge(_ sent: Sent, _ former: JSONValue, _ field: KnownField?, at path: String) -> JSONValue?
+    {
+        guard client.knows(field) else {
+            if sent.value != nil || sent.raw != nil { return sent.value }
+            kept.append(path)
+            return former
+        }
+        switch field?.shape {
+        case .value, nil: return sent.value
+        case .setting(let members): return sent.value == nil ? nil : merge(sent, former, members: members, at: path)
+        case .group(let members): return merge(sent, former, members: members, at: path)
+        case .list(let members, let keys):
+            guard var items = sent.value?.items else { return sent.value }
+            let (raws, formers) = (sent.raw?.items ?? [], former.items ?? [])
+            for (index, other) in SpecUpdate.pairs(items, formers, keys: keys) {
+                let item = Sent(value: items[index], raw: raws.indices.contains(index) ? raws[index] : nil)
+                items[index] = merge(item, formers[other], members: members, at: "\(path)[\(index)]") ?? items[index]
+            }
+            return .array(items)
+        }
+    }
+
+    private mutating func merge(
+        _ sent: Sent, _ former: JSONValue, members: [String: KnownField], at path: String
+    ) -> JSONValue? {
+        var merged = sent.value?.members ?? [:]
+        for (name, value) in former.members {
+            merged[name] = merge(sent[name], value, members[name], at: path.isEmpty ? name : "\(path).\(name)")
+        }
+        return merged.isEmpty ? sent.value : .object(merged)
+    }
+
+    /// Pairs the indexes of the sent items with those of the former items that they continue, each at most once.
+    private static func pairs(_ sent: [JSONValue], _ former: [JSONValue], keys: [[String]]) -> [(Int, Int)] {
+        var found: [(Int, Int)] = []
+        var (open, unpaired) = (Array(sent.indices), Set(former.indices))
+        for key in keys {
+            func values(_ item: JSONValue) -> [JSONValue?] { key.map { item[$0]?.isEmpty == false ? item[$0] : nil } }
+            var candidates = Dictionary(grouping: unpaired.sorted(by: >)) { values(former[$0]) }
+            open.removeAll { index in
+                guard let other = candidates[values(sent[index])]?.popLast() else { return false }
+                found.append((index, other))
+                unpaired.remove(other)
+                return true
+            }
+        }
+        return found
+    }
+}
+
+extension Docker.ServiceSpec {
+    /// Writes the members that identify the items of lists as the daemon's answers do.
+    fileprivate func withKeysOfLists(resolving references: References) throws(Failure) -> Docker.ServiceSpec {
+        var spec = self
+        var networks = TaskTemplate?.Networks?.nonEmpty ?? Networks ?? []
+        for index in networks.indices {
+            guard let target = networks[index].Target?.nonEmpty else { continue }
+            networks[index].Target = try references.network(target).description
+        }
+        spec.Networks = nil
+        spec.TaskTemplate?.Networks = networks.nonEmpty
+        spec.TaskTemplate?.ContainerSpec?.Mounts = TaskTemplate?.ContainerSpec?.Mounts?.map { mount in
+            var mount = mount
+            mount.mountType = mount.mountType?.nonEmpty ?? "volume"
+            return mount
+        }
+        spec.EndpointSpec?.Ports = EndpointSpec?.Ports?.map { port in
+            var port = port
+            port.portProtocol = port.portProtocol?.nonEmpty?.lowercased() ?? PortProtocol.tcp.dockerName
+            return port
+        }
+        return spec
+    }
+}
+
+extension JSONValue {
+    fileprivate init(encoding value: some Encodable) throws(Failure) {
+        self = try DockerJSON.decode(JSONValue.self, from: try JSONValue.bytes(of: value))
+    }
+
+    fileprivate static func bytes(of value: some Encodable) throws(Failure) -> [UInt8] {
+        do { return try DockerJSON.encode(value) } catch { throw Failure(.internal, "writing a spec", cause: error) }
+    }
+
+    fileprivate var members: [String: JSONValue] { if case .object(let members) = self { members } else { [:] } }
+    fileprivate var items: [JSONValue]? { if case .array(let items) = self { items } else { nil } }
+}
