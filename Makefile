@@ -4,8 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
 RELEASE := .build/release
-# Links Swift's libraries statically, so that the programs run on machines without Swift.
-SWIFT_RELEASE := swift build -c release --static-swift-stdlib
+SWIFT_RELEASE := Tests/scripts/build.sh
 SIMULATOR_RELEASE := CORE_ONLY=1 swift build -c release --scratch-path .build/core
 SEEDS ?= 1000
 FIRST ?= 1
@@ -67,7 +66,7 @@ client-deps: test-deps ## Install the third-party programs that `make test-all` 
 	    mv .build/moto.new .build/moto; }
 
 .PHONY: build
-build: ## Build release binaries: swarmd, swarmctl, container-init.
+build: ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf adds line numbers for profiles.
 	@command -v swift >/dev/null || { \
 	    echo "swift is not in PATH: https://swift.org/install/linux/swiftly has Swift 6.3" >&2; exit 1; }
 	@# Check early: the compiler would report this only minutes later.
@@ -121,7 +120,6 @@ test-all: client-deps storage-deps bench-deps build ## Run all tests: also more 
 	@Tests/scripts/storage.sh
 	@Tests/scripts/clone.sh
 	@Tests/scripts/shop.sh $(RELEASE)
-	@for tool in raft-bench control-bench snapshot-bench runtime-bench names-bench overlay-bench; do $(SWIFT_RELEASE) --product $$tool; done
 	@Tests/scripts/benchmarks.sh $(RELEASE)
 	@ROUNDS=1 RUNS=2 Tests/scripts/runtimes.sh
 

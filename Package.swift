@@ -7,6 +7,10 @@ let coreOnly = Context.environment["CORE_ONLY"] == "1"
 // PROGRAMS_ONLY=1 omits tests and tools, so that one `swift build` builds just the three installed programs.
 let programsOnly = Context.environment["PROGRAMS_ONLY"] == "1"
 
+// TESTS=lab declares only the lab's tests, and TESTS=unit only the others, so that one kind runs while the other compiles.
+let testKind = Context.environment["TESTS"]
+precondition([nil, "lab", "unit"].contains(testKind), "TESTS is lab or unit")
+
 // MUTANT=TARGET/NAME enables one deliberate bug (`#if MUTANT_NAME`) for `make simulate-mutants`. Only that target gets
 // the flag, so the others are not rebuilt.
 let mutant = Context.environment["MUTANT"]?.split(separator: "/").map(String.init) ?? []
@@ -22,6 +26,35 @@ let language: [SwiftSetting] = [
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=optimize-hop-to-executor"]),
 ]
 let settings = language + [.treatAllWarnings(as: .error)]
+
+/// How a release build optimizes a target. Optimization is most of a compilation's time.
+enum Optimization: String {
+    case speed = "-O"
+    /// For code that mostly waits for the kernel or the network.
+    case size = "-Osize"
+    /// For tests, and for code that runs once per command. It must not loop over the bytes of a stream.
+    case none = "-Onone"
+
+    /// Tests link the same objects as the programs, so a release build exports internal declarations, too.
+    var setting: SwiftSetting { .unsafeFlags([rawValue, "-enable-testing"], .when(configuration: .release)) }
+}
+
+/// How a program links Swift's libraries. The tests need the shared ones, so this is no option of the whole build.
+enum Linking {
+    case shared
+    /// Runs on machines without Swift. No test target may depend on such a program: it would inherit the flag.
+    case staticSwift
+    /// Needs no library at all.
+    case staticExecutable
+
+    var flags: [String] {
+        switch self {
+        case .shared: []
+        case .staticSwift: ["-static-stdlib"]
+        case .staticExecutable: ["-static-executable"]
+        }
+    }
+}
 
 /// The folders of Sources, with their targets. A folder depends only on those above it: `Tests/scripts/layers.sh` checks that.
 let subjects: KeyValuePairs<String, [String]> = [
@@ -55,23 +88,23 @@ func folder(of target: String) -> String {
     return "Sources/\(subject.key)/\(target)"
 }
 
-func module(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
+func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: Optimization = .speed) -> Target {
     .target(
         name: name, dependencies: dependencies, path: folder(of: name),
-        swiftSettings: mutant.first == name ? language + [.define("MUTANT_" + mutant[1])] : settings)
+        swiftSettings: (mutant.first == name ? language + [.define("MUTANT_" + mutant[1])] : settings) + [goal.setting])
 }
 
-func program(_ name: String, _ dependencies: [Target.Dependency], static isStatic: Bool = false) -> Target {
+func program(_ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared) -> Target {
     .executableTarget(
         name: name, dependencies: dependencies, path: folder(of: name),
-        swiftSettings: settings + (isStatic ? [.unsafeFlags(["-static-executable"])] : []),
-        linkerSettings: isStatic ? [.unsafeFlags(["-static-executable"])] : [])
+        swiftSettings: settings + (linking == .shared ? [] : [.unsafeFlags(linking.flags)]),
+        linkerSettings: linking == .shared ? [] : [.unsafeFlags(linking.flags)])
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency] = [], resources: [Resource] = []) -> Target {
     .testTarget(
         name: name + "Tests", dependencies: [.byName(name: name)] + dependencies, resources: resources,
-        swiftSettings: settings)
+        swiftSettings: settings + [Optimization.none.setting])
 }
 
 func systemLibrary(_ name: String, pkgConfig: String, providers: [SystemPackageProvider]) -> Target {
@@ -91,7 +124,7 @@ let grpcTransport = product("GRPCNIOTransportHTTP2Posix", of: "grpc-swift-nio-tr
 let hashTrees = product("HashTreeCollections", of: "swift-collections")
 let heaps = product("HeapModule", of: "swift-collections")
 let httpTypes = product("HTTPTypes", of: "swift-http-types")
-let hummingbird = product("Hummingbird", of: "hummingbird")
+let hummingbird = product("HummingbirdCore", of: "hummingbird")
 let hummingbirdTLS = product("HummingbirdTLS", of: "hummingbird")
 let logging = product("Logging", of: "swift-log")
 let nioCore = product("NIOCore", of: "swift-nio")
@@ -113,7 +146,7 @@ let core: [Target] = [
     tests("Primitives"),
     module("Dockerfile", ["Primitives"]),
     module("ClusterModel", ["Primitives"]),
-    module("TestSupport", ["Primitives", "ClusterModel"]),
+    module("TestSupport", ["Primitives", "ClusterModel"], for: .none),
     tests("ClusterModel", ["Primitives", "TestSupport"]),
     tests("Dockerfile", ["Primitives", "TestSupport"]),
     module("Consensus", ["Primitives"]),
@@ -144,7 +177,7 @@ let core: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "ManagerCore", "AgentCore", heaps,
         ]),
-    program("simulator", ["Simulation"]),
+    program("simulator", ["Primitives", "Simulation"]),
     tests(
         "Simulation", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "simulator"],
         resources: [.copy("testdata"), .copy("mutants.sh")]),
@@ -154,7 +187,7 @@ let core: [Target] = [
     tests("NameService", ["Primitives", "TestSupport"]),
     module("ImageContents", ["Primitives"]),
     tests("ImageContents", ["Primitives"]),
-    module("HostCheck", ["Primitives"]),
+    module("HostCheck", ["Primitives"], for: .size),
     tests("HostCheck", ["Primitives"]),
 ]
 
@@ -194,7 +227,7 @@ let drivers: [Target] = [
         [
             "Primitives", "LinuxSystem", "ConnectionFaults", "LaunchProtocol", "ContainerRuntime", "Dockerfile",
             "ImageStore", "ContainerFiles", asyncHTTPClient, logging, nioCore, nioHTTP1,
-        ]),
+        ], for: .size),
     tests(
         "ImageBuild",
         [
@@ -204,7 +237,7 @@ let drivers: [Target] = [
     module("DockerSchema", ["Primitives", "ClusterModel"]),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
-    module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"]),
+    module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
     tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
     systemLibrary("CNftables", pkgConfig: "libnftables", providers: [.apt(["libnftables-dev"])]),
     // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
@@ -242,9 +275,9 @@ let drivers: [Target] = [
         [
             "Primitives", "ClusterModel", "LinuxSystem", asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, x509,
             asn1, crypto,
-        ]),
+        ], for: .size),
     tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
-    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", yams]),
+    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", yams], for: .none),
     tests("Compose", ["Primitives", "ClusterModel"]),
     module(
         "EngineAPI",
@@ -252,13 +285,13 @@ let drivers: [Target] = [
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
             "DockerSchema", crypto, hummingbird, hummingbirdTLS, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
             logging,
-        ]),
+        ], for: .size),
     module(
         "BuildKitAPI",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Dockerfile", "DockerSchema", "ImageStore",
             "EngineAPI", protobuf, grpc, grpcProtobuf, grpcTransport, nioCore, nioPosix,
-        ]),
+        ], for: .size),
     tests(
         "BuildKitAPI",
         [
@@ -271,7 +304,7 @@ let drivers: [Target] = [
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Dockerfile", "DockerSchema", "EngineAPI",
             crypto, nioCore, logging,
         ],
-        path: "Tests/EngineFakes", swiftSettings: settings),
+        path: "Tests/EngineFakes", swiftSettings: settings + [Optimization.none.setting]),
     tests("DockerSchema", ["Primitives", "ClusterModel", "TestSupport"]),
     tests(
         "EngineAPI",
@@ -303,7 +336,7 @@ let shells: [Target] = [
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
             "ConnectionFaults", "CArchive", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix, nioSSL,
             asyncHTTPClient, nioHTTP1,
-        ]),
+        ], for: .size),
     tests(
         "WorkerNode",
         [
@@ -323,13 +356,13 @@ let shells: [Target] = [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
             nioWebSocket,
-        ]),
-    program("swarmctl", ["SwarmCommands"]),
+        ], for: .none),
+    program("swarmctl", ["SwarmCommands"], linking: .staticSwift),
     tests(
         "SwarmCommands",
         [
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
-            "DashboardPage", "EngineAPI", "EngineFakes", "swarmctl", argumentParser, nioHTTP1,
+            "DashboardPage", "EngineAPI", "EngineFakes", argumentParser, nioHTTP1,
         ]),
     module(
         "NodeDaemon",
@@ -339,7 +372,7 @@ let shells: [Target] = [
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
             "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", grpc, logging, nioCore, nioPosix,
             x509,
-        ]),
+        ], for: .size),
     tests(
         "NodeDaemon",
         [
@@ -351,10 +384,9 @@ let shells: [Target] = [
         "swarmd",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ClusterWire", "EngineAPI", "NodeNetwork", "NodeDaemon",
-            logging,
-            argumentParser,
-        ]),
-    program("container-init", ["ContainerInit"], static: true),
+            logging, argumentParser,
+        ], linking: .staticSwift),
+    program("container-init", ["ContainerInit"], linking: .staticExecutable),
     program(
         "snapshot-bench",
         [
@@ -371,14 +403,9 @@ let shells: [Target] = [
     program("raft-bench", [argumentParser, nioCore, nioHPACK, nioPosix, nioSSL]),
 ]
 
-let labTests: [Target] = [
-    // Black-box tests of the built programs. They use no module except for the simulator's checkers.
-    // The benchmark programs are listed so that every test build compiles them.
-    .testTarget(
-        name: "LabTests",
-        dependencies: ["Simulation", "raft-bench", "control-bench", "snapshot-bench", "runtime-bench", "names-bench"],
-        swiftSettings: settings)
-]
+// Black-box tests of the built programs. They use no module except for the simulator's checkers.
+let labTests = Target.testTarget(
+    name: "LabTests", dependencies: ["Simulation"], swiftSettings: settings + [Optimization.none.setting])
 
 let coreDependencies: [Package.Dependency] = [
     .package(url: "https://github.com/apple/swift-collections", exact: "1.6.0")
@@ -404,7 +431,9 @@ let shellDependencies: [Package.Dependency] = [
     .package(url: "https://github.com/jpsim/Yams", exact: "6.2.2"),
 ]
 
-let targets = coreOnly ? core : core + drivers + shells + labTests
+let targets = (coreOnly ? core : core + drivers + shells + [labTests]).filter { target in
+    !target.isTest || testKind == nil || (testKind == "lab") == (target.name == labTests.name)
+}
 let programs = targets.filter { target in
     guard let path = target.path else { return false }
     return target.type == .plugin || path.hasPrefix("Sources/") && !path.hasPrefix("Sources/Tools/")

@@ -2,10 +2,12 @@ import Foundation
 import Simulation
 import Testing
 
-/// `SEED=n` runs one seed, `SEEDS=n` the first n. The fault phase is short, because test builds are not optimized.
+/// `SEED=n` runs one seed, `SEEDS=n` the first n. The fault phase is short, because `make test-core` is not optimized.
 @Suite struct SimulationTests {
     private static let environment = ProcessInfo.processInfo.environment
     private static let faultSeconds = 3
+    /// With fewer seeds, one of the rare events may not happen.
+    private static let leastSeeds = 24
 
     private static var seeds: [UInt64] {
         if let seed = environment["SEED"].flatMap(UInt64.init) { return [seed] }
@@ -27,14 +29,15 @@ import Testing
     @Test func clustersKeepTheirInvariantsUnderFaults() {
         var coverage = Coverage()
         for seed in Self.seeds { coverage += run(seed, faultSeconds: Self.faultSeconds).coverage }
-        guard Self.seeds.count >= 100 else { return }
+        if Self.environment["SEED"] != nil { return }
+        #expect(Self.seeds.count >= Self.leastSeeds, "SEEDS must be at least \(Self.leastSeeds); SEED=n runs one")
         // A simulation in which nothing happens proves nothing.
         #expect(coverage[.writeAcknowledged] > 5 * Self.seeds.count)
         #expect(coverage[.leaderElected] > Self.seeds.count)
         #expect(coverage[.readByLease] > Self.seeds.count)
         #expect(coverage[.tornWrite] > 0)
-        #expect(coverage[.containerStarted] > 20)
-        #expect(coverage[.nodeRetired] > 10)
+        #expect(coverage[.containerStarted] > Self.seeds.count / 5)
+        #expect(coverage[.nodeRetired] > Self.seeds.count / 10)
         #expect(coverage[.managersSwapped] > 0)
         #expect(coverage[.clusterConverged] == Self.seeds.count)
     }

@@ -1,4 +1,5 @@
 import Foundation
+import Primitives
 import Testing
 
 /// Runs the `simulator` executable as a user would.
@@ -8,6 +9,7 @@ enum SimulatorProgram {
         process.executableURL = try #require(Bundle.main.executableURL).deletingLastPathComponent()
             .appendingPathComponent("simulator")
         process.arguments = arguments
+        process.environment = [Invariants.variable: "1"]
         let output = Pipe()
         process.standardOutput = output
         try process.run()

@@ -1,20 +1,32 @@
 #!/bin/bash
-# Builds the tests, and links them into .build/test together with the programs of the last `make build`.
+# build-tests.sh lab|unit|unoptimized: builds these tests as .build/test/KIND.xctest, next to the programs that they start.
 #
-# Whole-module builds without optimization are the fastest. DEBUG is off, because it makes ArgumentParser validate a
-# command's options for seconds on each call. XCTest is off, because finding its tests needs an index of all sources.
-# Only this product is built: `--build-tests` would also compile the protobuf compiler, which takes longer than all the
-# rest.
+# `lab` and `unit` link the objects of `make build`. `unoptimized` has all tests in a tree of its own, which is faster to
+# rebuild after a change; it starts the programs of the last `make build`. Whole-module builds without optimization are
+# the fastest. DEBUG is off, because it makes ArgumentParser validate a command's options for seconds on each call.
+# Only one product is built: `--build-tests` would also compile the protobuf compiler.
 set -eu
 cd "$(dirname "$0")/../.."
-swift build -c release --scratch-path .build/unoptimized --disable-xctest -debug-info-format none -Xswiftc -Onone \
-    -Xswiftc -enable-testing -Xswiftc -assert-config -Xswiftc Debug -Xcc -O0 --product swarmPackageTests
+kind=${1:?lab, unit or unoptimized}
+tree=.build/release
+if [ "$kind" = unoptimized ]; then
+    tree=.build/unoptimized/release
+    Tests/scripts/build.sh --scratch-path .build/unoptimized -Xswiftc -Onone -Xswiftc -assert-config -Xswiftc Debug \
+        -Xcc -O0 --product swarmPackageTests
+else
+    TESTS=$kind Tests/scripts/build.sh --product swarmPackageTests
+    # The benchmarks, which no test depends on.
+    [ "$kind" = lab ] || TESTS=$kind Tests/scripts/build.sh
+fi
+
 mkdir -p .build/test
-ln -f .build/unoptimized/release/{swarmPackageTests.xctest,simulator,network-node,overlay-bench} .build/test/
+# A copy, because all kinds are linked to one file.
+cp --remove-destination $tree/swarmPackageTests.xctest ".build/test/$kind.xctest"
+[ "$kind" = lab ] || ln -f $tree/{simulator,network-node,overlay-bench} .build/test/
 for program in swarmd swarmctl container-init; do
-    if [ -e .build/release/$program ]; then
-        ln -f .build/release/$program .build/test/
-    else
+    if [ ! -e .build/release/$program ]; then
         echo "tests that start $program need: make build" >&2
+    elif [ ! .build/release/$program -ef .build/test/$program ]; then
+        ln -f .build/release/$program .build/test/
     fi
 done

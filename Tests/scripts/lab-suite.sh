@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 suite=$1
 budget=${2:-$(awk -v name="$1" '$1 == name { print $2 }' Tests/scripts/lab-budgets)}
 work=.build/test-run
-bundle=${PROGRAMS:-.build/test}/swarmPackageTests.xctest
+bundle=${PROGRAMS:-.build/test}/lab.xctest
 mkdir -p $work
 start=$SECONDS
 # Run the bundle directly, because `swift test` would block the other suites.

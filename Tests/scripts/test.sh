@@ -1,8 +1,7 @@
 #!/bin/bash
-# test.sh [all]: runs the unit and simulation tests, then (as root) the lab tests, in namespaces that each end with one
-# process, then the runtime tests on cgroup v2 in a virtual machine. The tests are built without optimization, but start
-# the release programs of `make build`, which users get. `all` simulates more clusters, and adds the lab suites that
-# `lab-budgets` reserves for it.
+# test.sh [all]: runs the lab's tests (as root), in namespaces that each end with one process, while the other tests
+# compile. Then runs the unit and simulation tests, and the runtime tests on cgroup v2 in a virtual machine. All tests use
+# the optimized code of `make build`, which users get. `all` adds the lab suites that `lab-budgets` reserves for it.
 # Prints each step's duration and its budget, which assumes two cores. The last line is "N passed, N failed";
 # skipped tests are in neither number.
 set -u
@@ -14,8 +13,7 @@ export PROGRAMS=.build/test
 # Number of lab suites run in parallel: each has its own cluster and mostly waits.
 lanes=${LAB_LANES:-3}
 runs=${1:-each}
-# Simulate few clusters here; `all` and `make simulate` run more.
-[ "$runs" = all ] || export SEEDS=${SEEDS:-24}
+[ "$runs" != all ] || export SEEDS=${SEEDS:-400}
 mkdir -p "$work"
 rm -rf "$work"/* .build/lab-logs
 passed=0
@@ -60,54 +58,29 @@ root=
 [ "$(id -u)" = 0 ] && root=yes
 [ -n "$root" ] && $here/host-state.sh >"$work/before"
 
-start=$SECONDS
-$here/build-tests.sh >"$work/build.log" 2>&1 || {
-    grep -E "error:" "$work/build.log" | sort -u | head -40
-    tail -n 20 "$work/build.log"
-    echo "0 passed, 1 failed"
+build() { # build lab|unit [COMMAND...]: KIND-build.result gets "SECONDS STATUS"
+    local kind=$1 start=$SECONDS status
+    shift
+    "$@" $here/build-tests.sh "$kind" >"$work/$kind-build.log" 2>&1
+    status=$?
+    echo "$((SECONDS - start)) $status" >"$work/$kind-build.result"
+}
+
+report_build() { # report_build lab|unit BUDGET_SECONDS: ends the run if the build has failed
+    local seconds status
+    read -r seconds status <"$work/$1-build.result"
+    took "build of the $1 tests" "$seconds" "$2"
+    [ "$status" != 0 ] || return 0
+    grep -E "error:" "$work/$1-build.log" | sort -u | head -40
+    tail -n 20 "$work/$1-build.log"
+    echo "$passed passed, $((failed + 1)) failed"
     exit 1
 }
-took "build" $((SECONDS - start)) 1200
 
-run() { # run NAME BUDGET_SECONDS OPTION...: runs tests that need no lab; NAME.result gets "SECONDS STATUS"
-    local name=$1 budget=$2 start=$SECONDS
-    shift 2
-    timeout --signal KILL $((4 * budget)) $PROGRAMS/swarmPackageTests.xctest --testing-library swift-testing "$@" \
-        --xunit-output "$work/$name.xml" >"$work/$name.log" 2>&1
-    echo "$((SECONDS - start)) $?" >"$work/$name.result"
-}
-
-report() { # report NAME BUDGET_SECONDS
-    local name=$1 seconds status before=$failed
-    read -r seconds status <"$work/$name.result"
-    problems "$work/$name.log"
-    [ "$status" != 137 ] || unfinished "$work/$name.log"
-    count "$work/$name.xml" "$name"
-    [ "$status" = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
-    took "$name" "$seconds" "$2"
-}
-
-# Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
-# separate process.
-waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
-# Parallel tests all start at once, and one that awaits resumes only after those that compute meanwhile. That can take
-# longer than the product's timeouts, so the tests of modules with async tests run one after the other.
-awaiting=$(grep -rlE 'func .*\basync\b' Tests/*Tests | cut -d / -f 2 | sort -u | grep -vE '^(Lab|Simulation)Tests$')
-run "namespaces" 150 --filter "$waiting" &
-run "unit" 120 --skip LabTests --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
-wait
-for name in "unit 120" "namespaces 150"; do report $name; done
-in_turn() { run "$1" "$2" --no-parallel --filter "^$1\." --skip "$waiting"; }
-# The commands' tests take as long as the others together.
-others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
-in_turn SwarmCommandsTests 300 &
-for module in $others; do in_turn "$module" 100; done
-wait
-report SwarmCommandsTests 300
-for module in $others; do report "$module" 100; done
-# Run the simulations alone: they occupy all threads for so long that other tests would time out.
-run "simulation" 100 --filter SimulationTests
-report "simulation" 100
+build lab
+report_build lab 150
+# The compiler gets only the processor time and the disk that the lab leaves unused.
+build unit chrt --idle 0 ionice --class idle &
 
 # "SUITE BUDGET LAB", those with the largest budget first; one that is not in the list has 100 s.
 suites() {
@@ -153,6 +126,49 @@ if [ -n "$root" ]; then
 else
     echo "skipped: the lab's tests need root"
 fi
+
+wait
+report_build unit 1200
+
+run() { # run NAME BUDGET_SECONDS OPTION...: runs tests that need no lab; NAME.result gets "SECONDS STATUS"
+    local name=$1 budget=$2 start=$SECONDS
+    shift 2
+    timeout --signal KILL $((4 * budget)) $PROGRAMS/unit.xctest --testing-library swift-testing "$@" \
+        --xunit-output "$work/$name.xml" >"$work/$name.log" 2>&1
+    echo "$((SECONDS - start)) $?" >"$work/$name.result"
+}
+
+report() { # report NAME BUDGET_SECONDS
+    local name=$1 seconds status before=$failed
+    read -r seconds status <"$work/$name.result"
+    problems "$work/$name.log"
+    [ "$status" != 137 ] || unfinished "$work/$name.log"
+    count "$work/$name.xml" "$name"
+    [ "$status" = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
+    took "$name" "$seconds" "$2"
+}
+
+# Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
+# separate process.
+waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
+# Parallel tests all start at once, and one that awaits resumes only after those that compute meanwhile. That can take
+# longer than the product's timeouts, so the tests of modules with async tests run one after the other.
+awaiting=$(grep -rlE 'func .*\basync\b' Tests/*Tests | cut -d / -f 2 | sort -u | grep -vE '^(Lab|Simulation)Tests$')
+run "namespaces" 150 --filter "$waiting" &
+run "unit" 120 --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
+wait
+for name in "unit 120" "namespaces 150"; do report $name; done
+in_turn() { run "$1" "$2" --no-parallel --filter "^$1\." --skip "$waiting"; }
+# The commands' tests take as long as the others together.
+others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
+in_turn SwarmCommandsTests 300 &
+for module in $others; do in_turn "$module" 100; done
+wait
+report SwarmCommandsTests 300
+for module in $others; do report "$module" 100; done
+# Run the simulations alone: they occupy all threads for so long that other tests would time out.
+run "simulation" 100 --filter SimulationTests
+report "simulation" 100
 
 if [ "$(uname -m)" = x86_64 ] && command -v qemu-system-x86_64 >/dev/null; then
     start=$SECONDS

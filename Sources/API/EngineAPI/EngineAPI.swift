@@ -2,7 +2,7 @@ public import ClusterModel
 public import ClusterState
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 

@@ -1,11 +1,12 @@
 import DockerSchema
 import HTTPTypes
-import Hummingbird
 import HummingbirdCore
 import HummingbirdTLS
 public import LinuxSystem
 public import Logging
 import NIOCore
+import NIOHTTP1
+import NIOPosix
 import Primitives
 
 /// Serves ``EngineAPI`` on a unix socket, and optionally over TLS.
@@ -44,19 +45,16 @@ public struct EngineServer: Sendable {
 
     /// Serves until the task is cancelled, or a listener fails.
     public func run() async throws {
-        let responder = EngineResponder(api: api, scope: scope)
-        let local = LocalListener(
-            socket: socket,
-            connections: EngineChannel(
-                base: HTTP1Channel(responder: responder.answering(logger)), api: api, scope: scope),
-            logger: logger, onListening: onListening)
+        let responder = EngineResponder(api: api, scope: scope, logger: logger)
+        let connections = EngineChannel(
+            base: HTTP1Channel(responder: api.writing(responder.respond)), api: api, scope: scope)
+        let local = LocalListener(socket: socket, connections: connections, logger: logger, onListening: onListening)
         guard let secure else { return try await local.run() }
-        let connections = HTTPServerBuilder { EngineChannel(base: HTTP1Channel(responder: $0), api: api, scope: scope) }
-        let remote = Application(
-            responder: responder, server: try .tls(connections, tlsConfiguration: secure.configuration),
-            configuration: ApplicationConfiguration(address: .hostname(secure.host, port: secure.port)),
+        let remote = Server(
+            childChannelSetup: try TLSChannel(connections, tlsConfiguration: secure.configuration),
+            configuration: ServerConfiguration(address: .hostname(secure.host, port: secure.port)),
             onServerRunning: { [logger] _ in logger.info("the API answers at tcp://\(secure.host):\(secure.port)") },
-            logger: logger)
+            eventLoopGroup: MultiThreadedEventLoopGroup.singleton, logger: logger)
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await local.run() }
             group.addTask { try await remote.run() }
@@ -67,11 +65,12 @@ public struct EngineServer: Sendable {
 }
 
 /// Routes requests, and converts errors to Docker's error body.
-struct EngineResponder: HTTPResponder {
+struct EngineResponder: Sendable {
     let api: EngineAPI
     let scope: EngineServer.Scope
+    let logger: Logger
 
-    func respond(to request: Request, context: EngineContext) async throws -> Response {
+    func respond(to request: Request, on eventLoop: any EventLoop) async -> Response {
         var response: Response
         var path: [String]?
         let begun = Clock.now
@@ -84,11 +83,11 @@ struct EngineResponder: HTTPResponder {
             let route = try Route(method: request.method, path: target.path)
             path = target.path
             response = try await api.answer(
-                route, Exchange(request: request, target: target, eventLoop: context.eventLoop))
+                route, Exchange(request: request, target: target, eventLoop: eventLoop))
         } catch {
             response = (error as? RegistryErrorResponse)?.response ?? BriefAnswer(failure: error).response
             if response.status.code >= 500 {
-                context.logger.warning("\(request.method) \(request.head.path ?? ""): \(error)")
+                logger.warning("\(request.method) \(request.head.path ?? ""): \(error)")
             }
         }
         api.requests.route(request.method, path).note(status: response.status.code, after: Clock.now - begun)
@@ -96,7 +95,7 @@ struct EngineResponder: HTTPResponder {
         // Close the connection after each response. The manager forwards this header to its client, whose next request
         // may be for another node.
         if scope == .containers { response.headers[.connection] = "close" }
-        return request.method == .head ? response.createHeadResponse() : response
+        return response
     }
 }
 
@@ -118,6 +117,23 @@ private struct EngineChannel: ServerChildChannel {
 }
 
 extension EngineAPI {
+    /// Writes the responses of `respond` with a date, and without a body for `HEAD`.
+    func writing(
+        _ respond: @escaping @Sendable (Request, any EventLoop) async -> Response
+    ) -> HTTPChannelHandler.Responder {
+        { [cluster] request, writer, channel in
+            var response = await respond(request, channel.eventLoop)
+            if request.method == .head { response = response.createHeadResponse() }
+            response.headers[.date] = cluster.now().httpDate
+            do {
+                try await writer.write(response: response.head, body: response.body)
+            } catch is HTTPParserError {
+                // Rethrowing the parser error would send a second response.
+                throw ChannelError.inputClosed
+            }
+        }
+    }
+
     func answer(_ route: Route, _ exchange: Exchange) async throws -> Response {
         switch route {
         case .brief(let brief): try await answer(brief, try await exchange.wholeBody()).response

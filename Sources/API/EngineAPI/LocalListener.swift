@@ -1,10 +1,7 @@
-import HTTPTypes
-import Hummingbird
 import HummingbirdCore
 import LinuxSystem
 import Logging
 import NIOCore
-import NIOHTTP1
 import Primitives
 
 /// Serves an already bound socket. Hummingbird's own server would recreate the socket file.
@@ -29,23 +26,6 @@ struct LocalListener<ChildChannel: ServerChildChannel>: Sendable {
             group.addTask { [onListening] in await onListening() }
             try await listener.run()
             group.cancelAll()
-        }
-    }
-}
-
-extension EngineResponder {
-    /// Wraps the responder as Hummingbird's `Application` would.
-    func answering(_ logger: Logger) -> HTTPChannelHandler.Responder {
-        { [self] request, writer, channel in
-            let context = EngineContext(source: ApplicationRequestContextSource(channel: channel, logger: logger))
-            var response = try await respond(to: request, context: context)
-            response.headers[.date] = api.cluster.now().httpDate
-            do {
-                try await writer.write(response: response.head, body: response.body)
-            } catch is HTTPParserError {
-                // Rethrowing the parser error would send a second response.
-                throw ChannelError.inputClosed
-            }
         }
     }
 }

@@ -161,7 +161,7 @@ extension ClusterTables {
     public mutating func apply(_ transaction: Transaction, at index: UInt64) -> Result<
         [StateChange], TransactionRefusal
     > {
-        assert(index > self.index, "entry \(index) is applied to a state that has \(self.index)")
+        invariant(index > self.index, "entry \(index) is applied to a state that has \(self.index)")
         defer { taskIndexes.assertSound(for: tasks, at: index) }
         for feature in transaction.features(above: format) { format = max(format, feature.format) }
         // A single change needs no copy for rollback: only the conflict check refuses it after modifying the state.
@@ -175,7 +175,7 @@ extension ClusterTables {
             for change in transaction.changes {
                 if let attempt = transaction.earlierAttempt, attempt < lastRemoval { try requireNew(change) }
                 guard let change = try apply(change, time: transaction.time, index: index) else { continue }
-                assert(isSound(behind: change), "the state contradicts itself behind \(change)")
+                invariant(isSound(behind: change), "the state contradicts itself behind \(change)")
                 changes.append(change)
             }
             if transaction.refusesConflicts { try refuseConflicts(of: changes) }
@@ -217,7 +217,7 @@ extension ClusterTables {
 
     /// Advances the index past an entry without a transaction.
     public mutating func skip(to index: UInt64) {
-        assert(index >= self.index, "a state that has \(self.index) goes back to \(index)")
+        invariant(index >= self.index, "a state that has \(self.index) goes back to \(index)")
         self.index = index
     }
 

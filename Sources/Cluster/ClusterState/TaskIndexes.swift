@@ -138,12 +138,12 @@ struct TaskIndexes: Sendable {
 }
 
 extension TaskIndexes {
-    /// Called after every transaction. Checks only if assertions are enabled, and only occasionally if there are many
+    /// Called after every transaction. Checks only if invariants are checked, and only occasionally if there are many
     /// tasks.
     ///
     /// - Parameter index: the transaction's raft index.
     func assertSound(for tasks: Table<TaskTag, ClusterTask>, at index: UInt64) {
-        assert(
+        invariant(
             !index.isMultiple(of: UInt64(tasks.count / StateLimits.inspectedTasks + 1))
                 || contradiction(to: tasks) == nil,
             "the indexes of tasks contradict the tasks: \(contradiction(to: tasks) ?? "")")

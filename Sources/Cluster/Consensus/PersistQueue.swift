@@ -1,3 +1,5 @@
+import Primitives
+
 /// The writes that storage has not completed, and the messages that wait for them.
 struct PersistQueue {
     struct Ticket {
@@ -71,11 +73,11 @@ struct PersistQueue {
 }
 
 extension PersistQueue {
-    /// Called after every event. Checks only if assertions are enabled.
+    /// Called after every event. Checks only if invariants are checked.
     ///
     /// - Parameter offered: the last index handed to storage.
     func assertSound(offered: LogIndex) {
-        assert(
+        invariant(
             contradiction(offered: offered) == nil,
             "the queue of writes contradicts itself: \(contradiction(offered: offered) ?? "")")
     }

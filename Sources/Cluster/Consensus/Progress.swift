@@ -1,3 +1,5 @@
+import Primitives
+
 /// The leader's replication state for one member.
 struct Progress: Hashable {
     enum State: Hashable {
@@ -43,11 +45,12 @@ struct Progress: Hashable {
     }
 
     private func assertSound() {
-        assert(match < next, "member \(id) has \(match), and \(next) is sent next")
-        assert(
+        invariant(match < next, "member \(id) has \(match), and \(next) is sent next")
+        invariant(
             inflights.isWithin(match: match, next: next) && (inflights.count == 0 || state == .replicate),
             "appends to member \(id) (\(state)) are under way that it has, or that were never sent")
-        assert(!isProbePaused || state == .probe, "member \(id) is not probed (\(state)), and no probe is waited for")
+        invariant(
+            !isProbePaused || state == .probe, "member \(id) is not probed (\(state)), and no probe is waited for")
     }
 
     /// Advances the leader's progress for its own log, which is not sent to it.

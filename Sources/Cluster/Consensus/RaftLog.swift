@@ -1,3 +1,5 @@
+import Primitives
+
 /// The in-memory log since the last compaction, with its durable, committed and applied indexes.
 struct RaftLog {
     /// The last index that is not in `entries`, and its term.
@@ -241,9 +243,9 @@ extension RaftLog {
 // MARK: Invariants
 
 extension RaftLog {
-    /// Called after every event. Checks only if assertions are enabled, and only occasionally if the log is long.
+    /// Called after every event. Checks only if invariants are checked, and only occasionally if the log is long.
     func assertSound() {
-        assert(!isInspected || contradiction == nil, "the log contradicts itself: \(contradiction ?? "")")
+        invariant(!isInspected || contradiction == nil, "the log contradicts itself: \(contradiction ?? "")")
     }
 
     private var isInspected: Bool {

@@ -125,7 +125,7 @@ extension RaftNode {
 
     /// Cannot throw: the leader's commit index never exceeds its own log.
     private mutating func commitWhatIsReached() {
-        do { try advanceCommit() } catch { assertionFailure(error.description) }
+        do { try advanceCommit() } catch { invariant(false, error.description) }
     }
 
     /// Drops entries through `index`, at most through the snapshot's index. `snapshot` must be durable and not ahead of

@@ -92,6 +92,7 @@ struct Swarmd: AsyncParsableCommand {
     private static let blocksKept = 200
 
     static func main() async {
+        CurrentProcess.configureInvariants()
         NetworkProgram.runIfAsked()
         CurrentProcess.restart(keepingBlocks: blocksKept)
         await main(nil)
@@ -106,6 +107,9 @@ struct Swarmd: AsyncParsableCommand {
             throw ValidationError("\"\(logLevel)\" is not a log level")
         }
         log.logLevel = level
+        if Invariants.areChecked {
+            log.notice("\(Invariants.variable) is set: swarmd is slower, and ends at a violation")
+        }
         do {
             // Each container needs four file descriptors, and each external DNS lookup briefly needs one.
             do throws(Errno) {

@@ -216,9 +216,9 @@ extension ReferenceIndex {
 }
 
 extension ReferenceIndex {
-    /// Called after every change. Checks only if assertions are enabled.
+    /// Called after every change. Checks only if invariants are checked.
     func assertSound() {
-        assert(contradiction == nil, "the index of images contradicts itself: \(contradiction ?? "")")
+        invariant(contradiction == nil, "the index of images contradicts itself: \(contradiction ?? "")")
     }
 
     /// Describes an inconsistency among images and names; nil if there is none.

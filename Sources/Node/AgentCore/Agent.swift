@@ -590,8 +590,10 @@ extension Agent {
 }
 
 extension Agent {
-    /// Checks the invariants after every event. Does nothing when assertions are disabled.
-    public func assertSound() { assert(contradiction == nil, "the agent contradicts itself: \(contradiction ?? "")") }
+    /// Checks the invariants after every event. Does nothing unless ``Invariants`` are checked.
+    public func assertSound() {
+        invariant(contradiction == nil, "the agent contradicts itself: \(contradiction ?? "")")
+    }
 
     /// Describes a violated invariant of the tasks and their monitors; nil if all hold.
     var contradiction: String? {

@@ -31,6 +31,7 @@ struct ControlBench: AsyncParsableCommand {
     }
 
     func run() async throws {
+        CurrentProcess.configureInvariants()
         CurrentProcess.tuneHeaps(4, trimBytes: 8 << 20, mappedBytes: 4 << 20)
         // Each node needs a connection.
         try CurrentProcess.raiseOpenFiles()

@@ -1,4 +1,5 @@
 import Glibc
+import Primitives
 import Simulation
 
 /// Exit codes from sysexits.h. Those for seed and campaign results are in ``CampaignReport``.
@@ -24,6 +25,8 @@ func runOne(_ seed: UInt64, faultSeconds: Int?, isTraced: Bool) -> Int32 {
         return CampaignReport.Failure.liveness.rawValue
     }
 }
+
+Invariants.configure(getenv(Invariants.variable).map { String(cString: $0) })
 
 do throws(UsageError) {
     switch try Request(Array(CommandLine.arguments.dropFirst())) {

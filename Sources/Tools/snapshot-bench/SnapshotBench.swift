@@ -28,8 +28,11 @@ struct SnapshotBench: ParsableCommand {
             guard tasks > 0 else { throw ValidationError("--tasks must be above 0") }
         }
 
-        /// Tunes the allocator like swarmd, so that chunk-sized blocks stay on the heap.
-        func prepare() { CurrentProcess.tuneHeaps(4, trimBytes: 8 << 20, mappedBytes: 4 << 20) }
+        /// Sets the process up like swarmd, so that chunk-sized blocks stay on the heap.
+        func prepare() {
+            CurrentProcess.configureInvariants()
+            CurrentProcess.tuneHeaps(4, trimBytes: 8 << 20, mappedBytes: 4 << 20)
+        }
 
         /// - Throws: ``Failure`` naming the folder.
         func files() throws -> PosixLogFiles { try PosixLogFiles(folder: folder) }

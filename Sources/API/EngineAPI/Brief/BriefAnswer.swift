@@ -1,7 +1,7 @@
 import ClusterModel
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 

@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 extension ClusterModel.Network: ObjectKind {

@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Orchestration
 import Primitives
 

@@ -1,7 +1,7 @@
 import ClusterState
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 

@@ -1,6 +1,6 @@
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// Operations on existing containers.

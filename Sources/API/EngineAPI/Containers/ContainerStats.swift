@@ -1,5 +1,5 @@
 import DockerSchema
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 

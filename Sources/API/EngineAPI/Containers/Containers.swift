@@ -1,5 +1,5 @@
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// Container routes, except for files (``ContainerFileRoute``) and streams (``StreamRoute``).

@@ -1,6 +1,6 @@
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// Routes for execs. ``StreamRoute`` has the one that starts them.

@@ -1,7 +1,7 @@
 import DockerSchema
 import Glibc
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 

@@ -1,3 +1,5 @@
+import Primitives
+
 /// The newest points of a curve, by step: Unix time divided by the step's length. It grows with its points up to its
 /// capacity, so a short-lived task costs little.
 struct CurveRing: Sendable {
@@ -24,7 +26,7 @@ struct CurveRing: Sendable {
 
     /// Makes `step` the newest one. Later steps exist only if the clock was set back, and are dropped.
     mutating func set(_ point: [Float], at step: Int64) {
-        assert(point.count == width)
+        invariant(point.count == width, "a point has \(point.count) values instead of \(width)")
         let oldest = step - Int64(capacity - 1)
         if step < first || first + Int64(count) <= oldest {
             (first, figures) = (step, [])

@@ -1,9 +1,9 @@
 import Glibc
 import HTTPTypes
-import Hummingbird
 import HummingbirdCore
 public import Logging
 import NIOCore
+import NIOPosix
 public import Primitives
 
 /// Serves metrics, and nothing else, over plain TCP without authentication.
@@ -50,15 +50,15 @@ public struct MetricsListener: Sendable {
     private var address: String { "\(host.contains(":") ? "[\(host)]" : host):\(port)" }
 
     private func serve(_ api: EngineAPI, _ logger: Logger) async throws {
-        let server = Application(
-            responder: MetricsResponder(api: api),
-            server: .http1(
+        let server = Server(
+            childChannelSetup: HTTP1Channel(
+                responder: api.writing { request, _ in await MetricsListener.respond(to: request, api) },
                 configuration: HTTP1Channel.Configuration(idleTimeout: TimeAmount(EngineLimits.metricsIdleTimeout))),
-            configuration: ApplicationConfiguration(
+            configuration: ServerConfiguration(
                 address: .hostname(host, port: port),
                 availableConnectionsDelegate: MaximumAvailableConnections(connections, logger: logger)),
             onServerRunning: { [address] _ in logger.info("metrics are at http://\(address)/metrics") },
-            logger: logger)
+            eventLoopGroup: MultiThreadedEventLoopGroup.singleton, logger: logger)
         try await server.run()
     }
 
@@ -72,12 +72,8 @@ public struct MetricsListener: Sendable {
         default: return "\(error)"
         }
     }
-}
 
-private struct MetricsResponder: HTTPResponder {
-    let api: EngineAPI
-
-    func respond(to request: Request, context: BasicRequestContext) async throws -> Response {
+    private static func respond(to request: Request, _ api: EngineAPI) async -> Response {
         guard request.uri.path == "/metrics" else {
             return Response(
                 status: .notFound, headers: [.contentType: "text/plain; charset=utf-8"],
@@ -86,7 +82,6 @@ private struct MetricsResponder: HTTPResponder {
         guard request.method == .get || request.method == .head else {
             return Response(status: .methodNotAllowed, headers: [.allow: "GET, HEAD"])
         }
-        let response = await api.metricsAnswer(to: request)
-        return request.method == .head ? response.createHeadResponse() : response
+        return await api.metricsAnswer(to: request)
     }
 }

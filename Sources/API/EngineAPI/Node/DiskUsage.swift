@@ -1,5 +1,5 @@
 import DockerSchema
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 extension EngineAPI {

@@ -1,6 +1,6 @@
 import DockerSchema
 import Glibc
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 

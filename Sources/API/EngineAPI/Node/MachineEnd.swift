@@ -1,5 +1,5 @@
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// Stops all containers of the node in order, for a machine shutdown, and returns when none is running. Throws

@@ -1,7 +1,7 @@
 public import ClusterModel
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 extension VolumeRecord: ObjectKind {

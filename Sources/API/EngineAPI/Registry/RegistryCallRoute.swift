@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// The cluster as a registry: the OCI distribution API over the images that were pushed to the cluster.

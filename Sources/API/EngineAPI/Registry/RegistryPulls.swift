@@ -1,13 +1,13 @@
 import ClusterModel
 import ClusterState
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 
 /// Pulls from the cluster's registry.
 extension EngineAPI {
-    /// Responds to `GET` and `HEAD` of a manifest. For `HEAD`, ``EngineResponder`` omits the body.
+    /// Responds to `GET` and `HEAD` of a manifest. For `HEAD`, the server omits the body.
     func registryManifest(
         _ reference: ManifestName, in name: RepositoryName, _ registry: any RegistryPort
     ) async throws -> Response {

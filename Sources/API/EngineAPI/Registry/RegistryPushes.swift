@@ -2,7 +2,7 @@ import ClusterModel
 import Crypto
 import DockerSchema
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 import Primitives
 

@@ -1,7 +1,7 @@
 import ClusterModel
 import ClusterState
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// Deletions from the cluster's registry.

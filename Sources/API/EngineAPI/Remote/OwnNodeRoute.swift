@@ -1,5 +1,5 @@
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// `GET /nodes/{id}/…` for information that only that node has. An extension of Docker's API.

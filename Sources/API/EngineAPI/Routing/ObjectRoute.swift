@@ -1,5 +1,5 @@
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 
 /// A kind of object that can be listed, inspected and removed. All kinds use the same path layout.
 protocol ObjectKind: Sendable {

@@ -1,6 +1,6 @@
 import ClusterModel
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import Primitives
 
 /// A request's operation, with the names from its path.

@@ -1,5 +1,6 @@
 import CLinux
 import Glibc
+import Primitives
 
 /// Operations on the calling process, mostly to prepare for an exec.
 public enum CurrentProcess {
@@ -105,6 +106,11 @@ public enum CurrentProcess {
         setenv(name, value, 1)
         execv(path, CommandLine.unsafeArgv)
         unsetenv(name)
+    }
+
+    /// Turns the checks of invariants off unless the environment asks for them. Call before any thread starts.
+    public static func configureInvariants() {
+        Invariants.configure(getenv(Invariants.variable).map { String(cString: $0) })
     }
 
     public static func setNoNewPrivileges() throws(Errno) {

@@ -75,10 +75,10 @@ public struct Dispatcher: Sendable {
 
     /// Asserts that a node has at most one session, and that a node with a session has a heartbeat deadline.
     func assertSound(_ node: NodeID) {
-        assert(sessions.count == sessionOfNode.count, "\(sessions.count) sessions of \(sessionOfNode.count) nodes")
+        invariant(sessions.count == sessionOfNode.count, "\(sessions.count) sessions of \(sessionOfNode.count) nodes")
         guard let id = sessionOfNode[node] else { return }
-        assert(sessions[id]?.node == node, "the session of node \(node) is another one's")
-        assert(heartbeatDeadlines[node] != nil, "node \(node) has no heartbeat deadline")
+        invariant(sessions[id]?.node == node, "the session of node \(node) is another one's")
+        invariant(heartbeatDeadlines[node] != nil, "node \(node) has no heartbeat deadline")
     }
 
     /// Gives every node that was alive three heartbeat periods to connect. Called on a new leader, and on one that
@@ -410,7 +410,7 @@ extension Dispatcher {
             let own = replaceOwn(of: id, node, tables, ingress)
             directives += sendChanges(id, own, SharedView.Delta(), managers, tables)
         }
-        assert(!hasUnsentChanges, "what was sent is to be sent again, and again")
+        invariant(!hasUnsentChanges, "what was sent is to be sent again, and again")
         return directives
     }
 

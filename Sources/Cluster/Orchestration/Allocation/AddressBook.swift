@@ -180,9 +180,9 @@ struct AddressBook {
 }
 
 extension AddressBook {
-    /// Called after every run of the loop. Checks only if assertions are enabled.
+    /// Called after every run of the loop. Checks only if invariants are checked.
     func assertSound() {
-        assert(contradiction == nil, "the addresses in use contradict each other: \(contradiction ?? "")")
+        invariant(contradiction == nil, "the addresses in use contradict each other: \(contradiction ?? "")")
     }
 
     /// Describes an inconsistency in the pools; nil if there is none.

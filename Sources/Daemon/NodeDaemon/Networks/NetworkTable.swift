@@ -543,9 +543,9 @@ extension NetworkTable {
 }
 
 extension NetworkTable {
-    /// Called after every change. Does nothing unless assertions are enabled.
+    /// Called after every change. Does nothing unless ``Invariants`` are checked.
     func assertSound() {
-        assert(contradiction == nil, "the table of networks contradicts itself: \(contradiction ?? "")")
+        invariant(contradiction == nil, "the table of networks contradicts itself: \(contradiction ?? "")")
     }
 
     /// Describes a violated invariant of the table, or nil if there is none.

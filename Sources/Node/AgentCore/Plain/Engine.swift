@@ -441,8 +441,10 @@ extension Engine {
 }
 
 extension Engine {
-    /// Checks the invariants after every event. Does nothing when assertions are disabled.
-    public func assertSound() { assert(contradiction == nil, "the engine contradicts itself: \(contradiction ?? "")") }
+    /// Checks the invariants after every event. Does nothing unless ``Invariants`` are checked.
+    public func assertSound() {
+        invariant(contradiction == nil, "the engine contradicts itself: \(contradiction ?? "")")
+    }
 
     /// The first broken invariant, or nil.
     var contradiction: String? {

@@ -165,9 +165,9 @@ final class VolumeClaims: Sendable {
 }
 
 extension [String: ContainerVolumes] {
-    /// Checks the invariants after every change. Does nothing when assertions are disabled.
+    /// Checks the invariants after every change. Does nothing unless ``Invariants`` are checked.
     fileprivate func assertSound() {
-        assert(contradiction == nil, "the claims of volumes contradict each other: \(contradiction ?? "")")
+        invariant(contradiction == nil, "the claims of volumes contradict each other: \(contradiction ?? "")")
     }
 
     /// Describes a violated invariant of the claims; nil if all hold.

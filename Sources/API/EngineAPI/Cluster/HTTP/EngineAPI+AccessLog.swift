@@ -1,6 +1,6 @@
 import ClusterModel
 import HTTPTypes
-import Hummingbird
+import HummingbirdCore
 import NIOCore
 
 extension EngineAPI {
