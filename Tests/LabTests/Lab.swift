@@ -16,7 +16,8 @@ final class Lab: Sendable {
     ///   - isIPv6: the hosts have no IPv4 address.
     ///   - release: a directory with the `swarmd` and `container-init` to use instead of the built ones.
     init(
-        name: String, number: Int, managers: Int, workers: Int, isIPv6: Bool = false, release: String? = nil
+        name: String, number: Int, managers: Int, workers: Int, isIPv6: Bool = false, release: String? = nil,
+        formsCluster: Bool = true
     ) throws {
         folder = "/run/lab-\(name)"
         prefix = isIPv6 ? "fd99:\(number)" : "10.99.\(number)"
@@ -24,7 +25,8 @@ final class Lab: Sendable {
             [
                 "\(Lab.programs)/swarmctl", "lab", "up", "--dir", folder, "--prefix", prefix, "--managers",
                 "\(managers)", "--workers", "\(workers)",
-            ] + (release.map { ["--swarmd", "\($0)/swarmd", "--container-init", "\($0)/container-init"] } ?? []),
+            ] + (formsCluster ? [] : ["--no-cluster"])
+                + (release.map { ["--swarmd", "\($0)/swarmd", "--container-init", "\($0)/container-init"] } ?? []),
             // The developer may have a daemon configured in DOCKER_HOST; the nodes must not use it.
             environment: ["DOCKER_HOST": "unix:///run/no-daemon.sock"])
         guard result.status == 0 else {
@@ -171,6 +173,9 @@ enum Command {
 
     /// Timeout per command, in seconds. A command that hangs fails its test, and the error names it.
     private static let limit = 150
+    /// Makes every daemon that a command starts check its invariants. `lab check` reports one that has ended at a
+    /// violation.
+    private static let checks = "SWARM_CHECK_INVARIANTS=1"
 
     /// Runs a command until it exits. Its output goes to files, because a daemon that inherited a pipe would keep it
     /// open.
@@ -192,7 +197,8 @@ enum Command {
         posix_spawnattr_setsigmask(&attributes, &none)
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
         let words =
-            ["timeout", "--signal", "KILL", "\(limit)", "env"] + environment.map { "\($0.key)=\($0.value)" } + arguments
+            ["timeout", "--signal", "KILL", "\(limit)", "env", Command.checks]
+            + environment.map { "\($0.key)=\($0.value)" } + arguments
         var vector: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
         defer { for word in vector { free(word) } }
         var pid: pid_t = 0
@@ -242,11 +248,14 @@ struct LabTrait: SuiteTrait, TestScoping {
     var managers: Int
     var workers = 0
     var isIPv6 = false
+    var formsCluster = true
 
     func provideScope(
         for test: Test, testCase: Test.Case?, performing function: @concurrent @Sendable () async throws -> Void
     ) async throws {
-        let lab = try Lab(name: name, number: number, managers: managers, workers: workers, isIPv6: isIPv6)
+        let lab = try Lab(
+            name: name, number: number, managers: managers, workers: workers, isIPv6: isIPv6, formsCluster: formsCluster
+        )
         do {
             try lab.importImage()
             try await Lab.$current.withValue(lab) { try await function() }
@@ -260,8 +269,10 @@ struct LabTrait: SuiteTrait, TestScoping {
 
 extension Trait where Self == LabTrait {
     static func lab(
-        _ name: String, number: Int, managers: Int, workers: Int = 0, isIPv6: Bool = false
+        _ name: String, number: Int, managers: Int, workers: Int = 0, isIPv6: Bool = false, formsCluster: Bool = true
     ) -> LabTrait {
-        LabTrait(name: name, number: number, managers: managers, workers: workers, isIPv6: isIPv6)
+        LabTrait(
+            name: name, number: number, managers: managers, workers: workers, isIPv6: isIPv6, formsCluster: formsCluster
+        )
     }
 }

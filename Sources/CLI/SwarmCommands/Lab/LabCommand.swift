@@ -47,6 +47,7 @@ extension LabCommand {
         var prefix = "10.213.47"
         @Option(help: "Path of swarmd (default: next to swarmctl)") var swarmd: String?
         @Option(help: "Path of container-init (default: next to swarmctl)") var containerInit: String?
+        @Flag(help: "Only start the nodes, so that you can run `init` and `join` on them") var noCluster = false
 
         func validate() throws {
             guard managers >= 1, workers >= 0, managers + workers <= 200 else {
@@ -60,7 +61,10 @@ extension LabCommand {
                 managers: managers, workers: workers, network: LabNetwork(prefix: prefix),
                 swarmd: try swarmd.map(LabFolder.absolute) ?? "\(beside)/swarmd",
                 containerInit: try containerInit.map(LabFolder.absolute) ?? "\(beside)/container-init")
-            try LabUp(folder: LabFolder(options.folder), settings: settings, swarmctl: "\(beside)/swarmctl").run()
+            try LabUp(
+                folder: LabFolder(options.folder), settings: settings, swarmctl: "\(beside)/swarmctl",
+                formsCluster: !noCluster
+            ).run()
         }
     }
 

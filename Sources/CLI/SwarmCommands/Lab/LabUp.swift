@@ -7,6 +7,7 @@ struct LabUp {
     let folder: LabFolder
     let settings: LabSettings
     let swarmctl: String
+    let formsCluster: Bool
 
     func run() throws {
         guard geteuid() == 0 else {
@@ -38,7 +39,16 @@ struct LabUp {
         try connectToMachine(control)
         for node in settings.nodes { try control.startDaemon(node) }
         for node in settings.nodes { try linkSocket(node) }
-        try formCluster(control)
+        for node in settings.nodes {
+            try waitFor("swarmd of \(node)", seconds: 20) {
+                if control.daemonState(node) == .down { throw Failure(.internal, "swarmd of \(node) ended") }
+                return control.answers(node)
+            }
+        }
+        if formsCluster { try formCluster(control) }
+        let place = folder.path == LabFolder.standard ? "" : "--dir \(folder.path) "
+        let (state, next) = formsCluster ? ("are ready", "node ls") : ("run without a cluster", "init")
+        print("all \(settings.nodes.count) nodes \(state); try: swarmctl lab exec \(place)n1 -- swarmctl \(next)")
     }
 
     private func startSupervisor() throws -> LabControl {
@@ -79,12 +89,6 @@ struct LabUp {
     }
 
     private func formCluster(_ control: LabControl) throws {
-        for node in settings.nodes {
-            try waitFor("swarmd of \(node)", seconds: 20) {
-                if control.daemonState(node) == .down { throw Failure(.internal, "swarmd of \(node) ended") }
-                return control.answers(node)
-            }
-        }
         let first = settings.nodes[0]
         try on(control, first, ["init", "--advertise-addr", settings.address(of: first) ?? ""])
         print("\(first): first manager of a new cluster")
@@ -101,9 +105,6 @@ struct LabUp {
             let states = try on(control, first, ["node", "ls", "--format", "{{.Status}}"]).split(separator: "\n")
             return states.count == settings.nodes.count && states.allSatisfy { $0 == "Ready" }
         }
-        let place = folder.path == LabFolder.standard ? "" : "--dir \(folder.path) "
-        print(
-            "all \(settings.nodes.count) nodes are ready; try: swarmctl lab exec \(place)\(first) -- swarmctl node ls")
     }
 
     @discardableResult
