@@ -100,9 +100,13 @@ extension ProxyConfiguration {
     private mutating func addRules(of route: ProxyPlan.Route) {
         let settings = route.settings
         addGuards(of: route)
-        if settings.stripsPath {
-            let prefix = settings.path.replacing(".", with: "[.]")
+        addUpgradeRules(of: route)
+        let prefix = settings.path.replacing(".", with: "[.]")
+        // A task that does not decode paths reads any other spelling of the prefix as a path of the route above.
+        if settings.stripsPath || belowGuards.contains(route.backend) {
             add("http-request deny deny_status 400 unless { path_reg '^\(prefix)(/|$)' }")
+        }
+        if settings.stripsPath {
             add("http-request replace-path '^\(prefix)/*(.*)' '/\\1'")
             add("http-request set-header x-forwarded-prefix \(settings.path)")
         }

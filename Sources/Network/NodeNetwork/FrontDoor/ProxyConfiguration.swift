@@ -26,6 +26,8 @@ struct ProxyConfiguration: Sendable {
     var lines: [Line] = []
     /// Routes share a list, because HAProxy computes each hash when it reads the configuration.
     var userLists: [PasswordFile: String] = [:]
+    /// The backends of routes whose path is below that of a guarded route. The frontend's rules find them.
+    var belowGuards: Set<String> = []
     private(set) var files: [String: String] = [:]
 
     /// - Parameter name: the name of the files' folder, which the running proxy also reports as its description.
@@ -63,7 +65,7 @@ struct ProxyConfiguration: Sendable {
     mutating func add(_ text: String) { lines += text.split(separator: "\n").map { .text("    " + $0) } }
 
     /// - Returns: the file's path in the configuration.
-    private mutating func file(_ name: String, _ content: [String]) -> String {
+    mutating func file(_ name: String, _ content: [String]) -> String {
         files[name] = content.map { $0 + "\n" }.joined()
         return folder + "/" + name
     }
@@ -163,6 +165,7 @@ extension ProxyConfiguration {
         }
         if plan.door.settings.hasAccessLog { add(AccessLogFormat.rules) }
         addClient()
+        addTunnelRules()
         addRouting()
     }
 
@@ -249,6 +252,7 @@ extension ProxyConfiguration {
             http-request deny deny_status 404 if \(isByPath)
             http-request disable-l7-retry unless { method GET HEAD OPTIONS }
             """)
+        addSpellingRules(backends)
         for route in plan.routes { addCanaryChoice(of: route) }
         add("use_backend %[var(txn.backend)]")
     }
