@@ -149,12 +149,13 @@ import Testing
         try lab.waitUntil("the routes are there") { status(try get("http://a.shop.test/")) == 200 }
         #expect(try get("http://shop.test/").contains("x-a: %[src] 'b' # $c\r\n"))
         #expect(try get("http://old.test/a?b").contains("location: http://shop.test/a?b\r\n"))
-        for path in ["/admin", "//admin/", "/%61dmin", "/admin;x"] {
+        for path in ["/admin", "/admin//", "/%61dmin", "/admin;x"] {
             #expect(status(try get("http://shop.test" + path)) == 401)
         }
         for path in ["/x/../admin", #"/x;\..\admin"#, "/;x%2fy/admin", "/admin%00"] {
             #expect(status(try get("http://shop.test" + path)) == 400)
         }
+        try expectNoWayAroundTheLogin()
         #expect(try get("http://shop.test/admin/a", "-u", "ann:secret").contains("version 1, /a,"))
         #expect(status(try get("http://shop.test/", "-d", String(repeating: "x", count: 2000))) == 413)
         #expect(status(try get("http://shop.test/", "-d", "x", "-H", "Transfer-Encoding: chunked")) == 411)
@@ -176,6 +177,30 @@ import Testing
                 (values as? [Any] ?? []).contains { ($0 as? NSNumber)?.doubleValue ?? 0 > 0 }
             }
         }
+    }
+
+    /// `shop.test/admin` has a login, and `a.shop.test` leads to the same task, which accepts any upgrade.
+    private func expectNoWayAroundTheLogin() throws {
+        func request(_ target: String, host: String = "shop.test", _ headers: String = "") -> String {
+            "GET \(target) HTTP/1.1\r\nHost: \(host)\r\n\(headers)\r\n"
+        }
+        let targets = [
+            "//admin/", "//x/admin", #"/\x/admin"#, "/ADMIN", "/%2561dmin", "/ad%09min", "/admin%3f", "/admin#",
+            "x/admin", "http://a.shop.test/",
+        ]
+        for target in targets { #expect(status(try raw(request(target))) == 400, "\(target)") }
+        #expect(status(try raw(request("//shop.test/admin", host: "a.shop.test"))) == 400)
+        #expect(status(try raw(request("/admin", host: "a.shop.test:@shop.test"))) == 400)
+        #expect(status(try raw(request("/Administrator//100%25?a=//b"))) == 200)
+        #expect(status(try raw("CONNECT shop.test:80 HTTP/1.1\r\nHost: shop.test:80\r\n\r\n")) == 405)
+        for name in ["h2c", "x\r\nUpgrade: H2C", "TLS/1.0", "SPDY/3.1"] {
+            let headers = "Connection: Upgrade, HTTP2-Settings\r\nHTTP2-Settings: AA\r\nUpgrade: \(name)\r\n"
+            let response = try raw(request("/", headers))
+            #expect(status(response) == 200 && !response.lowercased().contains("http2-settings: "), "\(name)")
+        }
+        let key = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n"
+        let webSocket = request("/", "Connection: upgrade\r\nUpgrade: websocket, h2c\r\n" + key)
+        #expect(try raw(webSocket, "echo\n").contains("ECHO"))
     }
 
     /// The curves of the service `web` on a node, as the manager relays them.
@@ -203,6 +228,8 @@ import Testing
         let upgrade =
             "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
         #expect(try raw(upgrade, "echo\n").contains("ECHO"))
+        #expect(try raw(upgrade.replacingOccurrences(of: "websocket", with: "tcp"), "echo\n").contains("ECHO"))
+        #expect(try get("http://shop.test/", "--http2").hasPrefix("HTTP/1.1 200"))
         #expect(try get("http://shop.test/events", "-N", "--max-time", "10").contains("data: first"))
         _ = try Command.run(["truncate", "-s", "50M", folder + "/large"])
         #expect(try get("http://shop.test/", "-T", folder + "/large").contains("52428800 bytes"))
