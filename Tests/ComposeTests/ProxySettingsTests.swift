@@ -127,7 +127,57 @@ import Testing
         #expect(try routes(traefik([], others: admin("b.test"))).count == 1)
     }
 
+    /// The service `office`, with a refused router and the middleware `tls`, which redirects.
+    private static func office(_ rule: String?, _ keys: [String] = ["middlewares=login@file"], kind: String = "http")
+        -> String
+    {
+        let router: [String] = keys + (rule.map { ["rule=\($0)"] } ?? [])
+        let others = ["traefik.enable=true", "traefik.http.middlewares.tls.redirectscheme.scheme=https"]
+        let labels: [String] = others + router.map { "traefik.\(kind).routers.o.\($0)" }
+        return "office: {image: i, deploy: {labels: \(list(labels))}}"
+    }
+
+    @Test(arguments: [
+        "PathPrefix(`/admin`)", "HostRegexp(`.+`)", "!Host(`b.test`)", "!(Host(`b.test`) && Path(`/`))",
+        "Host(`b.test`) || PathPrefix(`/admin`)", "Path(`/a`) || Path(`/b`) && Host(`b.test`)", "Host(`*.test`)",
+        "Header(`X-A`, `b.test`)", "Host(`b.test`",
+    ])
+    func aRouterWithoutAHostClosesAllHosts(rule: String) throws {
+        try expectRefusal(traefik([], others: Self.office(rule)), "the router o of services.office is left out")
+    }
+
+    @Test func routersThatMayGuardCloseAllHosts() throws {
+        for office in [
+            Self.office(nil), Self.office("Path(`/admin`)", []), Self.office("Path(`/admin`)", ["priority=1000"]),
+            Self.office("Path(`/admin`)", ["entrypoints=websecure", "middlewares=tls,login@file"]),
+            Self.office("HostSNI(`*`)", ["entrypoints=websecure"], kind: "tcp"),
+        ] {
+            try expectRefusal(traefik(["routers.a.entrypoints=websecure"], others: office), "add Host(…) to that rule")
+        }
+        let named = Self.office("HostSNI(`a.test`)", [], kind: "tcp")
+        try expectRefusal(traefik([], others: named), "a.test that belong to services.office")
+    }
+
+    @Test func routersThatCannotGuardCloseNoHost() throws {
+        let all = "HostRegexp(`{host:.+}`)"
+        for office in [
+            Self.office(all, ["entrypoints=web", "middlewares=tls"]), Self.office(all, ["middlewares=tls"]),
+            Self.office(all, ["priority=1", "middlewares=errors@file"]), Self.office(nil, ["tls=true"]),
+            Self.office("HostSNI(`*`)", ["entrypoints=postgres"], kind: "tcp"),
+            Self.office("(Path(`/a`) || !ClientIP(`10.0.0.1`)) && (Host(`b.test`) || Host(`c.test`))"),
+        ] {
+            #expect(try routes(traefik([], others: office)).count == 1, "\(office)")
+        }
+        let elsewhere = Self.office(all, ["entrypoints=web", "middlewares=redirect@file"])
+        #expect(try routes(traefik(["routers.a.entrypoints=websecure"], others: elsewhere)).count == 1)
+    }
+
     // MARK: nginx-proxy
+
+    @Test func aServiceWithSeveralPortsClosesItsHosts() throws {
+        let other = #"other: {image: i, environment: ['VIRTUAL_HOST_MULTIPORTS={"a.test": {"/admin": {"port": 81}}}']}"#
+        try expectRefusal(nginx(["VIRTUAL_HOST=a.test"], others: other), "a.test that belong to services.other")
+    }
 
     @Test func variablesAreTranslatedOnlyOnRequest() throws {
         let variables = [

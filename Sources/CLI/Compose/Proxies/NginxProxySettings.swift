@@ -50,7 +50,16 @@ struct NginxProxySettings: ProxySettings {
         return target.map { "services.\(service.key) mounts \($0)" }
     }
 
-    var hosts: [String] { ProxyTranslation.list(variables["VIRTUAL_HOST"]?.lowercased()) }
+    /// `VIRTUAL_HOST_MULTIPORTS` is refused without parsing, so each of its words counts as a host.
+    var hosts: [String] {
+        let words = (variables["VIRTUAL_HOST_MULTIPORTS"] ?? "").lowercased()
+            .split { $0.isWhitespace || "{}:,\"'".contains($0) }
+        return ProxyTranslation.list(variables["VIRTUAL_HOST"]?.lowercased()) + words.map { String($0) }
+    }
+
+    /// A pattern in `VIRTUAL_HOST` guards no other service, because nginx prefers exact names.
+    var hostlessRouters: [HostlessRouter] { [] }
+    var entrypoints: Set<String> { [] }
 
     func translate() throws(Failure) -> ProxyTranslation {
         if let ruleFile { throw ProxyTranslation.refusal("\(ruleFile), which may hold logins or access rules") }

@@ -11,9 +11,25 @@ enum ReplacedProxy: String {
 protocol ProxySettings {
     /// The hosts that they name, in lower case, even if ``translate()`` refuses them.
     var hosts: [String] { get }
+    /// The routers that may guard hosts that they do not name. ``translate()`` refuses settings that have one.
+    var hostlessRouters: [HostlessRouter] { get }
+    /// The names of the proxy's listeners that lead to the service; empty for all.
+    var entrypoints: Set<String> { get }
 
     /// - Throws: ``Failure``, naming what is not understood.
     func translate() throws(Failure) -> ProxyTranslation
+}
+
+/// A router that may take requests for any host, and so may guard a part of another service.
+struct HostlessRouter {
+    var name: String
+    /// Empty for all.
+    var entrypoints: Set<String>
+
+    /// - Parameter others: the entrypoints of a service; empty for all.
+    func listens(atAnyOf others: Set<String>) -> Bool {
+        entrypoints.isEmpty || others.isEmpty || !entrypoints.isDisjoint(with: others)
+    }
 }
 
 /// The routes that ``ProxySettings`` stand for.

@@ -5,7 +5,8 @@ import Primitives
 /// Gives routes to the services that have settings for a ``ReplacedProxy`` and no routes of their own.
 ///
 /// A service is translated completely or not at all: without the route that guards `/admin`, the one for `/` would
-/// serve it. For the same reason, services that share a host are only published together.
+/// serve it. For the same reason, services that share a host are only published together, and a
+/// ``HostlessRouter`` keeps all services at its entrypoints from being published.
 extension StackReader {
     private struct Candidate {
         /// The position among the stack's services.
@@ -13,6 +14,8 @@ extension StackReader {
         var field: Field
         /// The hosts that its settings name, even if they are refused.
         var hosts: Set<String>
+        var hostlessRouters: [HostlessRouter]
+        var entrypoints: Set<String>
         var translation = ProxyTranslation()
         var labels: [String: String] = [:]
         var refusal: String?
@@ -30,6 +33,10 @@ extension StackReader {
             let ofHosts = candidate.hosts.sorted().lazy.compactMap { Self.refusal(of: $0, byHost[$0]?.map(\.1) ?? []) }
             if let refusal = candidate.refusal ?? ofHosts.first {
                 diagnostics.warn("\(path) is not published: \(refusal); write x-http for it", at: place)
+                continue
+            }
+            if let refusal = Self.refusal(of: candidate, byRoutersOf: candidates) {
+                diagnostics.warn("\(path) is not published: \(refusal)", at: place)
                 continue
             }
             for note in candidate.translation.notes { diagnostics.warn("\(path): \(note)", at: place) }
@@ -60,7 +67,9 @@ extension StackReader {
                     NginxProxySettings(service.spec.task.container.environment, labels, ruleFile: ruleFile)
                 }
             guard let settings else { continue }
-            var candidate = Candidate(index: index, field: field, hosts: Set(settings.hosts))
+            var candidate = Candidate(
+                index: index, field: field, hosts: Set(settings.hosts), hostlessRouters: settings.hostlessRouters,
+                entrypoints: settings.entrypoints)
             do throws(Failure) {
                 candidate.translation = try settings.translate()
                 candidate.labels = try candidate.translation.labels(secret: secretName)
@@ -68,6 +77,18 @@ extension StackReader {
             candidates.append(candidate)
         }
         return candidates
+    }
+
+    /// Why a router without a host keeps the service from being published, and what to do; nil if none does.
+    private static func refusal(of candidate: Candidate, byRoutersOf all: [Candidate]) -> String? {
+        for other in all {
+            guard let router = other.hostlessRouters.first(where: { $0.listens(atAnyOf: candidate.entrypoints) })
+            else { continue }
+            return "the router \(router.name) of \(other.field.path) is left out, and may guard a part of this service "
+                + "because its rule is not limited to named hosts; add Host(…) to that rule, "
+                + "or write x-http for this service, with auth where it needs a login"
+        }
+        return nil
     }
 
     /// Why none of the services that name a host can be published; nil if they can.

@@ -13,10 +13,14 @@ struct TraefikLabels: ProxySettings {
     private var routers: [String: [String: String]] = [:]
     private var services: [String: [String: String]] = [:]
     private var middlewares: [String: [String: String]] = [:]
+    /// They are refused, but take connections before any router for HTTP.
+    private var tcpRouters: [String: [String: String]] = [:]
     private var unknownLabels: [String] = []
 
     private static let plainEntrypoints: Set<String> = ["web", "http"]
     private static let secureEntrypoints: Set<String> = ["websecure", "web-secure", "https"]
+    /// The lowest priority of a router that is translated: by default, it is the length of the rule.
+    private static let lowestPriority = "Host(`a`)".count
     /// They only tell Traefik how to reach the tasks.
     private static let needless: Set<String> = [
         "enable", "docker.network", "swarm.network", "docker.lbswarm", "swarm.lbswarm",
@@ -38,6 +42,7 @@ struct TraefikLabels: ProxySettings {
         isEnabled = own["enable"]?.lowercased() == "true"
         for (name, value) in own where !Self.needless.contains(name) {
             let parts = name.split(separator: ".", maxSplits: 3).map(String.init)
+            if parts.count == 4, name.hasPrefix("tcp.routers.") { tcpRouters[parts[2], default: [:]][parts[3]] = value }
             switch parts.count == 4 && parts[0] == "http" ? parts[1] : "" {
             case "routers": routers[parts[2], default: [:]][parts[3]] = value
             case "services": services[parts[2], default: [:]][parts[3]] = value
@@ -51,8 +56,38 @@ struct TraefikLabels: ProxySettings {
 
     /// Every quoted text of the rules that is a host name, because a rule that is refused cannot be parsed.
     var hosts: [String] {
-        routers.values.flatMap { ($0["rule"] ?? "").split { "`\"".contains($0) } }
+        let rules: [String] = (Array(routers.values) + Array(tcpRouters.values)).compactMap { $0["rule"] }
+        return rules.flatMap { rule in rule.split { "`\"".contains($0) } }
             .compactMap { try? HostName(String($0).filter { !$0.isWhitespace }).description }
+    }
+
+    var hostlessRouters: [HostlessRouter] {
+        let http = routers.filter { mayGuard($0.value) }
+        // A router for TCP at another entrypoint serves another protocol, such as a database's.
+        let web = Self.plainEntrypoints.union(Self.secureEntrypoints)
+        let tcp = tcpRouters.filter { Self.hostless($0.key, $0.value).listens(atAnyOf: web) }
+        let all = http.sorted { $0.key < $1.key } + tcp.sorted { $0.key < $1.key }
+        return all.filter { !TraefikHostScope.namesAllHosts(of: $0.value["rule"] ?? "") }
+            .map { Self.hostless($0.key, $0.value) }
+    }
+
+    var entrypoints: Set<String> {
+        let lists: [[String]] = routers.values.filter { !redirectsPlainHTTP($0) }.map { Self.list($0["entrypoints"]) }
+        return lists.contains { $0.isEmpty } ? [] : Set(lists.joined())
+    }
+
+    private static func hostless(_ name: String, _ router: [String: String]) -> HostlessRouter {
+        HostlessRouter(name: name, entrypoints: Set(list(router["entrypoints"])))
+    }
+
+    /// Whether the router may keep requests from other services. Diverting them is enough, so it needs no middleware,
+    /// unless it has Traefik's default rule.
+    private func mayGuard(_ router: [String: String]) -> Bool {
+        let chain = Self.list(router["middlewares"])
+        if router["rule"] == nil, chain.isEmpty { return false }
+        if let priority = Int(router["priority"] ?? ""), priority != 0, priority < Self.lowestPriority { return false }
+        let isPlain = router["entrypoints"] == nil && !router.keys.contains { $0.hasPrefix("tls") }
+        return !redirectsPlainHTTP(router) && !(isPlain && chain.count == 1 && redirects(router))
     }
 
     func translate() throws(Failure) -> ProxyTranslation {
@@ -102,14 +137,23 @@ struct TraefikLabels: ProxySettings {
     /// Whether the router takes only plain HTTP, and either redirects it or has a twin for HTTPS. The front door
     /// redirects those requests.
     private func isReplacedByRedirect(_ router: [String: String]) -> Bool {
-        func isOnly(_ router: [String: String], at entrypoints: Set<String>) -> Bool {
-            let own = Self.list(router["entrypoints"])
-            return !own.isEmpty && own.allSatisfy(entrypoints.contains)
-        }
-        guard isOnly(router, at: Self.plainEntrypoints) else { return false }
+        guard Self.isOnly(router, at: Self.plainEntrypoints) else { return false }
+        return redirects(router)
+            || routers.values.contains { $0["rule"] == router["rule"] && Self.isOnly($0, at: Self.secureEntrypoints) }
+    }
+
+    private func redirectsPlainHTTP(_ router: [String: String]) -> Bool {
+        Self.isOnly(router, at: Self.plainEntrypoints) && redirects(router)
+    }
+
+    private func redirects(_ router: [String: String]) -> Bool {
         let chain = Self.list(router["middlewares"]).compactMap { middlewares[Self.localName($0)] }
         return chain.contains { $0["redirectscheme.scheme"] == "https" }
-            || routers.values.contains { $0["rule"] == router["rule"] && isOnly($0, at: Self.secureEntrypoints) }
+    }
+
+    private static func isOnly(_ router: [String: String], at entrypoints: Set<String>) -> Bool {
+        let own = list(router["entrypoints"])
+        return !own.isEmpty && own.allSatisfy(entrypoints.contains)
     }
 
     private func check(_ router: [String: String], named name: String, _ notes: inout [String]) throws(Failure) {
