@@ -107,7 +107,7 @@ struct UpdateCommand: EngineCommand {
     @Option(
         help: "Require a key to unlock managers after a restart: true or false", completion: .list(["true", "false"]))
     var autolock: Bool?
-    @Option(help: "Number of ended tasks to keep per replica") var taskHistoryLimit: UInt64?
+    @Option(help: "Number of ended tasks to keep per replica", transform: FlagValue.count) var taskHistoryLimit: UInt64?
     @Option(help: "Validity of node certificates, such as 2160h") var certExpiry: String?
     @Option(help: "Time between heartbeats of a node, such as 5s") var dispatcherHeartbeat: String?
 

@@ -16,8 +16,9 @@ struct ReadinessOptions: ParsableArguments {
     @Option(help: "A task is ready when this command exits with 0 in its container") var readinessCmd: String?
     @Option(help: "Time between probes (default: 5s)") var readinessInterval: String?
     @Option(help: "Time limit for a probe (default: 3s)") var readinessTimeout: String?
-    @Option(help: "Consecutive failures after which a task is no longer ready (default: 3)") var readinessRetries:
-        String?
+    @Option(
+        help: "Consecutive failures after which a task is no longer ready (default: 3)", transform: FlagValue.absolute)
+    var readinessRetries: String?
     @Option(help: "Time for a new task to become ready; after that, an update counts it as failed (default: 10m)")
     var readinessStartPeriod: String?
     @Flag(help: "Remove the probe: tasks are ready as soon as they run") var noReadiness = false

@@ -83,6 +83,9 @@ enum PlacementFlag {
 enum GenericResourceFlag {
     static func parse(_ text: String) throws -> Docker.GenericResource {
         let (kind, value) = try FlagValue.pair(text)
+        if let reason = FlagValue.refusal(ofRelative: value) {
+            throw CommandFailure("generic resource \"\(text)\": \(reason)")
+        }
         guard let count = Int64(value), count >= 0 else {
             throw CommandFailure("generic resource \"\(text)\" is not KIND=NUMBER")
         }

@@ -5,9 +5,12 @@ import DockerSchema
 
 /// The single-valued options of a service, shared by `create` and `update`.
 struct SpecOptions: ParsableArguments {
-    @Option(help: "Number of tasks; for a job, number of tasks to complete (default: 1)") var replicas: UInt64?
-    @Option(help: "Job tasks that run at the same time (default: all)") var maxConcurrent: UInt64?
-    @Option(help: "Maximum number of tasks per node (default: 0, unlimited)") var replicasMaxPerNode: UInt64?
+    @Option(help: "Number of tasks; for a job, number of tasks to complete (default: 1)", transform: FlagValue.count)
+    var replicas: UInt64?
+    @Option(help: "Job tasks that run at the same time (default: all)", transform: FlagValue.count) var maxConcurrent:
+        UInt64?
+    @Option(help: "Maximum number of tasks per node (default: 0, unlimited)", transform: FlagValue.count)
+    var replicasMaxPerNode: UInt64?
     @Option(help: "Replace the image's entrypoint; split as a shell does") var entrypoint: String?
     @Option(help: "Host name in the containers; may contain placeholders such as {{.Task.Slot}}") var hostname: String?
     @Option(name: [.customShort("u"), .long], help: "User to run as: NAME|UID[:GROUP|GID]") var user: String?
@@ -30,7 +33,9 @@ struct SpecOptions: ParsableArguments {
         parsing: .unconditional,
         help: "Swap limit of each task in addition to --limit-memory, such as 64M; 0 for none, -1 for unlimited")
     var memorySwap: String?
-    @Option(help: "Limit of processes of each task (default: 0, unlimited)") var limitPids: Int64?
+    @Option(
+        help: "Limit of processes of each task (default: 0, unlimited)",
+        transform: { try FlagValue.integer($0, as: Int64.self) }) var limitPids: Int64?
     @Option(help: "CPUs reserved for each task, such as 0.5") var reserveCpu: String?
     @Option(help: "Memory reserved for each task, such as 64M") var reserveMemory: String?
     @Option(
@@ -159,7 +164,9 @@ struct HealthOptions: ParsableArguments {
     @Option(help: "Time after the start in which failed checks do not count (default: 0s)") var healthStartPeriod:
         String?
     @Option(help: "Time between health checks in the start period (default: 5s)") var healthStartInterval: String?
-    @Option(help: "Consecutive failures after which a container is unhealthy (default: 3)") var healthRetries: Int?
+    @Option(
+        help: "Consecutive failures after which a container is unhealthy (default: 3)",
+        transform: { try FlagValue.integer($0, as: Int.self) }) var healthRetries: Int?
     @Flag(help: "Disable the image's health check") var noHealthcheck = false
 
     func applied(to current: Docker.HealthConfig?) throws -> Docker.HealthConfig? {
@@ -187,7 +194,8 @@ struct RestartOptions: ParsableArguments {
         completion: .list(["none", "on-failure", "any"]))
     var restartCondition: String?
     @Option(help: "Delay between restarts (default: 5s)") var restartDelay: String?
-    @Option(help: "Maximum number of restarts (default: 0, unlimited)") var restartMaxAttempts: UInt64?
+    @Option(help: "Maximum number of restarts (default: 0, unlimited)", transform: FlagValue.count)
+    var restartMaxAttempts: UInt64?
     @Option(help: "Time window in which restarts are counted (default: 0s, all restarts count)") var restartWindow:
         String?
 
@@ -202,7 +210,8 @@ struct RestartOptions: ParsableArguments {
 }
 
 struct UpdateOptions: ParsableArguments {
-    @Option(help: "Tasks updated at the same time (default: 1, 0 for all)") var updateParallelism: UInt64?
+    @Option(help: "Tasks updated at the same time (default: 1, 0 for all)", transform: FlagValue.count)
+    var updateParallelism: UInt64?
     @Option(help: "Delay between updates of tasks (default: 0s)") var updateDelay: String?
     @Option(
         help: "Stop the old task first, or start the new one first: stop-first or start-first (default: stop-first)",
@@ -224,7 +233,8 @@ struct UpdateOptions: ParsableArguments {
 }
 
 struct RollbackOptions: ParsableArguments {
-    @Option(help: "Tasks rolled back at the same time (default: 1, 0 for all)") var rollbackParallelism: UInt64?
+    @Option(help: "Tasks rolled back at the same time (default: 1, 0 for all)", transform: FlagValue.count)
+    var rollbackParallelism: UInt64?
     @Option(help: "Delay between rollbacks of tasks (default: 0s)") var rollbackDelay: String?
     @Option(
         help: "Stop the new task first, or start the old one first: stop-first or start-first (default: stop-first)",

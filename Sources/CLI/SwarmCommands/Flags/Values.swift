@@ -1,3 +1,4 @@
+import ArgumentParser
 import Primitives
 
 /// Reads the values of options; every error names the option's text.
@@ -27,8 +28,31 @@ enum FlagValue {
         return Int64(bytes)
     }
 
+    /// The reason to refuse a number with a plus sign; nil for other texts. Swift reads `+1` as 1, while the user may
+    /// mean one more.
+    static func refusal(ofRelative text: String) -> String? {
+        text.hasPrefix("+") ? "relative values are not supported: give the value itself, without +" : nil
+    }
+
+    /// The `transform` of an option whose number stays text.
+    static func absolute(_ text: String) throws -> String {
+        if let reason = refusal(ofRelative: text) { throw ValidationError(reason) }
+        return text
+    }
+
+    /// The `transform` of an option with a whole number.
+    static func integer<Number: FixedWidthInteger>(_ text: String, as type: Number.Type) throws -> Number {
+        guard let number = Number(try absolute(text), radix: 10) else {
+            throw ValidationError("not a whole number" + (Number.isSigned ? "" : " from 0 on"))
+        }
+        return number
+    }
+
+    static func count(_ text: String) throws -> UInt64 { try integer(text, as: UInt64.self) }
+
     /// `0.5` CPUs, in billionths.
     static func nanoCPUs(_ text: String) throws -> Int64 {
+        if let reason = refusal(ofRelative: text) { throw CommandFailure("CPUs \"\(text)\": \(reason)") }
         guard let value = Double(text), value >= 0, value < 1e6 else {
             throw CommandFailure("CPUs \"\(text)\" is not a number like 0.5")
         }

@@ -5,15 +5,21 @@ import Primitives
 
 /// The autoscaling options of a service, which are stored in its labels.
 struct AutoscaleOptions: ParsableArguments {
-    @Option(help: "Minimum number of replicas (default: 1)") var autoscaleMin: String?
-    @Option(help: "Turn on autoscaling with this maximum number of replicas; needs a CPU, memory or request target")
+    @Option(help: "Minimum number of replicas (default: 1)", transform: FlagValue.absolute) var autoscaleMin: String?
+    @Option(
+        help: "Turn on autoscaling with this maximum number of replicas; needs a CPU, memory or request target",
+        transform: FlagValue.absolute)
     var autoscaleMax: String?
-    @Option(help: "Target for the average CPU use of a task: 70% of its limit or reservation, or CPUs such as 0.5")
+    @Option(
+        help: "Target for the average CPU use of a task: 70% of its limit or reservation, or CPUs such as 0.5",
+        transform: FlagValue.absolute)
     var autoscaleCpu: String?
     @Option(
-        help: "Target for the average memory use of a task: 80% of its limit or reservation, or a size such as 256M")
+        help: "Target for the average memory use of a task: 80% of its limit or reservation, or a size such as 256M",
+        transform: FlagValue.absolute)
     var autoscaleMemory: String?
-    @Option(help: "Target for the requests to a task through the front door, such as 100/s")
+    @Option(
+        help: "Target for the requests to a task through the front door, such as 100/s", transform: FlagValue.absolute)
     var autoscaleRequests: String?
     @Option(help: "Time for which there must be too many replicas before some are removed (default: 5m)")
     var autoscaleDownAfter: String?

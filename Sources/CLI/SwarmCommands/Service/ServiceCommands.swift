@@ -178,6 +178,9 @@ struct ServiceScale: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let wanted = try targets.map { text in
             let (name, number) = try FlagValue.pair(text)
+            if let reason = FlagValue.refusal(ofRelative: number) {
+                throw CommandFailure("nothing was scaled: \"\(text)\": \(reason)")
+            }
             guard let count = UInt64(number) else { throw CommandFailure("\"\(text)\" is not SERVICE=NUMBER") }
             return (name, count)
         }
@@ -214,7 +217,8 @@ struct ServiceRollback: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
-    @Option(help: ArgumentHelp("Return to this revision", valueName: "revision")) var to: UInt64?
+    @Option(help: ArgumentHelp("Return to this revision", valueName: "revision"), transform: FlagValue.count) var to:
+        UInt64?
     @Argument(help: "Name or ID of the service") var service: String
 
     func run(_ engine: EngineClient) async throws {

@@ -5,7 +5,9 @@ import Primitives
 
 /// The options for a service's canary and sleep, which are stored in its labels.
 struct TrafficOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("Try each new version with this share of the requests, such as 10%", valueName: "share"))
+    @Option(
+        help: ArgumentHelp("Try each new version with this share of the requests, such as 10%", valueName: "share"),
+        transform: FlagValue.absolute)
     var canary: String?
     @Option(
         help: ArgumentHelp(

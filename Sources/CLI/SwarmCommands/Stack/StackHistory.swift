@@ -58,7 +58,8 @@ struct StackRollbackCommand: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
-    @Option(help: ArgumentHelp("Return to this revision", valueName: "revision")) var to: UInt64?
+    @Option(help: ArgumentHelp("Return to this revision", valueName: "revision"), transform: FlagValue.count) var to:
+        UInt64?
     @Argument(help: "Name of the stack") var name: String
 
     func validate() throws {

@@ -16,7 +16,8 @@ struct ResourceOptions: ParsableArguments {
     @Option(help: "Limit of memory and swap together; -1 for unlimited swap") var memorySwap: String?
     @Option(help: "Memory that the container keeps when the machine runs short, such as 64M") var memoryReservation:
         String?
-    @Option(help: "Limit of processes; -1 for unlimited") var pidsLimit: Int64?
+    @Option(help: "Limit of processes; -1 for unlimited", transform: { try FlagValue.integer($0, as: Int64.self) })
+    var pidsLimit: Int64?
     @Option(help: "Relative weight of disk I/O, 10 to 1000") var blkioWeight: UInt16?
 
     func apply(to host: inout Docker.HostConfig) throws {
