@@ -32,6 +32,8 @@ enum CommandLimits {
     static let jobRemovalSeconds = 3
     /// Tasks with the same error that a message names.
     static let namedTasks = 3
+    /// Lines of standard input in which `join -` looks for the token.
+    static let joinTokenLines = 64
     /// Services with the same warning that a deployment names.
     static let namedServices = 3
     /// Minimum width of a truncated column.

@@ -104,7 +104,7 @@ struct RestoreCommand: EngineCommand {
             }
             key = known
         } else {
-            key = try Console.secret("Enter the backup's key: ")
+            key = Pasted.key(try Console.secret("Enter the backup's key: "))
         }
         guard !key.isEmpty else { throw CommandFailure("no key was given on standard input") }
         let query =

@@ -20,7 +20,7 @@ struct UnlockCommand: EngineCommand {
         guard state == "locked" else {
             throw CommandFailure(state == "inactive" ? "this node is not part of a swarm" : "swarm is not locked")
         }
-        let key = try Console.secret("Enter unlock key: ")
+        let key = Pasted.key(try Console.secret("Enter unlock key: "))
         guard !key.isEmpty else { throw CommandFailure("no key was given on standard input") }
         try await engine.send("POST", ["swarm", "unlock"], [], Docker.UnlockKey(UnlockKey: key))
     }

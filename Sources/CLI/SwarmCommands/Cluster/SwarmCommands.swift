@@ -80,6 +80,8 @@ struct JoinCommand: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Join token, or - to read it from standard input") var token: String
+    @Argument(help: ArgumentHelp("Managers to contact, as with --manager", valueName: "address"))
+    var addresses: [String] = []
     @Option(help: "Contact this manager instead of those in the token: HOST:PORT; repeatable") var manager: [String] =
         []
     @Option(help: "Address at which other nodes reach this one: ADDRESS|INTERFACE[:PORT]") var advertiseAddr: String?
@@ -94,15 +96,23 @@ struct JoinCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         var request = Docker.SwarmJoin()
         if renew { request.Renew = true }
-        request.JoinToken = token == "-" ? readLine()?.trimmingCharacters(in: .whitespaces) : token
-        guard request.JoinToken?.isEmpty == false else { throw CommandFailure("no token was given on standard input") }
-        request.RemoteAddrs = manager
+        let pasted = try pastedToken()
+        request.JoinToken = pasted.token
+        request.RemoteAddrs = manager + pasted.managers + (token == "-" ? addresses : [])
         request.AdvertiseAddr = advertiseAddr
         request.ListenAddr = listenAddr
         request.DataPathAddr = dataPathAddr
         request.Availability = availability
         if !labels.isEmpty { request.NodeLabels = try FlagValue.pairs(labels) }
-        let answer = try await engine.send("POST", ["swarm", "join"], [], request)
+        let answer: [UInt8]
+        do {
+            answer = try await engine.send("POST", ["swarm", "join"], [], request)
+        } catch var failure as CommandFailure where failure.httpStatus != nil && pasted.lacksAddresses {
+            failure.message +=
+                "\nThe token is cut off, or is one of Docker Swarm, whose clusters swarmd cannot join. Copy the whole "
+                + "line that `swarmctl token worker` prints on a manager that runs swarmd"
+            throw failure
+        }
         // Docker's daemon returns an empty body.
         if !answer.isEmpty {
             Console.error("WARNING: \(try DockerJSON.decode(Docker.JoinAnswer.self, answer: answer).Warning)")
@@ -110,6 +120,20 @@ struct JoinCommand: EngineCommand {
         let isManager = try await engine.get(["info"], as: Docker.Info.self).Swarm.ControlAvailable
         if renew { return Console.line("This node returned to its swarm as a \(isManager ? "manager" : "worker").") }
         Console.line("This node joined a swarm as a \(isManager ? "manager" : "worker").")
+    }
+
+    private func pastedToken() throws -> PastedJoin {
+        let pasted: PastedJoin
+        if token == "-" {
+            pasted = try PastedJoin.read(isTerminal: isatty(STDIN_FILENO) == 1, nextLine: { readLine() })
+        } else {
+            // The shell splits a wrapped token that has no quotes.
+            pasted = try PastedJoin(([token] + addresses).joined(separator: " "))
+        }
+        guard !pasted.token.isEmpty else {
+            throw CommandFailure("no token was given" + (token == "-" ? " on standard input" : ""))
+        }
+        return pasted
     }
 }
 

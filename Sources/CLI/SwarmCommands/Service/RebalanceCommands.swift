@@ -18,7 +18,7 @@ struct ServiceRebalance: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
     @Flag(help: "Only show which tasks would move") var dryRun = false
-    @Argument(help: "Names or IDs of services") var services: [String]
+    @Argument(help: "Names or IDs of services", transform: Pasted.name) var services: [String]
 
     func run(_ engine: EngineClient) async throws {
         try await Rebalancing(engine: engine, wait: wait, isTrial: dryRun).run(services, toward: nil)

@@ -102,7 +102,7 @@ struct ServiceTasks: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Names or IDs of services") var services: [String]
+    @Argument(help: "Names or IDs of services", transform: Pasted.name) var services: [String]
     @Option(name: .shortAndLong, help: "Filter by KEY=VALUE: id, name, node, desired-state; repeatable") var filter:
         [String] = []
     @Flag(help: "Print node IDs instead of names") var noResolve = false
@@ -137,7 +137,7 @@ struct ServiceInspect: EngineCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Names or IDs of services") var services: [String]
+    @Argument(help: "Names or IDs of services", transform: Pasted.name) var services: [String]
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
     @Flag(help: "Print a human-readable summary, in the terms of compose files") var pretty = false
 
@@ -155,7 +155,7 @@ struct ServiceRemove: EngineCommand {
         discussion: "EXAMPLE: swarmctl service rm web")
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Names or IDs of services") var services: [String]
+    @Argument(help: "Names or IDs of services", transform: Pasted.name) var services: [String]
 
     func run(_ engine: EngineClient) async throws {
         try await engine.remove("services", services)
@@ -173,7 +173,8 @@ struct ServiceScale: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
-    @Argument(help: ArgumentHelp("SERVICE=NUMBER", valueName: "service=number")) var targets: [String]
+    @Argument(help: ArgumentHelp("SERVICE=NUMBER", valueName: "service=number"), transform: Pasted.name) var targets:
+        [String]
 
     func run(_ engine: EngineClient) async throws {
         let wanted = try targets.map { text in
@@ -182,7 +183,7 @@ struct ServiceScale: EngineCommand {
                 throw CommandFailure("nothing was scaled: \"\(text)\": \(reason)")
             }
             guard let count = UInt64(number) else { throw CommandFailure("\"\(text)\" is not SERVICE=NUMBER") }
-            return (name, count)
+            return (Pasted.name(name), count)
         }
         var requested: [String: RequestedSpec] = [:]
         for (name, count) in wanted {
@@ -219,7 +220,7 @@ struct ServiceRollback: EngineCommand {
     @OptionGroup var wait: WaitOptions
     @Option(help: ArgumentHelp("Return to this revision", valueName: "revision"), transform: FlagValue.count) var to:
         UInt64?
-    @Argument(help: "Name or ID of the service") var service: String
+    @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String
 
     func run(_ engine: EngineClient) async throws {
         let current = try await engine.get(["services", service], as: Docker.Service.self)

@@ -13,7 +13,7 @@ struct ServiceLogs: EngineCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Name or ID of a service, or ID of a task") var name: String
+    @Argument(help: "Name or ID of a service, or ID of a task", transform: Pasted.name) var name: String
     @Flag(name: .shortAndLong, help: "Follow log output") var follow = false
     @Option(
         name: [.customShort("n"), .long],

@@ -12,7 +12,7 @@ struct ServicePromote: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
-    @Argument(help: "Name or ID of the service") var service: String
+    @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String
 
     func run(_ engine: EngineClient) async throws {
         let current = try await engine.get(["services", service], as: Docker.Service.self)

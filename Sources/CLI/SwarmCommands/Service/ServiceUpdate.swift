@@ -30,7 +30,7 @@ struct ServiceUpdate: EngineCommand {
     @Flag(help: "Replace the tasks even if nothing changes") var force = false
     @Flag(help: "Roll back to the spec before the last update") var rollback = false
     @Flag(help: "Do not ask the registry for the image's digest") var noResolveImage = false
-    @Argument(help: "Name or ID of the service") var service: String
+    @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String
 
     func validate() throws {
         if noCanary, traffic.setsCanary {

@@ -146,7 +146,7 @@ struct StackServices: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Name of the stack") var name: String
+    @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
     @Option(name: .shortAndLong, help: "Filter by KEY=VALUE: id, name, label, mode; repeatable") var filter: [String] =
         []
 
@@ -165,7 +165,7 @@ struct StackTasks: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Name of the stack") var name: String
+    @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
     @Option(name: .shortAndLong, help: "Filter by KEY=VALUE: id, name, node, desired-state; repeatable") var filter:
         [String] = []
     @Flag(help: "Print node IDs instead of names") var noResolve = false

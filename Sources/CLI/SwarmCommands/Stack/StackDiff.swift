@@ -50,7 +50,7 @@ struct StackTarget: ParsableArguments {
             "When to check in the registry which image a tag means: always, changed (only images new in the files) or never",
             valueName: "when"))
     var resolveImage = ImageResolution.always
-    @Argument(help: "Name of the stack (default: name: in the compose file)") var name: String?
+    @Argument(help: "Name of the stack (default: name: in the compose file)", transform: Pasted.name) var name: String?
 
     /// Loads the plan from the files and prints their warnings.
     ///

@@ -16,7 +16,7 @@ struct StackHistory: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Name of the stack") var name: String
+    @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func run(_ engine: EngineClient) async throws {
         try await RevisionListing.print(try await engine.revisions(ofStack: name), engine, output)
@@ -36,7 +36,7 @@ struct ServiceHistory: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Name or ID of the service") var service: String
+    @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String
 
     func run(_ engine: EngineClient) async throws {
         try await RevisionListing.print(try await engine.revisions(ofService: service), engine, output)
@@ -60,7 +60,7 @@ struct StackRollbackCommand: EngineCommand {
     @OptionGroup var wait: WaitOptions
     @Option(help: ArgumentHelp("Return to this revision", valueName: "revision"), transform: FlagValue.count) var to:
         UInt64?
-    @Argument(help: "Name of the stack") var name: String
+    @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func validate() throws {
         if to == 0 { throw ValidationError("--to 0: revisions begin with 1; `swarmctl stack rm` removes a stack") }

@@ -14,7 +14,7 @@ struct StackRemove: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
-    @Argument(help: "Names of the stacks") var names: [String]
+    @Argument(help: "Names of the stacks", transform: Pasted.name) var names: [String]
 
     func validate() throws {
         if names.contains("") { throw ValidationError("the name of a stack cannot be empty") }

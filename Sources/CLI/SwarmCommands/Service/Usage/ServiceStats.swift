@@ -14,7 +14,7 @@ struct ServiceStats: EngineCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Names or IDs of services (default: all)") var services: [String] = []
+    @Argument(help: "Names or IDs of services (default: all)", transform: Pasted.name) var services: [String] = []
     @Flag(help: "Print the usage once and exit") var noStream = false
     @Flag(name: .customLong("no-trunc"), help: "Print task IDs too") var isWhole = false
     @Option(help: "Output format: table, json, 'table TEMPLATE' or TEMPLATE, with fields such as {{.Name}}") var format:
