@@ -286,10 +286,17 @@ extension EngineCommand {
                 failure.message = tasks
             } else if await engine.isWorker {
                 failure.message += "\nThis node is a worker: tasks on other nodes are reached from a manager"
+            } else {
+                let hints = await engine.fullNameHints(for: failure)
+                failure.message += hints
             }
             throw failure
         } catch var failure as CommandFailure where failure.disconnection != nil {
             if let progress = CommandInterruption.progress { failure.message += "\n" + progress }
+            throw failure
+        } catch var failure as CommandFailure {
+            let hints = await engine.fullNameHints(for: failure)
+            failure.message += hints
             throw failure
         }
     }

@@ -98,7 +98,11 @@ extension ServiceListing {
 struct ServiceTasks: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "ps", abstract: "List the tasks of services",
-        discussion: "EXAMPLE: swarmctl service ps --filter desired-state=running web")
+        discussion: """
+            `web` also means `shop_web` if no other stack has such a service. `web.2` lists the tasks of one replica.
+
+            EXAMPLE: swarmctl service ps --filter desired-state=running web
+            """)
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
@@ -108,22 +112,34 @@ struct ServiceTasks: EngineCommand {
     @Flag(help: "Print node IDs instead of names") var noResolve = false
 
     func run(_ engine: EngineClient) async throws {
-        let names = services.map { ("service", $0) }
-        let tasks = try await engine.get(
-            ["tasks"], try EngineClient.filters(parsing: filter, adding: names), as: [Docker.Task].self)
+        var whole: [(name: String, service: Docker.Service)] = []
+        var single: [Docker.Task] = []
+        for name in services {
+            do {
+                whole.append(try await engine.service(orKey: name))
+            } catch let failure as CommandFailure where failure.httpStatus == 404 {
+                let named = try await engine.tasks(named: name)
+                if named.isEmpty { throw failure }
+                single += named
+            }
+        }
+        let wholeIDs = Set(whole.map { $0.service.ID })
+        let singleIDs = Set(single.map(\.ID))
+        let owners = wholeIDs.union(single.compactMap(\.ServiceID)).sorted().map { ("service", $0) }
+        let all = try await engine.get(
+            ["tasks"], try EngineClient.filters(parsing: filter, adding: owners), as: [Docker.Task].self)
+        let tasks = all.filter { wholeIDs.contains($0.ServiceID ?? "") || singleIDs.contains($0.ID) }
         try await TaskListing.print(tasks, engine, output, resolves: !noResolve)
-        if output.format == nil, !output.quiet { await tellScaling(engine) }
+        guard output.format == nil, !output.quiet else { return }
+        for (name, service) in whole { tellScaling(of: service, named: name) }
     }
 
     /// Prints the state of autoscaling, sleep and canaries to standard error, because programs read the table.
-    private func tellScaling(_ engine: EngineClient) async {
+    private func tellScaling(of service: Docker.Service, named name: String) {
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
-        for name in services {
-            let service = try? await engine.get(["services", name], as: Docker.Service.self)
-            if let text = service?.AutoscaleStatus?.text(of: name, now: now) { Console.error(text) }
-            if let text = service?.sleepNote(now: now) { Console.error(text) }
-            if service?.isTestingCanary == true { Console.error("\(name): \(service?.UpdateStatus?.Message ?? "")") }
-        }
+        if let text = service.AutoscaleStatus?.text(of: name, now: now) { Console.error(text) }
+        if let text = service.sleepNote(now: now) { Console.error(text) }
+        if service.isTestingCanary { Console.error("\(name): \(service.UpdateStatus?.Message ?? "")") }
     }
 }
 
@@ -166,6 +182,8 @@ struct ServiceScale: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "scale", abstract: "Scale replicated services",
         discussion: """
+            `web` also means `shop_web` if no other stack has such a service. The number is the new total.
+
             EXAMPLES
               swarmctl service scale web=5
               swarmctl service scale web=5 worker=2 --timeout 30s
@@ -186,8 +204,10 @@ struct ServiceScale: EngineCommand {
             return (Pasted.name(name), count)
         }
         var requested: [String: RequestedSpec] = [:]
-        for (name, count) in wanted {
-            let service = try await engine.get(["services", name], as: Docker.Service.self)
+        var names: [String] = []
+        for (given, count) in wanted {
+            let (name, service) = try await engine.service(orKey: given)
+            names.append(name)
             requested[name] = try await engine.changeService(service) { service in
                 let spec = try service.Spec.scaled(to: count, named: name)
                 let updated = try await engine.updateService(service, to: spec, scales: true)
@@ -196,7 +216,7 @@ struct ServiceScale: EngineCommand {
             if wait.detach, !wait.quiet { Console.line("\(name) scaled to \(count)") }
         }
         guard !wait.detach else { return }
-        for (name, _) in wanted {
+        for name in names {
             try await ServiceWait(
                 engine: engine, options: wait, requested: requested[name], settle: .zero, waitsForEnds: true
             ).run(name)

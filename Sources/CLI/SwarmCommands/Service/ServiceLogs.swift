@@ -6,6 +6,8 @@ struct ServiceLogs: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "logs", abstract: "Fetch the logs of a service or task",
         discussion: """
+            `web` also means `shop_web` if no other stack has such a service. `web.2` is the current task of a replica.
+
             EXAMPLES
               swarmctl service logs -f web
               swarmctl service logs --tail 20 --since 10m web
@@ -13,7 +15,7 @@ struct ServiceLogs: EngineCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Name or ID of a service, or ID of a task", transform: Pasted.name) var name: String
+    @Argument(help: "Name or ID of a service or task", transform: Pasted.name) var name: String
     @Flag(name: .shortAndLong, help: "Follow log output") var follow = false
     @Option(
         name: [.customShort("n"), .long],
@@ -62,15 +64,27 @@ struct ServiceLogs: EngineCommand {
         }
     }
 
+    /// The path of the log, and whether it is that of a terminal.
     private func target(_ engine: EngineClient) async throws -> ([String], Bool) {
+        func serviceLog(_ service: Docker.Service) -> ([String], Bool) {
+            (["services", service.ID, "logs"], service.Spec.TaskTemplate?.ContainerSpec?.TTY == true)
+        }
+        func taskLog(_ task: Docker.Task) -> ([String], Bool) {
+            (["tasks", task.ID, "logs"], task.Spec.ContainerSpec?.TTY == true)
+        }
         do {
-            let service = try await engine.get(["services", name], as: Docker.Service.self)
-            return (["services", service.ID, "logs"], service.Spec.TaskTemplate?.ContainerSpec?.TTY == true)
+            return serviceLog(try await engine.get(["services", name], as: Docker.Service.self))
         } catch let failure as CommandFailure where failure.message.contains("not found") {
-            guard let task = try? await engine.get(["tasks", name], as: Docker.Task.self) else {
+            if let task = try? await engine.get(["tasks", name], as: Docker.Task.self) { return taskLog(task) }
+            if let service = try await engine.onlyService(withKey: name) { return serviceLog(service) }
+            let tasks = try await engine.tasks(named: name)
+            // The successor of a crashed task has no log until it starts.
+            let running = tasks.last(where: { $0.Status.State == "running" })
+            let started = tasks.last(where: { $0.Status.ContainerStatus != nil })
+            guard let task = running ?? started ?? tasks.last else {
                 throw CommandFailure("no such service or task: \(name)")
             }
-            return (["tasks", task.ID, "logs"], task.Spec.ContainerSpec?.TTY == true)
+            return taskLog(task)
         }
     }
 

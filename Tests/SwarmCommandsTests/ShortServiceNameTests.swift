@@ -1,0 +1,60 @@
+import ClusterModel
+import ClusterState
+import EngineFakes
+import Testing
+
+/// `web` for `app_web`.
+@Suite struct ShortServiceNameTests {
+    private let swarmctl = CommandLineTool.swarmctl
+    private let file = "services: {web: {image: \"web:1\"}}"
+
+    @Test func scalePsAndLogsTakeTheKey() async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", file, on: engine)
+            let note = "Using service app_web for web\n"
+            let scaled = try await swarmctl("service", "scale", "-d", "web=3", on: engine)
+            #expect(scaled.stdout == "app_web scaled to 3\n" && scaled.stderr == note, "\(scaled)")
+            let listed = try await swarmctl("service", "ps", "-q", "web", on: engine)
+            #expect(listed.stdout.split(separator: "\n").count == 3 && listed.stderr == note, "\(listed)")
+            for name in ["web", "web.2"] {
+                let logs = try await swarmctl("service", "logs", name, on: engine)
+                #expect(logs.status == 0 && logs.stderr.hasPrefix(note), "\(logs)")
+            }
+            let one = try await swarmctl("service", "ps", "app_web.2", on: engine)
+            #expect(one.stdout.contains("app_web.2") && !one.stdout.contains("app_web.1"), "\(one)")
+            let none = try await swarmctl("service", "ps", "app_web.9", on: engine)
+            #expect(none.status == 1, "\(none)")
+        }
+    }
+
+    @Test func otherCommandsOnlyNameTheService() async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", file, on: engine)
+            for verb in ["inspect", "update", "rm", "rollback", "history"] {
+                let result = try await swarmctl("service", verb, "web", on: engine)
+                #expect(result.status == 1 && result.stdout.isEmpty, "\(verb): \(result)")
+                #expect(
+                    result.stderr == "swarmctl: service web not found\nDid you mean app_web?\n", "\(verb): \(result)")
+            }
+        }
+    }
+
+    @Test func severalStacksAreListedAndAnExactNameWins() async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", file, on: engine)
+            _ = try await swarmctl("stack", "deploy", "-c", folder.file, "blog", on: engine)
+            // This name ends alike, but the service is in no stack.
+            _ = try await swarmctl("service", "create", "-d", "--name", "my_web", "web:1", on: engine)
+            let refused = try await swarmctl("service", "scale", "web=3", on: engine)
+            #expect(refused.status == 1 && refused.stderr.hasSuffix("names app_web, blog_web\n"), "\(refused)")
+            _ = try await swarmctl("service", "create", "-d", "--name", "web", "web:1", on: engine)
+            let exact = try await swarmctl("service", "scale", "-d", "web=3", on: engine)
+            #expect(exact.stdout == "web scaled to 3\n" && exact.stderr.isEmpty, "\(exact)")
+            let mode = try await engine.cluster.tables().service(named: "app_web")?.spec.mode
+            #expect(mode == .replicated(1))
+        }
+    }
+}
