@@ -22,8 +22,10 @@ public struct MergedFiles: Hashable, Sendable {
 
 /// Reads compose files by the Compose Specification, and as `docker stack deploy` does, without touching disk or network itself.
 public struct ComposeLoader: Sendable {
-    /// The stack's name; nil takes the file's `name:`.
+    /// The stack's name; nil takes the next ``StackNameSource``.
     public var stack: String?
+    /// The path that identifies ``folder``, without symbolic links. If nil, the stack cannot be named after the folder.
+    public var namingFolder: String?
     /// The caller's environment variables.
     public var environment: [String: String]
     /// Absolute directory of the first compose file, against which relative paths are resolved.
@@ -49,11 +51,19 @@ public struct ComposeLoader: Sendable {
     ///
     /// - Throws: ``ComposeError`` for the first error, with its position.
     public func load(_ files: [ComposeFile]) throws(ComposeError) -> StackPlan {
-        let loader = withProjectName(in: files)
+        var loader = self
+        var source: StackNameSource = stack == nil ? .file : .argument
+        if stack == nil, !hasName(files), let fallback = try fallbackName(for: files) {
+            loader.stack = fallback.name
+            source = fallback.source
+        }
+        loader = loader.withProjectName(in: files)
         let project = try loader.project(files)
         var reader = StackReader(
-            loader: loader, project: project, stack: try stackName(project.root), isPartial: false)
-        return try reader.read(project.root)
+            loader: loader, project: project, stack: try loader.stackName(project.root), isPartial: false)
+        var plan = try reader.read(project.root)
+        plan.nameSource = source
+        return plan
     }
 
     /// Merges and interpolates the files. They may be incomplete: an override may have no image, and a secret's file
@@ -106,20 +116,65 @@ public struct ComposeLoader: Sendable {
         guard profiles.isEmpty else { return profiles }
         return (environment["COMPOSE_PROFILES"] ?? "").split(separator: ",").map { String($0.stripped) }
     }
+}
+
+// MARK: - The stack's name
+
+extension ComposeLoader {
+    private static var nameRule: String {
+        "letters, digits, - and _ inside, fewer than \(ModelLimits.serviceNameCharacters)"
+    }
+
+    private static func isStackName(_ name: String) -> Bool {
+        Names.isLabel(name) && name.utf8.count < ModelLimits.serviceNameCharacters
+    }
 
     private func stackName(_ root: Field) throws(ComposeError) -> String {
         var name = stack
         if name == nil, let field = root["name"] { name = try field.text() }
         guard let name else {
-            throw ComposeError("the stack has no name: give one, or write name: at the file's top", at: root.place)
-        }
-        guard Names.isLabel(name), name.utf8.count < ModelLimits.serviceNameCharacters else {
             throw ComposeError(
-                "\"\(name)\" is not a stack's name: letters, digits, - and _ inside, fewer than "
-                    + "\(ModelLimits.serviceNameCharacters)",
+                "the stack has no name, and standard input or a pipe has no folder to name it after: add a name, as in "
+                    + "`swarmctl stack deploy -c - NAME`, or write name: at the file's top", at: root.place)
+        }
+        guard Self.isStackName(name) else {
+            throw ComposeError(
+                "\"\(name)\" is not a stack's name: \(Self.nameRule)",
                 at: stack == nil ? root["name"]?.place ?? root.place : Place(file: "the given name"))
         }
         return name
+    }
+
+    /// Whether the files have `name:`. Only the merged files show one in a later YAML document, or one that is an alias.
+    private func hasName(_ files: [ComposeFile]) -> Bool {
+        if files.contains(where: { YAMLReader.name(of: $0, variables: environment) != nil }) { return true }
+        guard let merged = try? project(files) else { return false }
+        return merged.root["name"] != nil
+    }
+
+    /// The name for files without `name:`; nil if there is neither the variable nor a folder.
+    private func fallbackName(
+        for files: [ComposeFile]
+    ) throws(ComposeError) -> (name: String, source: StackNameSource)? {
+        if let name = environment["COMPOSE_PROJECT_NAME"].map({ String($0.stripped) }), !name.isEmpty {
+            guard Self.isStackName(name) else {
+                throw ComposeError(
+                    "\"\(name)\" is not a stack's name: \(Self.nameRule)", at: Place(file: "COMPOSE_PROJECT_NAME"))
+            }
+            return (name, .variable)
+        }
+        guard let namingFolder else { return nil }
+        // Compose's normalization: lower case, only letters, digits, - and _, and a letter or digit first.
+        let bytes = Array((folder.pathNames.last ?? "").lowercased().utf8)
+        let kept: [UInt8] = bytes.filter { $0.isLetterOrDigit || "-_".utf8.contains($0) }
+        let name = String(decoding: kept.drop(while: { !$0.isLetterOrDigit }), as: UTF8.self)
+        guard Self.isStackName(name) else {
+            throw ComposeError(
+                "the stack has no name, and that of the folder \(folder) does not make one (\(Self.nameRule)): add a "
+                    + "name to the command, or write name: at the file's top",
+                at: Place(file: files.first?.name ?? "compose"))
+        }
+        return (name, .folder(namingFolder))
     }
 }
 

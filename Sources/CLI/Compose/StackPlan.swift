@@ -20,6 +20,18 @@ public struct StackPlan: Hashable, Sendable {
     public var volumeMoves: [VolumeMove]
     /// Whether the files say `services: {}`, so that pruning may remove all services.
     public var hasNoServicesOnPurpose = false
+    public var nameSource = StackNameSource.argument
+}
+
+/// The source of a stack's name, in order of precedence.
+public enum StackNameSource: Hashable, Sendable {
+    case argument
+    /// `name:`
+    case file
+    /// COMPOSE_PROJECT_NAME
+    case variable
+    /// The folder of the first file; see ``ComposeLoader/namingFolder``.
+    case folder(String)
 }
 
 /// Labels that assign objects to a stack. They are Docker's, so that its tools see the same stacks.
@@ -30,6 +42,9 @@ public enum StackLabels {
     public static let image = "com.docker.stack.image"
     /// On a service: the keys of its `depends_on`, separated by commas. Not a Docker label.
     public static let dependencies = "swarm.depends-on"
+    /// On a service: the path of the folder that the stack is named after; absent for an explicit name. Not a Docker
+    /// label.
+    public static let folder = "swarm.stack.folder"
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
     /// cannot be read back. Not a Docker label.
     public static let content = "swarm.stack.content"

@@ -11,7 +11,7 @@ public struct Swarmctl: AsyncParsableCommand {
               swarmctl check                            # find problems of this machine
               swarmctl init                             # create a cluster
               swarmctl join TOKEN                       # add this machine to a cluster
-              swarmctl stack deploy -c compose.yml shop # deploy a compose file
+              swarmctl stack deploy -c compose.yml      # deploy a compose file
               swarmctl service create --name web --replicas 2 --publish 8080:80 nginx
               swarmctl service scale web=5
               swarmctl exec -it web.2 sh                # a shell in a service's 2nd task

@@ -122,7 +122,8 @@ extension StackWriter {
     // MARK: deploy
 
     private func deploy(_ spec: ServiceSpec) -> Element? {
-        var labels = spec.labels.filter { ![StackLabels.image, StackLabels.dependencies].contains($0.key) }
+        let derived = [StackLabels.image, StackLabels.dependencies, StackLabels.folder]
+        var labels = spec.labels.filter { !derived.contains($0.key) }
         if spec.hasStableNames { labels[StableNames.label] = nil }
         let endpoint = spec.hasStableNames ? StableNames.mode : "\(spec.endpointMode)"
         let replicas: UInt64? =

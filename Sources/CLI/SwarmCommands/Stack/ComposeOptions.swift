@@ -29,6 +29,7 @@ struct ComposeOptions: ParsableArguments {
     func plan(stack: String?) throws -> StackPlan {
         try reporting { loader, files throws(ComposeError) in
             loader.stack = stack
+            loader.namingFolder = Self.namingFolder(of: files.first?.name)
             return try loader.load(files)
         }
     }
@@ -91,6 +92,14 @@ struct ComposeOptions: ParsableArguments {
     private static func folder(of file: String?) -> String {
         guard let file, file != "-" else { return FileManager.default.currentDirectoryPath }
         return URL(fileURLWithPath: file).deletingLastPathComponent().standardizedFileURL.path
+    }
+
+    /// The folder that a stack may be named after; nil for standard input and for pipes such as `<(envsubst …)`.
+    private static func namingFolder(of file: String?) -> String? {
+        guard let file, file != "-" else { return nil }
+        let path = folder(of: file)
+        guard !["/dev", "/dev/fd"].contains(path), !path.hasPrefix("/proc/") else { return nil }
+        return URL(fileURLWithPath: path).resolvingSymlinksInPath().path
     }
 
     private static func bytes(of file: String) throws -> [UInt8] {

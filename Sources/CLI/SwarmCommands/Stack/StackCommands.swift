@@ -18,6 +18,9 @@ struct StackDeploy: EngineCommand {
             Values in later files override those in earlier ones. Unsupported keys cause a warning. Variables come from the \
             environment, then from the file .env next to the first compose file.
 
+            The stack's name is the argument, else `name:` in the files, else COMPOSE_PROJECT_NAME, else the name of the first \
+            file's folder. The folder's name is refused for a stack that was last deployed by name or from another folder.
+
             Deploying the same files again only updates services whose image tag, such as web:latest, now means another image.
 
             Services wait for those in `depends_on`. Images with a `build` section are built on this manager if they do not \
@@ -26,6 +29,7 @@ struct StackDeploy: EngineCommand {
             If you interrupt a deployment with Ctrl-C, nothing is undone, and the command shows how to continue or go back.
 
             EXAMPLES
+              swarmctl stack deploy -c compose.yml                # named after its folder
               swarmctl stack deploy shop                          # ./compose.yml
               swarmctl stack deploy -c compose.yml -c production.yml --prune shop
               swarmctl stack deploy -c compose.yml --env-file production.env shop
@@ -61,7 +65,7 @@ struct StackDeploy: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        let plan = try target.plan(files, strictly: "nothing was deployed")
+        let plan = try target.plan(files, strictly: "nothing was deployed", isQuiet: wait.quiet)
         var deployment = StackDeployment(
             engine: engine, plan: plan, resolution: target.resolveImage, registry: registry, wait: wait,
             undoes: onFailure == .rollback)

@@ -39,6 +39,7 @@ struct StackDeployment {
         var plan = plan
         plan.runAwaitedServicesOnce()
         plan.labelDependencies()
+        plan.labelFolder()
         self.plan = plan
         notes = DeploymentNotes(stack: plan.name, services: plan.services.map(\.spec.name))
         self.resolution = resolution
@@ -80,6 +81,7 @@ struct StackDeployment {
             for secret in plan.secrets { try await deploy(secret, kind: .secrets) }
             for config in plan.configs { try await deploy(config, kind: .configs) }
             try await deployServices()
+            try await releaseFolder()
         } catch var failure as CommandFailure where !made.isEmpty && !undoes {
             let names = made.map { "\($0.singular) \($0.name)" }.joined(separator: ", ")
             failure.message += "\nAlready created, and kept: \(names). Deploy again to continue"
@@ -102,6 +104,7 @@ struct StackDeployment {
     mutating func look() async throws {
         try await objects.look(engine)
         objects.services = try await engine.get(["services"], as: [Docker.Service].self)
+        try checkFolder()
         try objects.checkExternal(plan)
         try checkLogDrivers()
         try await checkVolumes()

@@ -10,7 +10,7 @@ struct StackDiff: EngineCommand {
             nodes for the new ones. Nothing is changed.
 
             EXAMPLES
-              swarmctl stack diff -c compose.yml shop
+              swarmctl stack diff -c compose.yml
               swarmctl stack diff -c compose.yml --prune --json shop
 
             EXIT STATUS
@@ -50,13 +50,16 @@ struct StackTarget: ParsableArguments {
             "When to check in the registry which image a tag means: always, changed (only images new in the files) or never",
             valueName: "when"))
     var resolveImage = ImageResolution.always
-    @Argument(help: "Name of the stack (default: name: in the compose file)", transform: Pasted.name) var name: String?
+    @Argument(
+        help: "Name of the stack (default: name: in the file, else COMPOSE_PROJECT_NAME, else the file's folder)",
+        transform: Pasted.name) var name: String?
 
-    /// Loads the plan from the files and prints their warnings.
+    /// Loads the plan from the files, and prints their warnings and the source of the stack's name.
     ///
     /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
-    func plan(_ files: ComposeOptions, strictly refusal: String) throws -> StackPlan {
+    func plan(_ files: ComposeOptions, strictly refusal: String, isQuiet: Bool = false) throws -> StackPlan {
         let plan = try files.plan(stack: name)
+        if !isQuiet, let note = plan.noteOnName { Console.error(note) }
         try files.report(plan.warnings, strictly: refusal)
         guard !plan.isBlank else {
             let names = try files.names.joined(separator: ", ")

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Compose
 import DockerSchema
 import Foundation
 import Primitives
@@ -112,6 +113,10 @@ enum RevisionListing {
             default: return "\(name) removed"
             }
         }
+        func folders(_ revision: Docker.Revision) -> Int {
+            revision.Services.filter { $0.Labels?[StackLabels.folder] != nil }.count
+        }
+        if texts.isEmpty, folders(new) < folders(old) { return "deployed by an explicit name" }
         return texts.joined(separator: "; ")
     }
 }

@@ -152,7 +152,10 @@ struct StackObjects {
         var desired = try spec(of: service, existing: existing, resolution: resolution)
         guard let existing else { return .create(desired) }
         if restarts { desired.task.forceUpdate += 1 }
-        return existing.isPaused || !holds(existing, desired) ? .update(existing, desired) : .keep(existing, desired)
+        // The folder label alone causes no update, which would run jobs and x-pre-deploy again.
+        var kept = desired
+        kept.labels[StackLabels.folder] = existing.Spec.Labels?[StackLabels.folder]
+        return existing.isPaused || !holds(existing, kept) ? .update(existing, desired) : .keep(existing, kept)
     }
 
     /// Whether a service already matches the desired spec.
