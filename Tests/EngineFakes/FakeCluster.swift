@@ -21,6 +21,7 @@ public actor FakeCluster: ClusterPort {
     private var lastingImages: Set<String> = []
     /// Whether rollbacks complete.
     private var endsRollbacks = false
+    private var keepsOrphans = false
     /// Whether the last join was a membership renewal.
     public private(set) var hasRenewed = false
     /// The labels of the last join. A label `old` causes a warning.
@@ -246,6 +247,8 @@ public actor FakeCluster: ClusterPort {
             try apply([.observeTask(task.id, task.status)])
         }
     }
+    /// Lets the tasks of removed services run on, as during a long stop grace period.
+    public func keepTasksOfRemovedServices() { keepsOrphans = true }
     public func endRollbacks() { endsRollbacks = true }
     public func interfere(times: Int) { interferences = times }
     public func contend(times: Int) { rivalries = times }
@@ -274,7 +277,7 @@ public actor FakeCluster: ClusterPort {
     }
 
     private func reconcile() throws {
-        for task in state.tasks.sorted where state.services[task.serviceID] == nil {
+        for task in state.tasks.sorted where state.services[task.serviceID] == nil && !keepsOrphans {
             try apply([.delete(.task(task.id), version: nil)])
         }
         for var service in state.services.sorted where service.ports != service.spec.ports {

@@ -65,6 +65,7 @@ extension StackDeployment {
         // The daemon is back, and the message below describes the outcome.
         failure.disconnection = nil
         do {
+            try await removeWriters(beforeReturningTo: number)
             _ = try await engine.rollBackStack(plan.name, to: number, forgets: true)
             say("Rolling back stack \(plan.name)")
             let services = try await StackSnapshot(at: plan.name, engine).requested

@@ -247,13 +247,11 @@ extension StackDeployment {
     /// these surplus services first, and the others after it succeeds. Otherwise a database would be down until the
     /// rollback, and a migration would run again.
     func isInTheWay(_ service: Docker.Service) -> Bool {
-        let mounts = service.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
-        let volumes = Set(mounts.compactMap { $0.mountType == "volume" ? $0.Source : nil })
+        if succession.isFormerWriter(service) { return true }
         let routes = ServiceSpec(routesOf: service.Spec)
         if plan.services.contains(where: { $0.spec.httpConflict(with: routes) != nil }) { return true }
         return plan.services.contains { wanted in
             wanted.spec.ports.contains { port in service.publishedPorts.contains { $0.isInTheWay(of: port) } }
-                || wanted.spec.task.container.mounts.contains { $0.folderName.map(volumes.contains) ?? false }
         }
     }
 

@@ -67,7 +67,7 @@ struct StackDeployment {
 
     mutating func run(prunes: Bool) async throws {
         try await fetchAfterConcurrentJobs()
-        if prunes { try checkPruning() }
+        if prunes { try checkPruning() } else { try await checkWriters() }
         try await checkRoutes(prunes: prunes)
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
@@ -76,6 +76,7 @@ struct StackDeployment {
         try await addRepositories()
         let isNew = objects.services(of: plan.name).isEmpty
         if prunes { try await prune(undoes ? surplusServices.filter(isInTheWay) : surplusServices) }
+        try await succession.awaitFormerWriters(engine, wait)
         do {
             for network in plan.networks { try await deploy(network) }
             for secret in plan.secrets { try await deploy(secret, kind: .secrets) }

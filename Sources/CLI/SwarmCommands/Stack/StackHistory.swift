@@ -52,6 +52,8 @@ struct StackRollbackCommand: EngineCommand {
             stack returns to the last revision that differs from the current one, so a second rollback undoes the first. Networks, \
             secrets and configs are not changed.
 
+            If a service that would be removed writes to a volume that another one gets, scale it to 0 first.
+
             EXAMPLES
               swarmctl stack rollback shop
               swarmctl stack rollback --to 3 shop      # see `stack history`
@@ -68,6 +70,7 @@ struct StackRollbackCommand: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
+        try await engine.checkWriters(ofStack: name, returningTo: to, wait)
         let number = try await engine.rollBackStack(name, to: to)
         if !wait.quiet { Console.line("Rolling back stack \(name) to revision \(number)") }
         guard !wait.detach else { return }

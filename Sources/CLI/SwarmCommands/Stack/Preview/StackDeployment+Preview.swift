@@ -14,6 +14,7 @@ extension StackDeployment {
             StackPreview.Object(kind: "repository", name: $0, action: .create, note: "added first, for backups")
         }
         preview.objects += previewObjects()
+        let conflicts = try await succession.conflicts(engine)
         let removed = prunes ? surplusServices : []
         objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
         var services = plan.inOrderOfDependencies
@@ -43,6 +44,7 @@ extension StackDeployment {
             }
         }
         preview.services = removed.map { StackPreview.Service(name: $0.Spec.Name ?? $0.ID, action: .remove) } + found
+        preview.note(conflicts, prunes: prunes)
         if prunes { preview.objects += try await previewRemovals(specs) }
         return preview
     }

@@ -47,13 +47,15 @@ struct StackPreview: Encodable {
     var objects: [Object] = []
     /// The services to remove, then the others in deployment order.
     var services: [Service] = []
+    /// Whether a left-over service and a new one would write to the same volume.
+    var hasSecondWriter = false
 
     var hasChanges: Bool {
         objects.contains { $0.action != .none } || services.contains { $0.action != .none || $0.awaitsImage }
     }
 
-    /// Whether the managers would reject a service, which fails the deployment.
-    var isRefused: Bool { services.contains { $0.trial?.Refusal != nil } }
+    /// Whether the deployment would be refused, or the managers would reject one of its services.
+    var isRefused: Bool { hasSecondWriter || services.contains { $0.trial?.Refusal != nil } }
 
     private enum CodingKeys: String, CodingKey {
         case stack = "Stack"

@@ -1,0 +1,90 @@
+import ClusterModel
+import Compose
+import DockerSchema
+
+/// Keeps a renamed service from running next to its former self on the same volume, in deployments and rollbacks.
+extension StackDeployment {
+    var succession: VolumeSuccession {
+        VolumeSuccession(
+            of: plan.name, from: objects.services(of: plan.name), to: plan.services.map { Docker.ServiceSpec($0.spec) })
+    }
+
+    /// - Throws: ``CommandFailure`` if a service that stays without `--prune` would share a volume with a new writer.
+    func checkWriters() async throws {
+        let conflicts = try await succession.conflicts(engine)
+        guard !conflicts.isEmpty else { return }
+        throw CommandFailure("nothing was deployed: " + conflicts.map(\.refusal).joined(separator: "\n"))
+    }
+
+    /// Removes the services whose volumes the revision gives to others, and waits for their tasks. The managers'
+    /// rollback would start the new writers while these still stop.
+    func removeWriters(beforeReturningTo number: UInt64) async throws {
+        guard number > 0, let back = try await engine.succession(ofStack: plan.name, returningTo: number) else {
+            return
+        }
+        for id in Set(back.volumes.handovers.map(\.former.ID)).sorted() {
+            try await engine.send("DELETE", ["services", id], [("history", "keep")])
+        }
+        try await back.volumes.awaitFormerWriters(engine, wait)
+    }
+}
+
+extension EngineClient {
+    /// - Parameter number: nil for the revision before the current one.
+    /// - Returns: nil if there is no such revision, which the rollback itself reports.
+    fileprivate func succession(
+        ofStack name: String, returningTo number: UInt64?
+    ) async throws -> (number: UInt64, volumes: VolumeSuccession)? {
+        let history: [Docker.Revision]
+        do {
+            history = try await revisions(ofStack: name)
+        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
+            return nil
+        }
+        let found = number == nil ? history.dropFirst().first : history.first(where: { $0.Number == number })
+        guard let target = found else { return nil }
+        let services = try await get(
+            ["services"], try EngineClient.filters([EngineClient.stackFilter(name)]), as: [Docker.Service].self)
+        return (target.Number, VolumeSuccession(of: name, from: services, to: target.Services))
+    }
+
+    /// Refuses a rollback that would start a volume's new writer while the old one stops, and waits for old writers that
+    /// are stopping already. It stops none itself: the stack would be left without them if the managers then refused
+    /// the rollback.
+    func checkWriters(ofStack name: String, returningTo number: UInt64?, _ wait: WaitOptions) async throws {
+        guard let back = try await succession(ofStack: name, returningTo: number) else { return }
+        let conflicts = try await back.volumes.conflicts(self)
+        if conflicts.isEmpty { return try await back.volumes.awaitFormerWriters(self, wait) }
+        let lines = conflicts.map { conflict -> String in
+            let former = conflict.formerName
+            let problem =
+                "service \(conflict.successor) would start while \(former) still writes to volume \(conflict.volume). "
+            guard conflict.former.Spec.Mode?.Replicated != nil else {
+                return problem + "Deploy the earlier files with --prune, which stops \(former) first"
+            }
+            return problem + "Run `swarmctl service scale \(former)=0`, then "
+                + "`swarmctl stack rollback --to \(back.number) \(name)`"
+        }
+        throw CommandFailure("nothing was rolled back: " + lines.joined(separator: "\n"))
+    }
+}
+
+extension VolumeSuccession.Handover {
+    fileprivate var refusal: String {
+        "service \(successor) would write to volume \(volume) together with \(formerName), which is not in the files or "
+            + "their active profiles; two writers can destroy the data. Add --prune, which stops \(formerName) first, "
+            + "or run `swarmctl service rm \(formerName)`. If both are meant to run, deploy them together"
+    }
+}
+
+extension StackPreview {
+    /// Notes on each new writer that it waits for the former one, or without `--prune` is refused.
+    mutating func note(_ conflicts: [VolumeSuccession.Handover], prunes: Bool) {
+        for conflict in conflicts {
+            guard let index = services.firstIndex(where: { $0.name == conflict.successor }) else { continue }
+            let order = "starts once \(conflict.formerName) has stopped writing to volume \(conflict.volume)"
+            services[index].notes.append(prunes ? order : "would be refused: \(conflict.refusal)")
+            if !prunes { hasSecondWriter = true }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+import ClusterModel
+import Compose
+import DockerSchema
+
+/// The volumes that get a new writer when a stack's services change, as when a service is renamed. The managers keep
+/// the tasks of one service from writing at the same time, but not those of two.
+struct VolumeSuccession {
+    /// A volume that a service outside the wanted ones shares with a new writer.
+    struct Handover {
+        var volume: String
+        var former: Docker.Service
+        var successor: String
+
+        var formerName: String { former.Spec.Name ?? former.ID }
+    }
+
+    let stack: String
+    /// Ordered by the former service, then by volume.
+    private(set) var handovers: [Handover] = []
+    /// The volumes that a wanted service can write to and could not before.
+    private var gained: Set<String> = []
+    private let wantedNames: Set<String>
+
+    /// - Parameters:
+    ///   - services: the stack's current services.
+    ///   - wanted: the specs of the files, or of a revision.
+    init(of stack: String, from services: [Docker.Service], to wanted: [Docker.ServiceSpec]) {
+        self.stack = stack
+        let names = Set(wanted.compactMap(\.Name))
+        wantedNames = names
+        var gains: [(volume: String, service: String)] = []
+        for spec in wanted {
+            let had = services.first(where: { $0.Spec.Name == spec.Name })?.Spec.TaskTemplate?.writableVolumes ?? []
+            let has = spec.TaskTemplate?.writableVolumes ?? []
+            for volume in has.subtracting(had) { gains.append((volume, spec.Name ?? "")) }
+        }
+        gains.sort { ($0.volume, $0.service) < ($1.volume, $1.service) }
+        gained = Set(gains.map { $0.volume })
+        for former in services where !names.contains(former.Spec.Name ?? "") && !former.isPreDeploy {
+            let volumes = former.Spec.TaskTemplate?.writableVolumes ?? []
+            for gain in gains where volumes.contains(gain.volume) {
+                handovers.append(Handover(volume: gain.volume, former: former, successor: gain.service))
+            }
+        }
+    }
+
+    func isFormerWriter(_ service: Docker.Service) -> Bool { handovers.contains { $0.former.ID == service.ID } }
+
+    /// The handovers whose former service runs, or will run again by itself.
+    func conflicts(_ engine: EngineClient) async throws -> [Handover] {
+        if handovers.isEmpty { return [] }
+        let snapshot = try await StackSnapshot(at: stack, engine)
+        return handovers.filter { $0.former.mayRun(tasks: snapshot.tasks(of: $0.former).all) }
+    }
+
+    /// Waits until no task of a removed or left-over service writes to a volume that gets a new writer. Waits even with
+    /// `--detach`, because the new writer must not start earlier.
+    ///
+    /// - Throws: ``CommandFailure`` if a task still runs after `--timeout`.
+    func awaitFormerWriters(_ engine: EngineClient, _ wait: WaitOptions) async throws {
+        if gained.isEmpty { return }
+        let start = ContinuousClock.now
+        let limit = try wait.limit()
+        var printer = ProgressPrinter(isQuiet: wait.quiet)
+        defer { printer.end() }
+        while true {
+            let tasks = try await formerWriters(engine)
+            if tasks.isEmpty { return }
+            let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
+            let down = Set(nodes.filter { $0.Status.State == "down" }.map(\.ID))
+            // A node that is down does not report the end of its tasks.
+            let task = tasks.first(where: { !down.contains($0.NodeID ?? "") }) ?? tasks[0]
+            let volumes = task.Spec.writableVolumes.intersection(gained).sorted().joined(separator: ", ")
+            let text = "task \(TaskListing.place(task)), which writes to volume \(volumes),"
+            if down.contains(task.NodeID ?? "") {
+                printer.end()
+                return Console.error("WARNING: \(text) may still run: its node is down")
+            }
+            printer.show("Waiting for \(text) to stop", problems: [])
+            if let limit, ContinuousClock.now - start >= limit {
+                throw CommandFailure(
+                    "\(text) has not stopped after \(Humanize.seconds(limit)), so the volume's new writer was not "
+                        + "started: repeat the command, with a longer --timeout if needed", status: .timedOut)
+            }
+            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
+        }
+    }
+
+    private func formerWriters(_ engine: EngineClient) async throws -> [Docker.Task] {
+        // The tasks of removed services are recognized by their containers' label.
+        let all = try await engine.get(["tasks"], as: [Docker.Task].self)
+        let writers = all.filter { task in
+            guard !task.hasEnded, task.Spec.ContainerSpec?.Labels?[StackLabels.namespace] == stack else { return false }
+            return !task.Spec.writableVolumes.isDisjoint(with: gained)
+        }
+        if writers.isEmpty { return [] }
+        // Fetched after the tasks, so that a service of a concurrent deployment does not count as removed.
+        let services = try await engine.get(["services"], as: [Docker.Service].self)
+        let staying = services.filter { service in
+            if service.Spec.Labels?[StackLabels.namespace] != stack { return true }
+            return wantedNames.contains(service.Spec.Name ?? "") || service.isPreDeploy
+        }
+        let ids = Set(staying.map(\.ID))
+        return writers.filter { !ids.contains($0.ServiceID ?? "") }
+    }
+}
+
+extension Docker.TaskSpec {
+    /// The named volumes that are mounted writable, except for those whose placeholders differ between services.
+    fileprivate var writableVolumes: Set<String> {
+        let placeholders = [".Service.Name", ".Service.ID", ".Task.Name", ".Task.ID"]
+        var volumes: Set<String> = []
+        for mount in ContainerSpec?.Mounts ?? [] where mount.mountType == "volume" && mount.ReadOnly != true {
+            guard let name = mount.Source, !name.isEmpty else { continue }
+            if name.contains("{{"), placeholders.contains(where: { name.contains($0) }) { continue }
+            volumes.insert(name)
+        }
+        return volumes
+    }
+}
+
+extension Docker.Service {
+    /// Whether the service has tasks that are meant to run, or gets some without a user's command.
+    fileprivate func mayRun(tasks: [Docker.Task]) -> Bool {
+        if Spec.Mode?.Replicated?.Replicas == 0 { return false }
+        if isAsleep || tasks.contains(where: { !$0.hasEnded }) { return true }
+        guard isJob else { return !isDoneOnce || tasks.isEmpty }
+        var job = ServiceSpec(routesOf: Spec)
+        job.mode = .replicatedJob(completions: 1, concurrent: 1)
+        return job.schedule != nil
+    }
+}
