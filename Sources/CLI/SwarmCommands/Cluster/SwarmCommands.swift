@@ -52,6 +52,8 @@ struct InitCommand: EngineCommand {
         request.AutoLockManagers = autolock
         request.Spec = spec
         let id = try await engine.post(["swarm", "init"], [], request, as: String.self)
+        // The hint is optional, and the cluster exists whether or not this request succeeds.
+        if advertiseAddr == nil { (try? await engine.get(["info"], as: Docker.Info.self))?.tellChosenAddress() }
         Console.line("Swarm initialized: current node (\(id)) is now a manager.\n")
         try await TokenCommand.printJoinLine(engine, role: .worker)
         Console.line("To add a manager to this swarm, run 'swarmctl token manager' and follow the instructions.")
@@ -117,7 +119,9 @@ struct JoinCommand: EngineCommand {
         if !answer.isEmpty {
             Console.error("WARNING: \(try DockerJSON.decode(Docker.JoinAnswer.self, answer: answer).Warning)")
         }
-        let isManager = try await engine.get(["info"], as: Docker.Info.self).Swarm.ControlAvailable
+        let info = try await engine.get(["info"], as: Docker.Info.self)
+        let isManager = info.Swarm.ControlAvailable
+        if advertiseAddr == nil, !renew { info.tellChosenAddress() }
         if renew { return Console.line("This node returned to its swarm as a \(isManager ? "manager" : "worker").") }
         Console.line("This node joined a swarm as a \(isManager ? "manager" : "worker").")
     }
@@ -134,6 +138,13 @@ struct JoinCommand: EngineCommand {
             throw CommandFailure("no token was given" + (token == "-" ? " on standard input" : ""))
         }
         return pasted
+    }
+}
+
+extension Docker.Info {
+    /// Writes to standard error, because scripts read the token from standard output.
+    fileprivate func tellChosenAddress() {
+        Console.error("Other nodes reach this one at \(Swarm.NodeAddr) (--advertise-addr chooses another address)")
     }
 }
 

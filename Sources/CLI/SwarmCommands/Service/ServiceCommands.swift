@@ -304,7 +304,7 @@ extension Docker.ServiceSpec {
         return spec
     }
 
-    /// Sets omitted static addresses to the empty string, because the service would otherwise keep them. If the service
+    /// Sets omitted static addresses to the empty string, because daemons before 0.4.0 would keep them. If the service
     /// has none, the field stays absent, for compatibility with older managers.
     func clearingOmittedAddresses(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
         guard current.hasOwnAddress else { return self }
@@ -317,7 +317,7 @@ extension Docker.ServiceSpec {
         return spec
     }
 
-    /// Clears omitted host settings and hooks explicitly, because the service would otherwise keep them.
+    /// Clears omitted host settings and hooks explicitly, because daemons before 0.4.0 would keep them.
     func clearingOmittedHostSettings(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
         guard let former = current.TaskTemplate?.ContainerSpec, var container = TaskTemplate?.ContainerSpec else {
             return self
