@@ -2,6 +2,8 @@ import ArgumentParser
 import ClusterModel
 import ClusterWire
 import EngineAPI
+// Only this module is compiled for static linking, so only its import names the libraries that this archive needs.
+import FoundationEssentials
 import Glibc
 import LinuxSystem
 import Logging

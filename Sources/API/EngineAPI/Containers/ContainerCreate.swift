@@ -1,4 +1,5 @@
 import DockerSchema
+import HTTPTypes
 import HummingbirdCore
 import Primitives
 

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import HTTPTypes
 import HummingbirdCore
+import NIOCore
 import Primitives
 
 /// The cluster as a registry: the OCI distribution API over the images that were pushed to the cluster.

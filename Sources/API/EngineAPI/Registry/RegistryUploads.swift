@@ -1,3 +1,4 @@
+import HTTPTypes
 import HummingbirdCore
 import LinuxSystem
 import NIOCore

@@ -1,10 +1,9 @@
 public import ClusterModel
 internal import Crypto
+import FoundationEssentials
 public import Primitives
 import SwiftASN1
 public import X509
-
-import struct Foundation.Date
 
 /// The cluster's root of trust. Signs the certificates with which nodes authenticate each other.
 public struct CertificateAuthority: Sendable {

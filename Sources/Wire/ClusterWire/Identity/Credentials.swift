@@ -1,9 +1,8 @@
 internal import Crypto
+import FoundationEssentials
 public import Primitives
 import SwiftASN1
 public import X509
-
-import struct Foundation.Date
 
 /// A node's certificate and key, and the roots it trusts.
 public struct Credentials: Sendable {

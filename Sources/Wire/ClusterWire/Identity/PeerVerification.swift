@@ -1,12 +1,11 @@
 public import ClusterModel
 internal import Crypto
+import FoundationEssentials
 public import NIOCore
 public import NIOSSL
 public import Primitives
 import SwiftASN1
 @_spi(DisableValidityCheck) public import X509
-
-import struct Foundation.Date
 
 /// The result of verifying a peer in a handshake.
 public enum PeerVerdict: Hashable, Sendable {

@@ -18,11 +18,13 @@ public struct SpecUpdate: Sendable {
     ) throws(Failure) {
         spec = try body.value.withKeysOfLists(resolving: references)
         self.client = client
-        let (sent, former) = (try JSONValue(encoding: spec), try JSONValue(encoding: Docker.ServiceSpec(current)))
-        let merged = merge(Sent(value: sent, raw: body.json), former, KnownField.service, at: "")
-        if kept.isEmpty { return }
+        do {
+            let sent = Sent(value: try JSONValue(encoding: spec), raw: body.json)
+            let merged = merge(sent, try JSONValue(encoding: Docker.ServiceSpec(current)), KnownField.service, at: "")
+            if kept.isEmpty { return }
+            spec = try DockerJSON.decode(Docker.ServiceSpec.self, from: try DockerJSON.encode(merged))
+        } catch { throw Failure(.internal, "completing the spec of service \(current.name)", cause: error) }
         kept.sort()
-        spec = try DockerJSON.decode(Docker.ServiceSpec.self, from: try JSONValue.bytes(of: merged))
         // A limit of swap is relative to the limit of memory, and ends with it.
         let resources = body.value.TaskTemplate?.Resources
         if resources?.SwapBytes == nil, resources?.Limits?.MemoryBytes ?? 0 == 0 {
@@ -127,14 +129,6 @@ extension Docker.ServiceSpec {
 }
 
 extension JSONValue {
-    fileprivate init(encoding value: some Encodable) throws(Failure) {
-        self = try DockerJSON.decode(JSONValue.self, from: try JSONValue.bytes(of: value))
-    }
-
-    fileprivate static func bytes(of value: some Encodable) throws(Failure) -> [UInt8] {
-        do { return try DockerJSON.encode(value) } catch { throw Failure(.internal, "writing a spec", cause: error) }
-    }
-
     fileprivate var members: [String: JSONValue] { if case .object(let members) = self { members } else { [:] } }
     fileprivate var items: [JSONValue]? { if case .array(let items) = self { items } else { nil } }
 }

@@ -1,5 +1,5 @@
 public import ClusterModel
-public import Primitives
+import Primitives
 
 /// A service's host settings are spread over three places: `Privileges` and `Resources` for those that Docker's
 /// services have, and a `HostConfig` for the rest.
