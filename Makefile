@@ -254,10 +254,16 @@ protos: ## Generate the Swift code of Protocols/buildkit.proto.
 fmt: ## Format the code.
 	swift format -i -r Sources Tests Package.swift
 
+.PHONY: lint-deps
+lint-deps: ## Install those of shellcheck, ruff, mypy and eslint that have a file to check.
+	@Tests/scripts/linters.py --install
+
 .PHONY: lint
-lint: ## Check format, generated code, the layers' imports, known compiler bugs, and the documents' links.
+lint: lint-deps ## Check format, generated code, imports, known compiler bugs, scripts, and the documents' links.
 	Protocols/check.sh
 	Tests/scripts/layers.sh
+	Tests/scripts/foundation.py
+	Tests/scripts/linters.py
 	Tests/scripts/tuples.py
 	Tests/scripts/isolation.py
 	Tests/scripts/docs.py
