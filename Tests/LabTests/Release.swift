@@ -9,6 +9,11 @@ struct Release: Sendable, CustomStringConvertible {
     static let all: [Release] = ((try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []).sorted()
         .filter { FileManager.default.fileExists(atPath: "\(folder)/\($0)/\(archive)") }.map(Release.init(commit:))
 
+    /// The releases 0.1.0 and 0.2.0, and all later ones. Separate suites upgrade them, so that they run in parallel.
+    static let early: [Release] = all.filter { earlyCommits.contains($0.commit) }
+    static let recent: [Release] = all.filter { !earlyCommits.contains($0.commit) }
+    private static let earlyCommits: Set<String> = ["5b6f965", "7753f6d1"]
+
     let commit: String
     var description: String { commit }
 

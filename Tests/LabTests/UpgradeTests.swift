@@ -4,22 +4,13 @@ import Testing
 /// Clusters of earlier commits, upgraded node by node to the current programs.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct UpgradeTests {
     @Test(
-        .enabled(if: !Release.all.isEmpty, "there are no programs of earlier commits in ../shared/released"),
-        arguments: Release.all)
+        .enabled(if: !Release.early.isEmpty, "there are no programs of 0.1.0 or 0.2.0 in ../shared/released"),
+        arguments: Release.early)
     func r20dAClusterIsUpgradedNodeByNodeAndNothingStops(release: Release) throws {
         let lab = try Lab(name: "upgrade", number: 40, managers: 3, workers: 1, release: try release.unpack())
         defer { try? lab.down() }
         try lab.importImage()
-        let cluster = try UpgradedCluster(lab, programs: try release.unpack())
-        let (stored, answers, backup) = (try cluster.stored(), try cluster.answers(), try cluster.backUp())
-        try cluster.upgradeAll(from: "\(release)")
-        #expect(UpgradedCluster.holds(try cluster.stored(), stored))
-        #expect(UpgradedCluster.missing(answers, in: try cluster.answers()) == [])
-        try cluster.getsWhatWaited()
-        try cluster.serveTheCommandsOfThen()
-        try cluster.answersWithItsSecretAndConfig()
-        try cluster.keepsOldNodesOutOnceTheyWouldMissSomething()
-        try cluster.beginAgainFromTheBackup(on: "n4", backup)
+        try UpgradedCluster(lab, programs: try release.unpack()).upgradeAndCheck(from: release)
     }
 
     /// No command, alias, option or option value was removed, and nothing optional became required.
@@ -40,6 +31,20 @@ import Testing
     ]
 }
 
+/// The same upgrade from 0.3.0 and later releases, with the features that they store in addition.
+@Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct RecentUpgradeTests {
+    @Test(
+        .enabled(if: !Release.recent.isEmpty, "there are no programs of 0.3.0 or later in ../shared/released"),
+        arguments: Release.recent)
+    func r20dAClusterIsUpgradedWithItsRoutesCopiesAndBackups(release: Release) throws {
+        let lab = try Lab(name: "upgrade-recent", number: 43, managers: 3, workers: 1, release: try release.unpack())
+        defer { try? lab.down() }
+        try lab.importImage()
+        let cluster = try UpgradedCluster(lab, programs: try release.unpack())
+        try cluster.upgradeAndCheck(from: release, with: try StoredStack(in: cluster))
+    }
+}
+
 /// The same upgrade from a version whose data path outlives `swarmd`: no request is delayed.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct ReplacementTests {
     @Test func r20dDaemonRestartsAndUpgradesLoseNoRequest() throws {
@@ -57,6 +62,20 @@ import Testing
 }
 
 extension UpgradedCluster {
+    /// Upgrades all nodes, and checks that the state, the API, the old `swarmctl` and an old backup still work.
+    func upgradeAndCheck(from release: Release, with stack: StoredStack? = nil) throws {
+        let (oldState, oldAnswers, oldBackup) = (try stored(), try answers(), try backUp())
+        try upgradeAll(from: "\(release)")
+        #expect(UpgradedCluster.holds(try stored(), oldState))
+        #expect(UpgradedCluster.missing(oldAnswers, in: try answers()) == [])
+        try stack?.checkAndRemove()
+        try getsWhatWaited()
+        try serveTheCommandsOfThen()
+        try answersWithItsSecretAndConfig()
+        try keepsOldNodesOutOnceTheyWouldMissSomething()
+        try beginAgainFromTheBackup(on: "n4", oldBackup)
+    }
+
     /// R12: in each round one node has no daemon for 2,000 requests, which is ten seconds.
     func losesDaemonsTenTimes() throws {
         // By default a node is down after 15 s and its tasks are replaced. On a busy machine, 2,000 requests take that
