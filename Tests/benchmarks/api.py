@@ -6,6 +6,7 @@ Each daemon runs in its own mount, network and pid namespaces, with its data and
 (FOLDER, /var/tmp). Both get the same services, whose tasks stay pending, and are queried alternately over a keep-alive
 connection: REQUESTS (200) times each, timed until the whole response is read. The first response after a restart, with
 cold caches, is reported separately. Exits with 1 if a daemon does not list what it was given.
+baseline.py describes BASELINE and PEERS.
 """
 import json
 import os
@@ -17,6 +18,7 @@ import sys
 import tempfile
 import time
 
+from baseline import WITH_PEERS, compare, find_sides
 from cluster import API, SHORT, percentile, refuse_memory, setting, table
 
 REQUESTS = setting("REQUESTS", 200, 10)
@@ -50,17 +52,19 @@ def spec(number):
 class Daemon:
     """A daemon started from a command; its namespaces end with it."""
 
-    def __init__(self, name, folder, command):
-        self.name, self.folder, self.command = name, folder, command
-        self.socket = f"{folder}/{name}.sock"
+    def __init__(self, name, path, command):
+        """`path` is that of its socket and its log, without their extensions."""
+        self.name, self.command = name, command
+        self.socket, self.log = f"{path}.sock", f"{path}.log"
         self.api = self.process = None
 
     def start(self):
-        with open(f"{self.folder}/{self.name}.log", "a") as log:
-            # Hide the sockets of the machine's own daemons, which are in /run.
+        with open(self.log, "a") as log:
+            # Hide the sockets of the machine's own daemons, which are in /run. The shell stays the first process of the
+            # pid namespace, because swarmd would not get SIGTERM as pid 1.
             self.process = subprocess.Popen(
-                [INSIDE, "sh", "-c", 'mount -t tmpfs none /run && exec "$@"', "sh", *self.command], stdout=log, stderr=log,
-                stdin=subprocess.DEVNULL)
+                [INSIDE, "sh", "-c", 'mount -t tmpfs none /run || exit; "$@" & wait', "sh", *self.command], stdout=log,
+                stderr=log, stdin=subprocess.DEVNULL)
         self.wait("answers", lambda: API(self.socket).call("GET", "/info"))
         self.api = API(self.socket)
 
@@ -74,7 +78,7 @@ class Daemon:
             except (OSError, RuntimeError) as caught:
                 error = caught
             time.sleep(0.2)
-        with open(f"{self.folder}/{self.name}.log") as log:
+        with open(self.log) as log:
             last = "".join(log.readlines()[-5:])
         raise RuntimeError(f"{self.name}: not so after {START_SECONDS} s, or ended: {what} ({error}); its last lines:\n{last}")
 
@@ -120,35 +124,40 @@ def measure(daemons, path, count):
                 times[daemon.name].append(elapsed)
             if len(json.loads(body)) != count:
                 raise RuntimeError(f"{daemon.name}: GET {path} lists {len(json.loads(body))} of {count}")
-    return {name: {"p50_ms": round(percentile(found, 0.5), 2), "p99_ms": round(percentile(found, 0.99), 2)}
+    return {name: {"p50_ms": round(percentile(found, 0.5), 3), "p99_ms": round(percentile(found, 0.99), 2)}
             for name, found in times.items()}
 
 
-def make_daemons(programs, work):
-    programs = os.path.abspath(programs)
-    found = [Daemon("swarm", work, [
-        f"{programs}/swarmd", "--state", f"{work}/swarm", "--run", "/run/swarm", "--socket", f"{work}/swarm.sock",
-        "--container-init", f"{programs}/container-init"])]
+def make_daemons(sides, work):
+    found = []
+    for side in sides:
+        path = f"{work}/{side.file('swarm')}"
+        found.append(Daemon(side.label("swarm"), path, [
+            f"{side.programs}/swarmd", "--state", path, "--run", "/run/swarm", "--socket", f"{path}.sock",
+            "--container-init", f"{side.programs}/container-init"]))
+    if not WITH_PEERS:
+        return found
     if shutil.which("dockerd") is None:
         print("dockerd is missing (make bench-deps): Docker is not measured")
         return found
     with open(f"{work}/docker.json", "w") as file:
         json.dump({"deprecated-key-path": f"{work}/docker.key"}, file)
     # No container runs, so it needs neither a bridge nor rules.
-    return found + [Daemon("docker", work, [
+    return found + [Daemon("docker", f"{work}/docker", [
         "dockerd", "--config-file", f"{work}/docker.json", "--data-root", f"{work}/docker", "--exec-root", "/run/docker",
         "--pidfile", "/run/docker.pid", "--host", f"unix://{work}/docker.sock", "--storage-driver", "vfs", "--bridge", "none",
         "--iptables=false", "--ip6tables=false"])]
 
 
 def main():
+    sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
     # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("api.py: ended by a signal"))
     work = tempfile.mkdtemp(prefix="swarm-api.", dir=FOLDER)
     daemons = []
     try:
-        daemons = make_daemons(sys.argv[1], work)
+        daemons = make_daemons(sides, work)
         for daemon in daemons:
             daemon.start()
             daemon.api.call("POST", "/swarm/init", {"ListenAddr": "127.0.0.1:2377", "AdvertiseAddr": "127.0.0.1:2377"})
@@ -172,7 +181,8 @@ def main():
     table([("what", *(f"{name} {versions[name]}: p50, p99 ms" for name in names))]
           + [(what, *(f"{of[name]['p50_ms']}, {of[name]['p99_ms']}" for name in names)) for what, of in found.items()]
           + [("GET /tasks, the first after a restart", *(str(first[name]) for name in names))])
-    print(json.dumps({"versions": versions, "first_tasks_ms": first, **found}))
+    baseline = compare(sides, {f"p50 ms, {what}: {name}": of[name]["p50_ms"] for what, of in found.items() for name in names})
+    print(json.dumps({"versions": versions, "first_tasks_ms": first, **found, **baseline}))
 
 
 main()

@@ -9,6 +9,7 @@ FILES files a context of FILES (50,000) files, one of them changed, copied as a 
 
 Each daemon has its own directories, socket and namespaces, which end with this program. ROUNDS (10) sets the
 repetitions of each case, LARGE_ROUNDS (3) those of the last one, and FOLDER the location of the files (below /var/tmp).
+baseline.py describes BASELINE and PEERS.
 """
 import json
 import os
@@ -19,8 +20,9 @@ import sys
 import tempfile
 import time
 
+from baseline import WITH_PEERS, compare, find_sides
 from cluster import median, percentile, refuse_memory, setting, table
-from daemons import IMAGE, Missing, remove_cgroups, start_both
+from daemons import IMAGE, clients, prepared
 
 ROUNDS = setting("ROUNDS", 10, 1)
 LARGE_ROUNDS = setting("LARGE_ROUNDS", 3, 1)
@@ -88,20 +90,12 @@ def in_turns(builders, rounds, context, text, *options):
     return figures
 
 
-def measure(programs, folder):
+def measure(sides, folder):
     image = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../deploy/examples/web/image.sh")
     subprocess.run([image, folder], check=True)
     archive = f"{folder}/web.tar"
-    swarm, docker = start_both(programs, folder)
-    try:
-        swarm.prepare(archive)
-        builders = {"docker, swarmd": (swarm, ["docker", "build"])}
-        try:
-            docker.prepare(archive)
-            builders["docker, dockerd"] = (docker, ["docker", "build"])
-        except Missing as reason:
-            print(f"without Docker's daemon: {reason}", file=sys.stderr)
-        builders["swarmctl, swarmd"] = (swarm, [f"{programs}/swarmctl", "build"])
+    with prepared(sides, folder, archive) as (swarms, docker):
+        builders = {name: (daemon, [client, "build"]) for name, (daemon, client) in clients(swarms, docker).items()}
         for daemon, _ in builders.values():
             # Use the classic builder even if buildx is installed.
             daemon.environment["DOCKER_BUILDKIT"] = "0"
@@ -116,23 +110,19 @@ def measure(programs, folder):
             "ten steps": in_turns(builders, ROUNDS, small, lambda *_: "first", "--no-cache"),
             f"{FILES:,} files": in_turns(builders, LARGE_ROUNDS, large, lambda number, name: f"{number} {name}"),
         }
-    finally:
-        swarm.end()
-        docker.end()
-        remove_cgroups()
 
 
 def main():
-    programs = os.path.abspath(sys.argv[1])
+    sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    for name in ["docker", "dockerd"]:
+    for name in ["docker", "dockerd"] if WITH_PEERS else ["docker"]:
         if not shutil.which(name):
             sys.exit(f"build.py: there is no {name} here: make bench-deps, and Docker's client")
     # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("build.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-build.", dir=FOLDER)
     try:
-        figures = measure(programs, folder)
+        figures = measure(sides, folder)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
     rows = [("what", "by", "p50 ms", "p90 ms", "least ms")]
@@ -144,7 +134,9 @@ def main():
                for what, subjects in figures.items()}
     ratios = {what: round(median(subjects["docker, dockerd"]) / median(subjects["docker, swarmd"]), 2)
               for what, subjects in figures.items() if "docker, dockerd" in subjects}
-    print(json.dumps({"rounds": ROUNDS, "files": FILES, "median_ms": medians, "ratio": ratios}))
+    baseline = compare(sides, {f"p50 ms, {what}: {name}": median(values)
+                               for what, subjects in figures.items() for name, values in subjects.items()})
+    print(json.dumps({"rounds": ROUNDS, "files": FILES, "median_ms": medians, "ratio": ratios, **baseline}))
 
 
 main()

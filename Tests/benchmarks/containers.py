@@ -14,6 +14,7 @@ import sys
 import tempfile
 import time
 
+from baseline import in_sequence
 from cluster import Lab, median, processes, pss_kb, setting, status_kb, table
 
 CONTAINERS = setting("CONTAINERS", 1000, 10)
@@ -77,10 +78,10 @@ def follow(lab, ids, groups):
             client.wait()
 
 
-def main():
+def main(programs):
     if not shutil.which("docker"):
         sys.exit("containers.py: there is no docker here: make bench-deps")
-    with Lab(sys.argv[1], managers=1, folder=FOLDER, prefix=PREFIX) as lab:
+    with Lab(programs, managers=1, folder=FOLDER, prefix=PREFIX) as lab:
         lab.import_image()
         daemon = lab.daemon("n1")
         before = status_kb(daemon, "VmRSS")
@@ -103,12 +104,14 @@ def main():
         *((f"{name}, at rest", f"{share:.2f} % of a processor") for name, share in idle.items()),
         *((f"{name}, docker stats of {FOLLOWED}", f"{share:.2f} % of a processor") for name, share in followed.items()),
     ])
-    print(json.dumps({
+    figures = {
         "containers": CONTAINERS, "seconds": round(sum(seconds), 1), "first_ms": round(first), "last_ms": round(last),
         "swarmd_mb": round(memory / 1024, 1), "supervisor_kb": round(median(sizes)),
         "idle_percent": {name: round(share, 2) for name, share in idle.items()}, "followed": FOLLOWED,
         "stats_percent": {name: round(share, 2) for name, share in followed.items()},
-    }))
+    }
+    print(json.dumps(figures))
+    return figures
 
 
-main()
+in_sequence(main)

@@ -20,6 +20,7 @@ import sys
 import tempfile
 import time
 
+from baseline import in_sequence
 from cluster import Lab, median, refuse_memory, setting, status_kb, table
 
 AGENTS = setting("AGENTS", 1000, 20)
@@ -203,13 +204,12 @@ class Bench:
         self.figures |= {"next_placement_s": round(placed, 2), "all_sessions_s": round(back, 2), "touched_tasks": touched}
 
 
-def main():
-    programs = os.path.abspath(sys.argv[1])
+def main(programs):
     refuse_memory(FOLDER)
     with tempfile.TemporaryDirectory(prefix="swarm-control.", dir=FOLDER) as work, Lab(programs, folder=f"{work}/lab") as lab:
         api = lab.api("n1")
         set_availability(api, api.call("GET", "/nodes"), "drain")
-        agents = Agents(lab, programs)
+        agents = Agents(lab, os.path.abspath(sys.argv[1]))
         bench = Bench(lab, agents)
         try:
             for step in (bench.deploy, bench.idle, bench.scale, bench.update, bench.drain, bench.kill_leader):
@@ -236,6 +236,7 @@ def main():
     print(json.dumps(figures))
     if figures["touched_tasks"]:
         sys.exit(f"control.py: {figures['touched_tasks']} tasks were started or ended because the leader was killed")
+    return figures
 
 
-main()
+in_sequence(main)

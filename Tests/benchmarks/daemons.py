@@ -1,9 +1,13 @@
 """Starts swarmd and Docker's daemon (Debian's docker.io) for the benchmarks. Each has its own directories, socket and
 namespaces, which end with the calling program."""
+import contextlib
 import os
 import shlex
 import subprocess
+import sys
 import time
+
+from baseline import WITH_PEERS
 
 INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../scripts/inside.sh")
 CGROUP = "swarm-bench-daemons"
@@ -77,9 +81,38 @@ def start_docker(folder, beside=None):
         f"{folder}/docker.pid", "--host", f"unix://{folder}/docker.sock", "--cgroup-parent", f"/{CGROUP}/docker"], beside))
 
 
-def start_both(programs, folder):
-    """Starts swarmd, then Docker's daemon. Whether the latter can run here shows only when the caller waits for it."""
-    return start_swarm(programs, folder), start_docker(folder)
+@contextlib.contextmanager
+def prepared(sides, folder, archive):
+    """Starts each side's swarmd and Docker's daemon, with the image. Yields {side: its swarmd}, and Docker's daemon or
+    None."""
+    started = []
+    try:
+        for side in sides:
+            started.append(start_swarm(side.programs, folder, side.file("swarm")))
+            started[-1].name = side.label("swarmd")
+            started[-1].prepare(archive)
+        swarms, docker = dict(zip(sides, started)), None
+        if WITH_PEERS:
+            try:
+                started.append(start_docker(folder))
+                started[-1].prepare(archive)
+                docker = started[-1]
+            except Missing as reason:
+                print(f"without Docker's daemon: {reason}", file=sys.stderr)
+        yield swarms, docker
+    finally:
+        for daemon in started:
+            daemon.end()
+        remove_cgroups()
+
+
+def clients(swarms, docker):
+    """Maps names to a daemon and its client's program. The release's mirror today's, so that reversing their order
+    gives both sides the same neighbours."""
+    own = [[(f"docker, {daemon.name}", (daemon, "docker")), (f"swarmctl, {daemon.name}", (daemon, f"{side.programs}/swarmctl"))]
+           for side, daemon in swarms.items()]
+    peer = [(f"docker, {docker.name}", (docker, "docker"))] if docker else []
+    return dict(own[0] + peer + [client for release in own[1:] for client in reversed(release)])
 
 
 def remove_cgroups():

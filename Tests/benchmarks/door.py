@@ -4,8 +4,9 @@
 All three proxies run on the only node of a lab, listen in its host's network, and reach the same task: an nginx that
 answers two bytes. The peers have the smallest configuration that adds X-Forwarded-For and reuses connections. wrk
 (HTTP/1.1) and h2load (HTTP/2 with TLS) keep CONNECTIONS (64) busy for SECONDS (5), in ROUNDS (5) that alternate between
-the proxies. Prints the medians.
+the proxies. Prints the medians. The front door of the BASELINE runs in a second lab.
 """
+import contextlib
 import json
 import re
 import subprocess
@@ -14,7 +15,8 @@ import tarfile
 import tempfile
 import time
 
-from cluster import PYTHON, Lab, add_libraries, median, setting, table
+from baseline import compare, find_sides, in_order
+from cluster import PYTHON, add_libraries, median, setting, table
 
 SECONDS = setting("SECONDS", 5, 1)
 ROUNDS = setting("ROUNDS", 5, 1)
@@ -96,9 +98,15 @@ def rate(lab, port, is_tls):
 
 
 def main():
-    rates = {name: ([], []) for name in PORTS}
-    with Lab(sys.argv[1], managers=1) as lab, tempfile.TemporaryDirectory() as work:
-        task = deploy(lab, work)
+    sides = find_sides()
+    with contextlib.ExitStack() as stack:
+        labs = [stack.enter_context(side.lab(managers=1)) for side in sides]
+        works = [stack.enter_context(tempfile.TemporaryDirectory()) for _ in sides]
+        tasks = [deploy(lab, work) for lab, work in zip(labs, works)]
+        lab, work, task = labs[0], works[0], tasks[0]
+        proxies = {side.label("front door"): (own, PORTS["front door"]) for side, own in zip(sides, labs)}
+        proxies |= {name: (lab, ports) for name, ports in PORTS.items()}
+        rates = {name: ([], []) for name in proxies}
         peers = []
         for name, text, command in (("HAProxy", HAPROXY, ["haproxy", "-f"]), ("nginx", NGINX, ["nginx", "-e", "stderr", "-c"])):
             with open(f"{work}/{name}", "w") as file:
@@ -107,10 +115,10 @@ def main():
         try:
             for plain, _ in PORTS.values():
                 await_answer(lab, plain)
-            for _ in range(ROUNDS):
+            for number in range(ROUNDS):
                 for is_tls in (False, True):
-                    for name, ports in PORTS.items():
-                        rates[name][is_tls].append(rate(lab, ports[is_tls], is_tls))
+                    for name, (own, ports) in in_order(proxies.items(), number):
+                        rates[name][is_tls].append(rate(own, ports[is_tls], is_tls))
         finally:
             for peer in peers:
                 peer.terminate()
@@ -119,7 +127,9 @@ def main():
     shares = [f"{100 * own / peer:.0f} %" for own, peer in zip(medians["front door"], medians["HAProxy"])]
     table([("requests a second", "HTTP/1.1", "HTTP/2, TLS")] + [(name, *both) for name, both in medians.items()]
           + [("front door of HAProxy", *shares)])
-    print(json.dumps(medians))
+    baseline = compare(sides, {f"requests/s, {protocol}: {name}": value for name, both in medians.items()
+                               for protocol, value in zip(("HTTP/1.1", "HTTP/2, TLS"), both)})
+    print(json.dumps(medians | baseline))
 
 
 main()

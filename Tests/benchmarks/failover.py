@@ -5,7 +5,9 @@ The leader is alternately killed (SIGKILL) and stopped (SIGSTOP), KILLS (20) tim
 later. The time runs from just before the signal until a remaining manager acknowledges the next write, a config. Six
 tasks run meanwhile: none may be replaced, and no container may restart. The state is on disk, in FOLDER (below
 /var/tmp). Exits with 1 if a task was affected, an acknowledged write is lost, or the 99th percentile is 2 s or more.
+The BASELINE runs in a second lab.
 """
+import contextlib
 import json
 import os
 import signal
@@ -13,7 +15,8 @@ import sys
 import tempfile
 import time
 
-from cluster import SHORT, Lab, median, percentile, refuse_memory, service, setting, table
+from baseline import compare, find_sides, in_order
+from cluster import SHORT, median, percentile, refuse_memory, service, setting, table
 
 KILLS = setting("KILLS", 20, 2)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
@@ -57,44 +60,64 @@ def write(lab, node, number):
     lab.api(node).call("POST", "/configs/create", {"Name": f"after-{number}", "Data": "eA=="})
 
 
-def main():
-    times = {"kill": [], "stop": []}
-    refuse_memory(FOLDER)
-    with tempfile.TemporaryDirectory(prefix="swarm-failover.", dir=FOLDER) as work, Lab(sys.argv[1], folder=f"{work}/lab") as lab:
-        lab.import_image()
-        api = lab.api("n1")
-        network = api.call("POST", "/networks/create", {"Name": "bench", "Driver": "overlay"})["Id"]
-        api.call("POST", "/services/create", service("steady", network, TASKS))
-        api.wait_running("steady", TASKS)
-        before = tasks(lab)
-        for number in range(KILLS):
-            leader = wait_for_leader(lab)
-            other = next(node for node in lab.nodes if node != leader)
-            what, number_of_signal, back = KINDS[number % 2]
-            daemon = lab.daemon(leader)
-            started = time.monotonic()
-            os.kill(daemon, number_of_signal)
-            write(lab, other, number)
-            times[what].append(time.monotonic() - started)
-            time.sleep(max(0, started + SECONDS_AWAY - time.monotonic()))
-            lab.run("lab", back, "--dir", lab.folder, leader)
-        wait_for_leader(lab)
-        api = lab.api("n1")
-        api.wait_running("steady", TASKS)
-        after = tasks(lab)
-        held = {config["Spec"]["Name"] for config in api.call("GET", "/configs")}
+def deploy(lab):
+    """Starts the tasks that must not be affected, and returns them."""
+    lab.import_image()
+    api = lab.api("n1")
+    network = api.call("POST", "/networks/create", {"Name": "bench", "Driver": "overlay"})["Id"]
+    api.call("POST", "/services/create", service("steady", network, TASKS))
+    api.wait_running("steady", TASKS)
+    return tasks(lab)
+
+
+def lose_leader(lab, number, times):
+    leader = wait_for_leader(lab)
+    other = next(node for node in lab.nodes if node != leader)
+    what, number_of_signal, back = KINDS[number % 2]
+    daemon = lab.daemon(leader)
+    started = time.monotonic()
+    os.kill(daemon, number_of_signal)
+    write(lab, other, number)
+    times[what].append(time.monotonic() - started)
+    time.sleep(max(0, started + SECONDS_AWAY - time.monotonic()))
+    lab.run("lab", back, "--dir", lab.folder, leader)
+    wait_for_leader(lab)
+
+
+def damage(lab, before):
+    """Returns the numbers of the lost writes, and the restarted tasks."""
+    api = lab.api("n1")
+    api.wait_running("steady", TASKS)
+    after = tasks(lab)
+    held = {config["Spec"]["Name"] for config in api.call("GET", "/configs")}
     lost = [number for number in range(KILLS) if f"after-{number}" not in held]
-    restarted = {task: after.get(task) for task, container in before.items() if after.get(task) != container}
-    everything = times["kill"] + times["stop"]
-    rows = [("the leader is", "times", "next write: p50", "p99", "max")]
-    for name, values in (("killed", times["kill"]), ("stopped", times["stop"]), ("either", everything)):
-        rows.append((name, len(values), f"{median(values):.2f} s", f"{percentile(values, 0.99):.2f} s", f"{max(values):.2f} s"))
+    return lost, {task: after.get(task) for task, container in before.items() if after.get(task) != container}
+
+
+def main():
+    sides = find_sides()
+    times = {side: {"kill": [], "stop": []} for side in sides}
+    refuse_memory(FOLDER)
+    with tempfile.TemporaryDirectory(prefix="swarm-failover.", dir=FOLDER) as work, contextlib.ExitStack() as stack:
+        labs = {side: stack.enter_context(side.lab(f"{work}/lab")) for side in sides}
+        before = {side: deploy(lab) for side, lab in labs.items()}
+        for number in range(KILLS):
+            # Each kind of fault gets both orders.
+            for side in in_order(sides, number // 2):
+                lose_leader(labs[side], number, times[side])
+        damages = {side: damage(lab, before[side]) for side, lab in labs.items()}
+    rows, figures, problems = [("the leader is", "times", "next write: p50", "p99", "max")], {}, []
+    for side, found in times.items():
+        everything = found["kill"] + found["stop"]
+        for name, values in (("killed", found["kill"]), ("stopped", found["stop"]), ("either", everything)):
+            rows.append((side.label(name), len(values), f"{median(values):.2f} s", f"{percentile(values, 0.99):.2f} s",
+                         f"{max(values):.2f} s"))
+        p99, (lost, restarted) = percentile(everything, 0.99), damages[side]
+        figures[side] = {"p50_s": round(median(everything), 2), "p99_s": round(p99, 2), "task_restarts": len(restarted)}
+        problems += [f"{side.label('swarmd')}: {problem}" for problem in judge(lost, before[side], restarted, p99)]
     table(rows)
-    p99 = percentile(everything, 0.99)
-    print(json.dumps({
-        "kills": KILLS, "p50_s": round(median(everything), 2), "p99_s": round(p99, 2), "task_restarts": len(restarted),
-    }))
-    problems = judge(lost, before, restarted, p99)
+    baseline = compare(sides, {side.label(name): value for side in sides for name, value in figures[side].items()})
+    print(json.dumps({"kills": KILLS, **figures[sides[0]], **baseline}))
     if problems:
         sys.exit("\n".join(f"failover.py: {problem}" for problem in problems))
 

@@ -24,6 +24,7 @@ import threading
 import time
 
 import writer
+from baseline import in_sequence
 from cluster import HERE, PYTHON, Diary, add_libraries, setting, table
 from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, require, run, wait
 
@@ -333,13 +334,13 @@ def move_with_kills(task, source, reference, lengths, diary):
     return outcomes
 
 
-def main():
+def main(programs):
     require("rsync", "restic")
     # For both repositories. The user's own settings of restic must not apply.
     for name in [name for name in os.environ if name.startswith("RESTIC_")]:
         del os.environ[name]
     os.environ["RESTIC_PASSWORD"] = secrets.token_hex(16)
-    with lab_on_disk(sys.argv[1], workers=2, needed_bytes=(COPIES_ON_DISK * GIGABYTES + 1) * 1e9) as lab:
+    with lab_on_disk(programs, workers=2, needed_bytes=(COPIES_ON_DISK * GIGABYTES + 1) * 1e9) as lab:
         diary, source, reference = Diary(), "n2", f"{lab.work}/reference"
         lab.import_image(add_writer)
         lab.on(source, "volume", "create", VOLUME)
@@ -363,12 +364,14 @@ def main():
                 ("swarmctl volume backup", backup, frozen), ("restic backup", restic, None)] if seconds])
         lengths = {"copying": move - away, "switching": away, "switched": KEPT_SECONDS + 1}
         kills = move_with_kills(task, OTHER[source], reference, lengths, diary)
-    print(json.dumps({
+    figures = {
         "bytes": size, "files": count, "move_s": round(move, 2), "away_s": round(away, 2), "rsync_s": round(rsync, 2),
-        "backup_s": round(backup, 2), "frozen_s": round(frozen, 2), "restic_s": round(restic, 2), "seed": SEED, "kills": kills}))
+        "backup_s": round(backup, 2), "frozen_s": round(frozen, 2), "restic_s": round(restic, 2), "seed": SEED, "kills": kills}
+    print(json.dumps(figures))
+    return figures
 
 
 try:
-    main()
+    in_sequence(main)
 except Fault as fault:
     sys.exit(f"move.py: {fault}")

@@ -18,8 +18,9 @@ import tempfile
 import threading
 import time
 
+from baseline import compare, find_sides
 from cluster import Lab, median, percentile, processes, refuse_memory, service, setting, table
-from daemons import IMAGE, Missing, remove_cgroups, start_both
+from daemons import IMAGE, prepared
 
 ROUNDS = setting("ROUNDS", 5, 1)
 SECONDS = setting("SECONDS", 3, 1)
@@ -68,29 +69,19 @@ class Resolver:
         return found["answered"] / found["seconds"], (self.processor_seconds() - before) * 1_000_000 / found["answered"]
 
 
-def measure_resolvers(programs, folder):
+def measure_resolvers(sides, folder):
     """Returns the results of all rounds, by daemon."""
     subprocess.run([f"{HERE}/../../deploy/examples/web/image.sh", folder], check=True)
-    swarm, docker = start_both(programs, folder)
-    try:
-        resolvers = {}
-        for daemon, server in ((swarm, "swarm-network"), (docker, "dockerd")):
-            try:
-                daemon.prepare(f"{folder}/web.tar")
-                resolvers[daemon.name] = Resolver(daemon, f"{programs}/names-bench", server)
-            except Missing as reason:
-                if daemon is swarm:
-                    raise
-                print(f"without Docker's daemon: {reason}", file=sys.stderr)
+    with prepared(sides, folder, f"{folder}/web.tar") as (swarms, docker):
+        program = f"{sides[0].programs}/names-bench"
+        resolvers = {daemon.name: Resolver(daemon, program, "swarm-network") for daemon in swarms.values()}
+        if docker:
+            resolvers[docker.name] = Resolver(docker, program, "dockerd")
         rounds = {name: [] for name in resolvers}
         for number in range(ROUNDS):
             for name in list(resolvers)[::1 if number % 2 == 0 else -1]:
                 rounds[name].append(resolvers[name].measure())
         return rounds
-    finally:
-        for daemon in (swarm, docker):
-            daemon.end()
-        remove_cgroups()
 
 
 class Watch:
@@ -169,15 +160,15 @@ def measure_changes(programs):
 
 
 def main():
-    programs = os.path.abspath(sys.argv[1])
+    sides = find_sides()
     refuse_memory(FOLDER)
     if not shutil.which("docker"):
         sys.exit("names.py: there is no docker client here, which both daemons are asked with")
     # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("names.py: ended"))
     with tempfile.TemporaryDirectory(prefix="swarm-bench-names.", dir=FOLDER, ignore_cleanup_errors=True) as folder:
-        rounds = measure_resolvers(programs, folder)
-    changes = measure_changes(programs)
+        rounds = measure_resolvers(sides, folder)
+    changes = {side.label(what): found for side in sides for what, found in measure_changes(side.programs).items()}
     rates = {name: [rate for rate, _ in found] for name, found in rounds.items()}
     costs = {name: round(median([cost for _, cost in found]), 2) for name, found in rounds.items()}
     table([("resolver of", "queries/s", "least, most", "processor us a query")] + [
@@ -185,10 +176,14 @@ def main():
     print()
     table([("on all nodes", "p50 ms", "p90 ms", "longest ms")] + [
         (what, *(f"{value * 1000:.0f}" for value in (median(found), percentile(found, 0.9), max(found)))) for what, found in changes.items()])
+    baseline = compare(sides, {f"queries/s: {name}": round(median(found)) for name, found in rates.items()}
+                       | {f"processor us a query: {name}": cost for name, cost in costs.items()}
+                       | {f"p50 ms, {what}": median(found) * 1000 for what, found in changes.items()})
     print(json.dumps({
         "queries_per_second": {name: round(median(found)) for name, found in rates.items()}, "processor_us": costs,
         "ratio": round(median(rates["swarmd"]) / median(rates["dockerd"]), 2) if "dockerd" in rates else None,
         "change_ms": {what: {"p50": round(median(found) * 1000), "max": round(max(found) * 1000)} for what, found in changes.items()},
+        **baseline,
     }))
 
 

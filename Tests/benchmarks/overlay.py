@@ -17,6 +17,7 @@ import shutil
 import subprocess
 import sys
 
+from baseline import refuse_baseline
 from cluster import median, setting, table
 
 ROUNDS = setting("ROUNDS", 3, 1)
@@ -67,6 +68,7 @@ def turn(program, mode, environment):
 
 
 def main():
+    refuse_baseline()
     program = os.path.join(os.path.abspath(sys.argv[1]), "overlay-bench")
     if os.geteuid() != 0:
         sys.exit("overlay.py: run it as root: it makes network namespaces")

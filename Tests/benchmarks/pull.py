@@ -19,6 +19,7 @@ import sys
 import tempfile
 import time
 
+from baseline import compare, find_sides
 from cluster import median, refuse_memory, setting, status_kb, table
 from daemons import Missing, remove_cgroups, start_docker, start_swarm
 
@@ -217,7 +218,7 @@ def pid_of(program, argument):
     raise RuntimeError(f"{program} does not run")
 
 
-def measure(programs, folder):
+def measure(sides, folder):
     layers, diff_ids, count, plain = make_layers(folder)
     push = Push(folder)
     try:
@@ -228,10 +229,9 @@ def measure(programs, folder):
     print(f"{len(layers)} layers, {compressed / 1e6:.0f} MB compressed, {plain / 1e6:.0f} MB, {count:,} files and folders", file=sys.stderr)
     beside = registry(folder, REGISTRY_PORT)
     daemons = {
-        "docker pull, swarmd": start_swarm(programs, folder, beside=beside),
-        "docker pull, swarmd --layer-images": start_swarm(programs, folder, "images", ["--layer-images"], beside),
-        "docker pull, dockerd": start_docker(folder, beside),
-    }
+        side.label(f"docker pull, {' '.join(['swarmd', *options])}"): start_swarm(side.programs, folder, side.file(name), options, beside)
+        for name, options in (("swarm", []), ("images", ["--layer-images"])) for side in sides}
+    daemons["docker pull, dockerd"] = start_docker(folder, beside)
     try:
         subjects = {}
         for name, daemon in daemons.items():
@@ -254,7 +254,7 @@ def measure(programs, folder):
 
 
 def main():
-    programs = os.path.abspath(sys.argv[1])
+    sides = find_sides()
     refuse_memory(FOLDER)
     for name in ["docker", "dockerd", "docker-registry"]:
         if not shutil.which(name):
@@ -263,7 +263,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("pull.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-pull.", dir=FOLDER)
     try:
-        figures, memory, compressed, plain, count = measure(programs, folder)
+        figures, memory, compressed, plain, count = measure(sides, folder)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
     rows = [("by", "p50 s", "least s", "p50 s with the disk")]
@@ -277,10 +277,11 @@ def main():
         peer = medians.get("docker pull, dockerd")
         return round(peer / medians[own], 2) if peer and own in medians else None
 
+    baseline = compare(sides, {f"p50 s: {name}": median([value[0] for value in values]) for name, values in figures.items()})
     print(json.dumps({
         "rounds": ROUNDS, "compressed_mb": compressed // 10**6, "plain_mb": plain // 10**6, "files": count, "median_s": medians,
         "ratio": ratio("docker pull, swarmd"), "ratio_layer_images": ratio("docker pull, swarmd --layer-images"),
-        "swarmd_peak_mb": memory // 1024,
+        "swarmd_peak_mb": memory // 1024, **baseline,
     }))
 
 

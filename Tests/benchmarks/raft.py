@@ -10,7 +10,10 @@ the cost of the API, TLS and the load generator.
 
 Afterwards the three managers' state digests must agree, each manager must have every acknowledged write, and each etcd
 member must have the matching number of keys. Exits with 1 otherwise, or if a request failed.
+
+baseline.py describes BASELINE and PEERS. The release's managers run in a second lab.
 """
+import contextlib
 import json
 import os
 import shutil
@@ -19,13 +22,15 @@ import sys
 import tempfile
 import time
 
-from cluster import Lab, median, percentile, refuse_memory, setting, status_kb, table
+from baseline import WITH_PEERS, compare, find_sides, in_order
+from cluster import median, percentile, refuse_memory, setting, status_kb, table
 from writes import check_etcd, check_managers, refused
 
 SECONDS = setting("SECONDS_MEASURED", 4, 1)
 ROUNDS = setting("ROUNDS", 3, 1)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
 CLIENTS = [1, 64, 256]
+PREFIX = "10.213.49"
 
 
 def fdatasync_ms(folder):
@@ -59,19 +64,19 @@ def make_certificates(folder, addresses):
 
 
 class Bench:
-    def __init__(self, programs, work):
-        self.programs, self.work = os.path.abspath(programs), work
-        self.prefix = "10.213.49"
-        self.addresses = [f"{self.prefix}.{11 + number}" for number in range(3)]
+    def __init__(self, side, tools, work):
+        self.side, self.tools, self.work = side, tools, work
+        self.addresses = [f"{side.prefix(PREFIX)}.{11 + number}" for number in range(3)]
+        os.mkdir(work)
         make_certificates(work, self.addresses)
         self.wrapper = f"{work}/swarmd"
         with open(self.wrapper, "w") as file:
-            file.write(f"#!/bin/sh\nexec {self.programs}/swarmd \"$@\" --tcp 0.0.0.0:2376 --tlscacert {work}/ca.pem "
+            file.write(f"#!/bin/sh\nexec {side.programs}/swarmd \"$@\" --tcp 0.0.0.0:2376 --tlscacert {work}/ca.pem "
                        f"--tlscert {work}/server.pem --tlskey {work}/server-key.pem\n")
         os.chmod(self.wrapper, 0o755)
 
     def lab(self):
-        return Lab(self.programs, folder=f"{self.work}/lab", prefix=self.prefix, options=["--swarmd", self.wrapper])
+        return self.side.lab(f"{self.work}/lab", PREFIX, options=["--swarmd", self.wrapper])
 
     def load(self, lab, peer, port, clients, prefix):
         """Returns raft-bench's results for each number of clients. Each load on a peer needs a distinct prefix."""
@@ -79,7 +84,7 @@ class Bench:
         leader = self.etcd_leader(lab) if peer == "etcd" else self.addresses[lab.nodes.index(lab.leader())]
         endpoints = ",".join(f"{address}:{port}" for address in sorted(self.addresses, key=lambda address: address != leader))
         output = lab.run(
-            "lab", "exec", "--dir", lab.folder, "outside", "--", f"{self.programs}/raft-bench", "--peer", peer,
+            "lab", "exec", "--dir", lab.folder, "outside", "--", f"{self.tools}/raft-bench", "--peer", peer,
             "--endpoints", endpoints, "--clients", ",".join(map(str, clients)), "--seconds", str(SECONDS), "--prefix", prefix,
             "--tlscacert", f"{self.work}/ca.pem", "--tlscert", f"{self.work}/client.pem",
             "--tlskey", f"{self.work}/client-key.pem")
@@ -138,44 +143,66 @@ def etcd_pids(work):
 
 
 def main():
+    sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    if shutil.which("etcd") is None:
+    if WITH_PEERS and shutil.which("etcd") is None:
         sys.exit("etcd is missing: make bench-deps")
     work = tempfile.mkdtemp(prefix="swarm-raft.", dir=FOLDER)
     try:
         disk = fdatasync_ms(work)
-        bench = Bench(sys.argv[1], work)
-        with bench.lab() as lab:
-            started = bench.start_etcd(lab)
-            ours, etcd, pings = take_turns(bench, lab)
-            ours_mb = max(status_kb(lab.daemon(node), "VmRSS") for node in lab.nodes) / 1024
-            etcd_mb = max(status_kb(pid, "VmRSS") for pid in etcd_pids(work)) / 1024
-            problems, digest, held = check_managers(lab, ours)
-            problems += check_etcd(
-                lambda address, body: bench.curl(lab, f"https://{address}:2379/v3/kv/range", "--data", body), bench.addresses, etcd)
+        benches = [Bench(side, sides[0].programs, f"{work}/{side.file('swarm')}") for side in sides]
+        with contextlib.ExitStack() as stack:
+            labs = {bench: stack.enter_context(bench.lab()) for bench in benches}
+            started = benches[0].start_etcd(labs[benches[0]]) if WITH_PEERS else []
+            runs = take_turns(labs)
+            problems, memory, held = check(labs, runs)
         for process in started:
             process.wait()
-        report(disk, ours, pings, etcd, ours_mb, etcd_mb, f"{held}, SHA-256 of the first: {digest}")
-        for name, runs in (("swarm", ours), ("etcd", etcd), ("no write", pings)):
-            problems += refused(name, runs)
+        report(sides, disk, runs, memory, held)
+        for name, found in runs.items():
+            problems += refused(name, found)
     finally:
         shutil.rmtree(work, ignore_errors=True)
     if problems:
         sys.exit("\n".join(f"raft.py: {problem}" for problem in problems))
 
 
-def take_turns(bench, lab):
-    """Loads both systems repeatedly in alternating order, and also the managers with requests that write nothing.
+def take_turns(labs):
+    """Loads all systems repeatedly in alternating order, and also the managers with requests that write nothing.
 
-    The idle system costs little, unless a manager is still writing a snapshot from its turn. The requests that write
-    nothing therefore follow the managers' turn, so that the snapshot does not affect etcd's turn.
+    An idle system costs little, unless a manager is still writing a snapshot from its turn. The requests that write
+    nothing therefore follow the managers' turn, so that the snapshot does not affect the next system's turn.
     """
-    runs = {"swarm": [], "etcd": [], "ping": []}
+    systems = [(bench, {bench.side.label("swarm"): "swarm", bench.side.label("no write"): "ping"}) for bench in labs]
+    if WITH_PEERS:
+        systems.append((next(iter(labs)), {"etcd": "etcd"}))
+    runs = {name: [] for _, peers in systems for name in peers}
     for turn in range(ROUNDS):
         for clients in CLIENTS:
-            for peer in ("etcd", "swarm", "ping") if turn % 2 else ("swarm", "ping", "etcd"):
-                runs[peer] += bench.load(lab, peer, 2379 if peer == "etcd" else 2376, [clients], f"load-{turn}")
-    return runs["swarm"], runs["etcd"], runs["ping"]
+            for bench, peers in in_order(systems, turn):
+                for name, peer in peers.items():
+                    runs[name] += bench.load(labs[bench], peer, 2379 if peer == "etcd" else 2376, [clients], f"load-{turn}")
+    return runs
+
+
+def check(labs, runs):
+    """Returns the problems in the systems' states, their memory in MB, and what the managers hold."""
+    problems, held = [], []
+    # Measure memory first, because listing all configs raises it.
+    memory = {bench.side.label("swarmd"): max(status_kb(lab.daemon(node), "VmRSS") for node in lab.nodes) / 1024
+              for bench, lab in labs.items()}
+    if WITH_PEERS:
+        bench, lab = next(iter(labs.items()))
+        memory["etcd"] = max(status_kb(pid, "VmRSS") for pid in etcd_pids(bench.work)) / 1024
+        problems += check_etcd(
+            lambda address, body: bench.curl(lab, f"https://{address}:2379/v3/kv/range", "--data", body), bench.addresses,
+            runs["etcd"])
+    for bench, lab in labs.items():
+        name = bench.side.label("swarm")
+        found, digest, count = check_managers(lab, runs[name])
+        problems += [f"{name}: {problem}" for problem in found]
+        held.append(f"{bench.side.label('configs')}: {count}, SHA-256 of the first: {digest}")
+    return problems, memory, held
 
 
 def medians(runs):
@@ -201,23 +228,23 @@ def ratios(ours, etcd):
     return found
 
 
-def report(disk, ours, pings, etcd, ours_mb, etcd_mb, held):
-    ratio = ratios(ours, etcd)
-    ours, etcd, pings = medians(ours), medians(etcd), medians(pings)
-    rows = [("clients", "", "writes/s", "p50 ms", "p99 ms", "max ms", "failed", "load's CPU s")]
-    for runs in zip(ours, etcd, pings):
-        for name, run in zip(("swarm", "etcd", "no write"), runs):
-            rows.append((run["clients"], name, run["per_s"], run["p50_ms"], run["p99_ms"], run["max_ms"],
-                         run["failures"], run["client_cpu_s"]))
-    table(rows)
-    print(f"resident after the load: swarmd {ours_mb:.0f} MB, etcd {etcd_mb:.0f} MB; "
-          f"4 KiB fdatasync: {disk[0]:.2f} ms, p99 {disk[1]:.2f} ms; configs: {held}")
-    print(json.dumps({
-        "clients": CLIENTS, "ours_per_s": [run["per_s"] for run in ours], "etcd_per_s": [run["per_s"] for run in etcd],
-        "ratio": [middle for middle, _, _ in ratio], "ratio_from": [least for _, least, _ in ratio],
-        "ratio_to": [largest for _, _, largest in ratio],
-        "ours_p99_ms": [run["p99_ms"] for run in ours], "etcd_p99_ms": [run["p99_ms"] for run in etcd],
-    }))
+def report(sides, disk, runs, memory, held):
+    found = {name: medians(turns) for name, turns in runs.items()}
+    keys = ("per_s", "p50_ms", "p99_ms", "max_ms", "failures", "client_cpu_s")
+    table([("clients", "", "writes/s", "p50 ms", "p99 ms", "max ms", "failed", "load's CPU s")] + [
+        (clients, name, *(round(of[index][key], 3) for key in keys))
+        for index, clients in enumerate(CLIENTS) for name, of in found.items()])
+    print(f"resident after the load: {', '.join(f'{name} {size:.0f} MB' for name, size in memory.items())}; "
+          f"4 KiB fdatasync: {disk[0]:.2f} ms, p99 {disk[1]:.2f} ms; {'; '.join(held)}")
+    figures = {"clients": CLIENTS}
+    for name, word in (("swarm", "ours"), ("etcd", "etcd")):
+        if name in found:
+            figures |= {f"{word}_{key}": [run[key] for run in found[name]] for key in ("per_s", "p99_ms")}
+    if WITH_PEERS:
+        figures |= zip(("ratio", "ratio_from", "ratio_to"), zip(*ratios(runs["swarm"], runs["etcd"])))
+    figures |= compare(sides, {
+        f"requests/s, {run['clients']} clients: {name}": run["per_s"] for name, of in found.items() for run in of})
+    print(json.dumps(figures))
 
 
 main()

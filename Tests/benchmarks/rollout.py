@@ -17,6 +17,7 @@ import sys
 import tarfile
 import time
 
+from baseline import in_sequence
 from cluster import HERE, PYTHON, SHORT, Diary, Lab, Load, add_libraries, setting, table
 
 SECONDS = setting("SECONDS", 500.0, 40)
@@ -209,10 +210,10 @@ def measure(lab):
     return totals
 
 
-def main():
+def main(programs):
     if UPDATES < 5:
         sys.exit("rollout.py: UPDATES is at least 5, as something else happens during four of them")
-    with Lab(sys.argv[1], workers=2) as lab:
+    with Lab(programs, workers=2) as lab:
         began = time.monotonic()
         totals = measure(lab)
         seconds = time.monotonic() - began
@@ -220,14 +221,16 @@ def main():
         (total["way"], total["requests"], total["lost"], f"{total['slowest_s']:.3f} s", f"{total['gap_s']:.3f} s", len(total["servers"]))
         for total in totals])
     lost = sum(total["lost"] for total in totals)
-    print(json.dumps({
+    figures = {
         "updates": UPDATES, "seconds": round(seconds), "requests": sum(total["requests"] for total in totals), "lost": lost,
         "lost_by_way": {total["way"]: total["lost"] for total in totals}, "longest_gap_s": max(total["gap_s"] for total in totals),
         # If the load generator was starved of CPU for long, the results mean little.
         "load_paused_s": max(total["pause_s"] for total in totals),
-    }))
+    }
+    print(json.dumps(figures))
     if lost and not SHORT:
         sys.exit(f"rollout.py: {lost} requests were lost")
+    return figures
 
 
-main()
+in_sequence(main)

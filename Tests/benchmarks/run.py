@@ -4,8 +4,9 @@
 `swarmctl`, and the runtimes without a daemon: this project's and `runc run`.
 
 Each daemon has its own directories, socket and namespaces, which end with this program. ROUNDS (50) sets the
-repetitions, and FOLDER the location of the files (below /var/tmp).
+repetitions, and FOLDER the location of the files (below /var/tmp). baseline.py describes BASELINE and PEERS.
 """
+import contextlib
 import json
 import os
 import shutil
@@ -15,8 +16,9 @@ import sys
 import tempfile
 import time
 
+from baseline import WITH_PEERS, compare, find_sides
 from cluster import median, percentile, refuse_memory, setting, table
-from daemons import CGROUP, IMAGE, Missing, remove_cgroups, start_both
+from daemons import CGROUP, IMAGE, clients, prepared
 
 ROUNDS = setting("ROUNDS", 50, 2)
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
@@ -44,77 +46,62 @@ def command(daemon, *words):
     return lambda: timed(lambda: daemon.must(*words))
 
 
-class Runtimes:
-    """This project's runtime and runc, each with the same folder as a container's root."""
-
-    def __init__(self, programs, folder, root):
-        self.folder = folder
-        self.own = subprocess.Popen(
-            [f"{programs}/runtime-bench", f"{programs}/container-init", f"{folder}/own", f"/{CGROUP}/own", root],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        os.makedirs(f"{folder}/bundle")
-        subprocess.run(["runc", "spec", "--bundle", f"{folder}/bundle"], check=True)
-        with open(f"{folder}/bundle/config.json") as file:
-            spec = json.load(file)
-        spec["process"].update(terminal=False, args=["/bin/true"])
-        spec["root"]["path"] = root
-        spec["linux"]["cgroupsPath"] = f"/{CGROUP}/runc"
-        with open(f"{folder}/bundle/config.json", "w") as file:
-            json.dump(spec, file)
-
-    def run_own(self):
-        self.own.stdin.write("\n")
-        self.own.stdin.flush()
-        answer = self.own.stdout.readline().strip()
-        try:
-            return float(answer)
-        except ValueError:
-            raise RuntimeError(answer or "runtime-bench has ended") from None
-
-    def run_peer(self):
-        return timed(lambda: subprocess.run(
-            ["runc", "--root", f"{self.folder}/runc", "run", "--bundle", f"{self.folder}/bundle", "bench"],
-            stdin=subprocess.DEVNULL, check=True))
-
-    def end(self):
-        self.own.stdin.close()
-        self.own.wait()
+@contextlib.contextmanager
+def own_runtime(tools, side, folder, root):
+    """Yields a function that runs a container. Releases have no runtime-bench: only container-init is the side's."""
+    name = side.file("own")
+    command = [f"{tools}/runtime-bench", f"{side.programs}/container-init", f"{folder}/{name}", f"/{CGROUP}/{name}", root]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        def run():
+            process.stdin.write("\n")
+            process.stdin.flush()
+            answer = process.stdout.readline().strip()
+            try:
+                return float(answer)
+            except ValueError:
+                raise RuntimeError(answer or "runtime-bench has ended") from None
+        yield run
 
 
-def measure(programs, folder):
+def runc(folder, root):
+    """Returns a function that runs a container with runc."""
+    os.makedirs(f"{folder}/bundle")
+    subprocess.run(["runc", "spec", "--bundle", f"{folder}/bundle"], check=True)
+    with open(f"{folder}/bundle/config.json") as file:
+        spec = json.load(file)
+    spec["process"].update(terminal=False, args=["/bin/true"])
+    spec["root"]["path"] = root
+    spec["linux"]["cgroupsPath"] = f"/{CGROUP}/runc"
+    with open(f"{folder}/bundle/config.json", "w") as file:
+        json.dump(spec, file)
+    return lambda: timed(lambda: subprocess.run(
+        ["runc", "--root", f"{folder}/runc", "run", "--bundle", f"{folder}/bundle", "bench"],
+        stdin=subprocess.DEVNULL, check=True))
+
+
+def measure(sides, folder):
     image = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../deploy/examples/web/image.sh")
     subprocess.run([image, folder], check=True)
     archive, root = f"{folder}/web.tar", f"{folder}/root"
     os.makedirs(root)
     subprocess.run(["tar", "-C", root, "-xf", archive], check=True)
-    swarm, docker = start_both(programs, folder)
-    runtimes = None
-    try:
-        swarm.prepare(archive)
-        daemons = {"docker, swarmd": swarm}
-        try:
-            docker.prepare(archive)
-            daemons["docker, dockerd"] = docker
-        except Missing as reason:
-            print(f"without Docker's daemon: {reason}", file=sys.stderr)
-        swarmctl = f"{programs}/swarmctl"
-        run = {name: command(daemon, "docker", "run", "--rm", IMAGE, "/bin/true") for name, daemon in daemons.items()}
-        run["swarmctl, swarmd"] = command(swarm, swarmctl, "run", "--rm", IMAGE, "/bin/true")
-        figures = {"run --rm": in_turns(run)}
-        for daemon in daemons.values():
+    with prepared(sides, folder, archive) as (swarms, docker), contextlib.ExitStack() as stack:
+        def ask(by, *words):
+            return in_turns({name: command(daemon, client, *words) for name, (daemon, client) in by.items()})
+
+        by_all = clients(swarms, docker)
+        by_docker = {name: (daemon, client) for name, (daemon, client) in by_all.items() if client == "docker"}
+        figures = {"run --rm": ask(by_all, "run", "--rm", IMAGE, "/bin/true")}
+        for daemon, _ in by_docker.values():
             daemon.must("docker", "run", "--detach", "--name", "resting", IMAGE, "sleep", "1000000")
-        run = {name: command(daemon, "docker", "exec", "resting", "/bin/true") for name, daemon in daemons.items()}
-        run["swarmctl, swarmd"] = command(swarm, swarmctl, "exec", "resting", "/bin/true")
-        figures["exec"] = in_turns(run)
-        figures["version"] = in_turns({name: command(daemon, "docker", "version") for name, daemon in daemons.items()})
-        runtimes = Runtimes(programs, folder, root)
-        figures["without a daemon"] = in_turns({"runtime": runtimes.run_own, "runc": runtimes.run_peer})
+        figures["exec"] = ask(by_all, "exec", "resting", "/bin/true")
+        figures["version"] = ask(by_docker, "version")
+        runtimes = {side.label("runtime"): stack.enter_context(own_runtime(sides[0].programs, side, folder, root))
+                    for side in sides}
+        if WITH_PEERS:
+            runtimes["runc"] = runc(folder, root)
+        figures["without a daemon"] = in_turns(runtimes)
         return figures
-    finally:
-        for part in [runtimes, swarm, docker]:
-            if part:
-                part.end()
-        remove_cgroups()
 
 
 def ratio(figures, own, peer):
@@ -122,16 +109,16 @@ def ratio(figures, own, peer):
 
 
 def main():
-    programs = os.path.abspath(sys.argv[1])
+    sides = find_sides(optional_peers=True)
     refuse_memory(FOLDER)
-    for name in ["docker", "dockerd", "runc"]:
+    for name in ["docker", "dockerd", "runc"] if WITH_PEERS else ["docker"]:
         if not shutil.which(name):
             sys.exit(f"run.py: there is no {name} here: make bench-deps, and Docker's client")
     # Stop the daemons on SIGTERM too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("run.py: ended"))
     folder = tempfile.mkdtemp(prefix="swarm-bench-run.", dir=FOLDER)
     try:
-        figures = measure(programs, folder)
+        figures = measure(sides, folder)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
     rows = [("what", "by", "p50 ms", "p90 ms", "least ms")]
@@ -141,11 +128,13 @@ def main():
     table(rows)
     medians = {what: {name: round(median(values), 1) for name, values in subjects.items()}
                for what, subjects in figures.items()}
+    baseline = compare(sides, {f"p50 ms, {what}: {name}": median(values)
+                               for what, subjects in figures.items() for name, values in subjects.items()})
     print(json.dumps({
         "rounds": ROUNDS, "median_ms": medians,
         "run_ratio": ratio(figures["run --rm"], "docker, swarmd", "docker, dockerd"),
         "exec_ratio": ratio(figures["exec"], "docker, swarmd", "docker, dockerd"),
-        "runtime_ratio": ratio(figures["without a daemon"], "runtime", "runc"),
+        "runtime_ratio": ratio(figures["without a daemon"], "runtime", "runc"), **baseline,
     }))
 
 

@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 
+from baseline import refuse_baseline
 from cluster import SHORT, refuse_memory, setting, table
 
 TASKS = setting("TASKS", 1_000_000, 20_000)
@@ -50,6 +51,7 @@ def judge(written, read):
 
 
 def main():
+    refuse_baseline()
     refuse_memory(FOLDER)
     program = os.path.join(os.path.abspath(sys.argv[1]), "snapshot-bench")
     with tempfile.TemporaryDirectory(prefix="swarm-snapshot.", dir=FOLDER) as work:

@@ -27,6 +27,7 @@ import tarfile
 import threading
 import time
 
+from baseline import in_sequence
 from cluster import Diary, add_libraries, median, setting, table
 from volumes import MANAGER, STEP_SECONDS, Fault, files, lab_on_disk, require, run, wait
 
@@ -260,11 +261,11 @@ def connect_to(lab):
         PGHOST=lab.address(MANAGER), PGPORT=str(PORT), PGUSER="postgres", PGPASSWORD=secrets.token_hex(16), PGCONNECT_TIMEOUT="2")
 
 
-def main():
+def main(programs):
     if LOSSES < 1:
         raise Fault("LOSSES is at least 1")
     require(f"{BIN}/postgres", f"{BIN}/pgbench", f"{BIN}/psql")
-    with lab_on_disk(sys.argv[1], workers=3, needed_bytes=NEEDED_BYTES) as lab:
+    with lab_on_disk(programs, workers=3, needed_bytes=NEEDED_BYTES) as lab:
         diary, chance = Diary(), random.Random(SEED)
         lab.import_image(add_database)
         connect_to(lab)
@@ -285,10 +286,13 @@ def main():
              for name, summary in [("median", median), ("most", max)]])
     table([("pgbench", "transactions a second", "longest latency")] + [
         (name, result["tps"], f"{result['longest_ms']} ms") for name, result in [("without a copy", plain), ("with a copy", copied)]])
-    print(json.dumps({"interval_s": INTERVAL, "seed": SEED, "without_copy": plain, "with_copy": copied, "losses": losses}))
+    results = {"interval_s": INTERVAL, "seed": SEED, "without_copy": plain, "with_copy": copied, "losses": losses,
+               "median": {key: round(median([loss[key] for loss in losses]), 1) for key in figures}}
+    print(json.dumps(results))
+    return results
 
 
 try:
-    main()
+    in_sequence(main)
 except Fault as fault:
     sys.exit(f"standby.py: {fault}")

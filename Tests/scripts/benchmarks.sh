@@ -1,7 +1,7 @@
 #!/bin/bash
 # benchmarks.sh [PROGRAMS [NAME...]]: runs the benchmarks in sequence in their short form (BENCH_SHORT=1), as root, and
 # prints each one's duration. It checks only that they work, not their figures. PROGRAMS (.build/release) must also
-# contain raft-bench and the other tools.
+# contain raft-bench and the other tools. The longest ones leave out the release, unless BASELINE names one.
 set -u
 cd "$(dirname "$0")/../.."
 programs=$(realpath "${1:-${PROGRAMS:-.build/release}}")
@@ -14,10 +14,15 @@ mkdir -p "$logs"
 failed=0
 for name; do
     start=$SECONDS
+    case $name in
+    overlay | snapshot) baseline=none ;;
+    control | failover | move | rollout | standby) baseline=${BASELINE:-none} ;;
+    *) baseline=${BASELINE:-} ;;
+    esac
     # The timeout runs inside the namespaces, so that the benchmark gets SIGTERM and can clean up.
-    if BENCH_SHORT=1 Tests/scripts/inside.sh timeout --kill-after 30 $limit "Tests/benchmarks/$name.py" "$programs" \
+    if BASELINE=$baseline BENCH_SHORT=1 Tests/scripts/inside.sh timeout --kill-after 30 $limit "Tests/benchmarks/$name.py" "$programs" \
         >"$logs/$name.log" 2>&1; then
-        echo "bench-$name: $((SECONDS - start)) s"
+        echo "bench-$name: $((SECONDS - start)) s${baseline:+, BASELINE=$baseline}"
     else
         echo "bench-$name: failed after $((SECONDS - start)) s:"
         tail -n 10 "$logs/$name.log" | cut -c 1-1000

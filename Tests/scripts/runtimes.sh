@@ -10,6 +10,7 @@ title=runtimes
 work=.build/runtimes
 . Tests/scripts/machine.sh
 
+[ "${BASELINE:-none}" = none ] && [ "${PEERS:-1}" = 1 ] || fail "this benchmark takes neither BASELINE nor PEERS: make bench-run does"
 for tool in crun runc; do
     command -v $tool >/dev/null || fail "$tool is missing: make bench-deps"
 done

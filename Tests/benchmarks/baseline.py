@@ -1,0 +1,169 @@
+"""Lets a benchmark measure an earlier release as one more peer, in the same run.
+
+BASELINE is a commit of ../shared/released, a folder with swarmd, swarmctl and container-init, or `none`. The default is
+the release with the highest version. PEERS=0 leaves out Docker, runc and etcd.
+"""
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NoReturn, TypeVar
+
+from cluster import Lab, table
+
+ROOT = Path(__file__).resolve().parents[2]
+RELEASED = ROOT.parent / "shared/released"
+# The lab's tests unpack to the same place.
+UNPACKED = ROOT / ".build/released"
+ARCHIVE = "programs.tar.xz"
+PROGRAMS = ("swarmd", "swarmctl", "container-init")
+BASELINE = os.environ.get("BASELINE", "")
+PEERS = os.environ.get("PEERS") or "1"
+WITH_PEERS = PEERS == "1"
+
+Item = TypeVar("Item")
+Figures = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Side:
+    """Today's programs, or those of a release."""
+
+    programs: str
+    # Empty for today's programs.
+    release: str = ""
+
+    def label(self, name: str) -> str:
+        """Names a figure of this side. `compare` pairs figures by these names."""
+        return f"{name} of {self.release}" if self.release else name
+
+    def file(self, name: str) -> str:
+        """Names a file, folder or cgroup, so that both sides can run at once."""
+        return f"{name}-old" if self.release else name
+
+    def prefix(self, prefix: str) -> str:
+        """Returns the first three numbers of the addresses in this side's lab."""
+        head, last = prefix.rsplit(".", 1)
+        return f"{head}.{int(last) + 10}" if self.release else prefix
+
+    def lab(self, folder: str = "/run/swarm-bench", prefix: str = "10.213.48", **options: Any) -> Lab:
+        return Lab(self.programs, folder=self.file(folder), prefix=self.prefix(prefix), **options)
+
+
+def fail(message: str) -> NoReturn:
+    sys.exit(f"{Path(sys.argv[0]).name}: {message}")
+
+
+def unpack(commit: str) -> Path:
+    folder = UNPACKED / commit
+    if not folder.exists():
+        UNPACKED.mkdir(parents=True, exist_ok=True)
+        # Rename the folder once it is complete, since a test may unpack concurrently.
+        with tempfile.TemporaryDirectory(dir=UNPACKED) as work:
+            part = Path(work, commit)
+            part.mkdir()
+            subprocess.run(["tar", "-xJf", RELEASED / commit / ARCHIVE, "-C", part], check=True)
+            try:
+                part.rename(folder)
+            except OSError:
+                if not folder.exists():
+                    raise
+    return folder
+
+
+def version(commit: str) -> list[int]:
+    """Empty for the first release, which has no `--version`."""
+    answer = subprocess.run([unpack(commit) / "swarmd", "--version"], capture_output=True, text=True, check=False)
+    if answer.returncode not in (0, os.EX_USAGE):
+        fail(f"swarmd of {commit} does not run: {answer.stderr.strip()}")
+    return [int(number) for number in re.findall(r"\d+", answer.stdout)]
+
+
+def find_release() -> Side | None:
+    if BASELINE == "none":
+        return None
+    commits = sorted(path.parent.name for path in RELEASED.glob(f"*/{ARCHIVE}"))
+    if not BASELINE and not commits:
+        print(f"the comparison with a release is skipped: there is none in {RELEASED}", file=sys.stderr)
+        return None
+    name = BASELINE or max(commits, key=version)
+    if name in commits:
+        return Side(str(unpack(name)), name)
+    if missing := [program for program in PROGRAMS if not os.access(Path(name, program), os.X_OK)]:
+        fail(f"BASELINE={name} is neither a release in {RELEASED} ({', '.join(commits) or 'it has none'}), "
+             f"nor a folder with {', '.join(missing)}")
+    return Side(os.path.abspath(name), "baseline")
+
+
+def check_peers(are_optional: bool) -> None:
+    if PEERS not in ("0", "1"):
+        fail(f"PEERS is 0 or 1, not {PEERS}")
+    if not WITH_PEERS and not are_optional:
+        fail("PEERS=0 is only for the benchmarks api, build, raft and run")
+
+
+def find_sides(optional_peers: bool = False) -> list[Side]:
+    """Returns today's programs, from the command line, and then the release's, if there is one."""
+    check_peers(optional_peers)
+    release = find_release()
+    return [Side(os.path.abspath(sys.argv[1])), *([release] if release else [])]
+
+
+def refuse_baseline() -> None:
+    """For benchmarks that measure a tool, which releases do not contain."""
+    check_peers(are_optional=False)
+    if BASELINE not in ("", "none"):
+        fail("this benchmark starts none of a release's programs, so it takes no BASELINE")
+
+
+def in_order(items: Iterable[Item], number: int) -> list[Item]:
+    """Reverses the order in every other round, so that no side always runs first."""
+    return list(items)[::-1 if number % 2 else 1]
+
+
+def compare(sides: list[Side], figures: dict[str, float]) -> Figures:
+    """Prints the figures that both sides have, named by `Side.label`. Returns them for the last line of JSON."""
+    if len(sides) == 1:
+        return {}
+    old = sides[1]
+    pairs = {name: (value, figures[old.label(name)]) for name, value in figures.items() if old.label(name) in figures}
+    print()
+    table([("", "today", old.release, "change")] + [
+        (name, f"{round(now, 3):,}", f"{round(then, 3):,}", f"{100 * (now / then - 1):+.1f} %" if then else "")
+        for name, (now, then) in pairs.items()])
+    return {"baseline": {"name": old.release, "figures": {
+        name: {"today": round(now, 3), "release": round(then, 3)} for name, (now, then) in pairs.items()}}}
+
+
+def numbers(figures: Figures, path: str = "") -> dict[str, float]:
+    """Flattens nested figures, and drops lists and texts."""
+    found: dict[str, float] = {}
+    for name, value in figures.items():
+        if isinstance(value, dict):
+            found |= numbers(value, f"{path}{name}: ")
+        elif isinstance(value, int | float):
+            found[path + name] = value
+    return found
+
+
+def in_sequence(measure: Callable[[str], Figures]) -> None:
+    """Runs a whole benchmark once for each side, for those whose cluster needs the machine to itself.
+
+    `measure` takes the folder of the programs, and prints and returns its figures.
+    """
+    sides = find_sides()
+    results = []
+    for side in sides:
+        if side.release:
+            print(f"\nThe same with {side.release}:", flush=True)
+        results.append(measure(side.programs))
+    figures = {
+        side.label(name): value
+        for side, result in zip(sides, results, strict=True) for name, value in numbers(result).items()}
+    if comparison := compare(sides, figures):
+        print(json.dumps(results[0] | comparison))
