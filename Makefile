@@ -267,4 +267,4 @@ lint: lint-deps ## Check format, generated code, imports, known compiler bugs, s
 	Tests/scripts/tuples.py
 	Tests/scripts/isolation.py
 	Tests/scripts/docs.py
-	swift format lint --strict -r Package.swift $$(git ls-files 'Sources/*.swift' 'Tests/*.swift' | grep -v /Generated/)
+	swift format lint --parallel --strict -r Package.swift $$(git ls-files 'Sources/*.swift' 'Tests/*.swift' | grep -v /Generated/)

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """Fails if one of the project's modules that swarmd links imports Foundation, whose use links ICU.
 
-Allowed are FoundationEssentials, its `Date` by the name `Foundation.Date`, and the `#else` of
-`#if canImport(FoundationEssentials)`, as in generated code.
+Allowed are FoundationEssentials, and the `#else` of `#if canImport(FoundationEssentials)`, as in generated code.
 """
 import json
 import os
@@ -17,7 +16,7 @@ PROGRAM = "swarmd"
 # An import with its attributes and access level.
 IMPORT = re.compile(
     r"(?:^|;)\s*(?:@\w+(?:\([^)]*\))?\s+)*(?:[a-z]+\s+)?import\s+(?:[a-z]+\s+)?"
-    r"(Foundation(?:Internationalization|Networking|XML)?)\b(?!\.Date\b)")
+    r"(Foundation(?:Internationalization|Networking|XML)?)\b")
 
 
 def linked_folders() -> dict[str, Path]:

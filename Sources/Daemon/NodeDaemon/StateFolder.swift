@@ -13,9 +13,8 @@ final class StateFolder: Sendable {
         // mkdir(2) also reports EEXIST for a regular file, so check the type.
         let isNew = mkdir(path, 0o700) == 0
         if !isNew && errno != EEXIST { throw StateFolder.problem("make the folder", path) }
-        var status = stat()
-        if stat(path, &status) != 0 { throw StateFolder.problem("use the state folder", path) }
-        guard status.st_mode & S_IFMT == S_IFDIR else {
+        if access(path, F_OK) != 0 { throw StateFolder.problem("use the state folder", path) }
+        guard File.isDirectory(path) else {
             throw Failure(
                 .failedPrecondition,
                 "cannot use the state folder \(path): it is not a folder; move it away, or choose another with --state")

@@ -100,10 +100,10 @@ enum MachineFigures {
     private static let sectorBytes: UInt64 = 512
 
     private static func disk(of folder: String, _ devices: [String: String]) -> MachineReading.Disk? {
-        var file = stat()
-        guard stat(folder, &file) == 0, let room = try? DiskRoom(at: folder) else { return nil }
+        guard let device = try? FileIdentity(try File.open(folder, O_RDONLY)).device,
+            let room = try? DiskRoom(at: folder)
+        else { return nil }
         // Same decoding as glibc's major(3) and minor(3).
-        let device = UInt64(file.st_dev)
         let major = device >> 8 & 0xfff | device >> 32 & 0xffff_f000
         let minor = device & 0xff | device >> 12 & 0xffff_ff00
         let number = "\(major):\(minor)"

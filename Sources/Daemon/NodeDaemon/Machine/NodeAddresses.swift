@@ -33,8 +33,8 @@ struct NodeAddresses: Sendable {
             (host, port) = try NodeAddresses.read(advertise, port: listened.port, interfaces, "advertise address")
         } else if ["0.0.0.0", "::"].contains(host) {
             // A route over the loopback interface, as to a tunnel's end, does not tell where others reach this machine.
-            let routed = interfaces.first { $0.address == towardManagers && $0.isShared }
-            host = try (routed ?? NodeAddresses.onlyOne(of: interfaces)).address.description
+            let routed = interfaces.filter { $0.address == towardManagers && $0.isShared }.prefix(1)
+            host = try NodeAddresses.onlyOne(of: routed.isEmpty ? interfaces : Array(routed))
         }
         // Default to `::` only for an IPv6 address, because a machine without IPv6 could not listen there.
         if listen.isEmpty, IPv6Address(host) != nil { listened.host = "::" }
@@ -67,7 +67,7 @@ struct NodeAddresses: Sendable {
                 + "address for traffic between containers with --data-path-addr")
     }
 
-    private static func onlyOne(of interfaces: [Interfaces.Address]) throws(Failure) -> Interfaces.Address {
+    private static func onlyOne(of interfaces: [Interfaces.Address]) throws(Failure) -> String {
         let outer = interfaces.filter { $0.isShared && !$0.isInner }
         let shared = outer.isEmpty ? interfaces.filter(\.isShared) : outer
         // Prefer IPv4: a machine usually has one IPv4 address but many IPv6 addresses.
@@ -83,7 +83,7 @@ struct NodeAddresses: Sendable {
                 "could not choose an IP address to advertise since this system has multiple addresses (\(list)) - "
                     + "specify one with --advertise-addr")
         }
-        return first
+        return first.address.description
     }
 
     /// Parses an address given by the user.
