@@ -74,7 +74,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "API": ["EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
-    "CLI": ["Compose", "HostCheck", "DashboardPage", "SwarmCommands", "swarmctl"],
+    "CLI": ["ByteStreams", "Compose", "HostCheck", "DashboardPage", "SwarmCommands", "swarmctl"],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
         "network-node", "names-bench", "control-bench", "EmbedPage",
@@ -277,8 +277,10 @@ let drivers: [Target] = [
             asn1, crypto,
         ], for: .size),
     tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
-    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", yams], for: .none),
-    tests("Compose", ["Primitives", "ClusterModel"]),
+    // The loops over bytes of Compose and SwarmCommands, which are not optimized themselves.
+    module("ByteStreams"),
+    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "ByteStreams", yams], for: .none),
+    tests("Compose", ["Primitives", "ClusterModel", "ByteStreams"]),
     module(
         "EngineAPI",
         [
@@ -352,7 +354,7 @@ let shells: [Target] = [
     module(
         "SwarmCommands",
         [
-            "DashboardPage",
+            "DashboardPage", "ByteStreams",
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
             nioWebSocket,
@@ -362,7 +364,7 @@ let shells: [Target] = [
         "SwarmCommands",
         [
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
-            "DashboardPage", "EngineAPI", "EngineFakes", argumentParser, nioHTTP1,
+            "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", argumentParser, nioHTTP1,
         ]),
     module(
         "NodeDaemon",

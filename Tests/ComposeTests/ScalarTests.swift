@@ -1,3 +1,4 @@
+import ByteStreams
 import Testing
 
 @testable import Compose

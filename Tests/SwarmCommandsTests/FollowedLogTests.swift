@@ -1,3 +1,4 @@
+import ByteStreams
 import EngineFakes
 import Primitives
 import Testing

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByteStreams
 import DockerSchema
 import Primitives
 import Testing

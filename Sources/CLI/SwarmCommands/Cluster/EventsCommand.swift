@@ -1,5 +1,6 @@
 import ArgumentParser
 import AsyncHTTPClient
+import ByteStreams
 import DockerSchema
 import Foundation
 import NIOCore
@@ -72,17 +73,5 @@ struct EventsCommand: EngineCommand {
         let time = Timestamp(nanoseconds: event.timeNano).rfc3339
         let attributes = event.Actor.Attributes.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
         return "\(time) \(event.`Type`) \(event.Action) \(event.Actor.ID) (\(attributes.joined(separator: ", ")))"
-    }
-}
-
-/// Splits a stream of byte chunks into lines.
-struct JSONLines {
-    private var rest: [UInt8] = []
-
-    mutating func add(_ bytes: some Sequence<UInt8>) -> [[UInt8]] {
-        rest += bytes
-        var lines = rest.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).map(Array.init)
-        rest = lines.popLast() ?? []
-        return lines.filter { !$0.isEmpty }
     }
 }

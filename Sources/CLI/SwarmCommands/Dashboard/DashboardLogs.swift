@@ -1,3 +1,4 @@
+import ByteStreams
 import DockerSchema
 
 struct DashboardLogQuery: Hashable {

@@ -1,4 +1,5 @@
 import AsyncHTTPClient
+import ByteStreams
 import DockerSchema
 import Foundation
 import NIOCore

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ByteStreams
 import DockerSchema
 import Foundation
 
@@ -104,37 +105,6 @@ struct ServiceLogs: EngineCommand {
         if text.contains("T") || text.allSatisfy(\.isNumber) { return text }
         let age = Double(try FlagValue.duration(text)) / 1e9
         return String(format: "%.3f", now.timeIntervalSince1970 - age)
-    }
-}
-
-/// Demultiplexes Docker's log stream. A frame has an 8-byte header: the first byte is the stream, the last four are the
-/// length.
-struct LogDemultiplexer {
-    struct Frame: Hashable {
-        var stream: UInt8
-        var bytes: [UInt8]
-    }
-
-    /// A terminal's bytes come without headers.
-    var isRaw: Bool
-    private var rest: [UInt8] = []
-
-    init(isRaw: Bool) { self.isRaw = isRaw }
-
-    /// - Returns: the frames that are complete now.
-    mutating func add(_ bytes: some Sequence<UInt8>) -> [Frame] {
-        if isRaw { return [Frame(stream: 1, bytes: Array(bytes))] }
-        rest.append(contentsOf: bytes)
-        var frames: [Frame] = []
-        var start = 0
-        while rest.count - start >= 8 {
-            let length = rest[start + 4..<start + 8].reduce(0) { $0 << 8 | Int($1) }
-            guard rest.count - start - 8 >= length else { break }
-            frames.append(Frame(stream: rest[start], bytes: Array(rest[start + 8..<start + 8 + length])))
-            start += 8 + length
-        }
-        rest.removeFirst(start)
-        return frames
     }
 }
 
