@@ -41,6 +41,17 @@ import Testing
         }
     }
 
+    @Test(arguments: [("/srv/pg:/d", true), ("/srv/pg:/d:ro", false), ("/var/run/docker.sock:/d", false)])
+    func aWritableBindCountsLikeAVolume(mount: String, isRefused: Bool) async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", file(service("db", mount: mount)), on: engine)
+            let renamed = try await folder.stack("deploy", file(service("postgres", mount: mount)), on: engine)
+            #expect(renamed.stderr.contains("together with app_db") == isRefused, "\(renamed)")
+            #expect(try await names(engine).contains("app_postgres") == !isRefused)
+        }
+    }
+
     @Test func harmlessLeftOversAreAccepted() async throws {
         let postgres = service("postgres")
         let cases: [(String, String)] = [

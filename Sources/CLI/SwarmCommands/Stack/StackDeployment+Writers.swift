@@ -25,7 +25,8 @@ extension StackDeployment {
         for id in Set(back.volumes.handovers.map(\.former.ID)).sorted() {
             try await engine.send("DELETE", ["services", id], [("history", "keep")])
         }
-        try await back.volumes.awaitFormerWriters(engine, wait)
+        // Giving up here would leave the stack without either service.
+        try await back.volumes.awaitFormerWriters(engine, wait, addsGracePeriod: true)
     }
 }
 

@@ -56,8 +56,9 @@ struct VolumeSuccession {
     /// Waits until no task of a removed or left-over service writes to a volume that gets a new writer. Waits even with
     /// `--detach`, because the new writer must not start earlier.
     ///
+    /// - Parameter addsGracePeriod: whether the timeout begins only after a task's grace period.
     /// - Throws: ``CommandFailure`` if a task still runs after `--timeout`.
-    func awaitFormerWriters(_ engine: EngineClient, _ wait: WaitOptions) async throws {
+    func awaitFormerWriters(_ engine: EngineClient, _ wait: WaitOptions, addsGracePeriod: Bool = false) async throws {
         if gained.isEmpty { return }
         let start = ContinuousClock.now
         let limit = try wait.limit()
@@ -77,7 +78,8 @@ struct VolumeSuccession {
                 return Console.error("WARNING: \(text) may still run: its node is down")
             }
             printer.show("Waiting for \(text) to stop", problems: [])
-            if let limit, ContinuousClock.now - start >= limit {
+            let grace = Duration.nanoseconds(addsGracePeriod ? task.Spec.ContainerSpec?.StopGracePeriod ?? 0 : 0)
+            if let limit, ContinuousClock.now - start - grace >= limit {
                 throw CommandFailure(
                     "\(text) has not stopped after \(Humanize.seconds(limit)), so the volume's new writer was not "
                         + "started: repeat the command, with a longer --timeout if needed", status: .timedOut)
@@ -106,14 +108,19 @@ struct VolumeSuccession {
 }
 
 extension Docker.TaskSpec {
-    /// The named volumes that are mounted writable, except for those whose placeholders differ between services.
+    private static let systemFolders = ["/dev/", "/etc/", "/proc/", "/run/", "/sys/", "/var/log/", "/var/run/"]
+
+    /// The named volumes that are mounted writable, except for those whose placeholders differ between services. A
+    /// writable bind counts as the volume `SOURCE:TARGET`, unless it is of the system, which many services share.
     fileprivate var writableVolumes: Set<String> {
         let placeholders = [".Service.Name", ".Service.ID", ".Task.Name", ".Task.ID"]
         var volumes: Set<String> = []
-        for mount in ContainerSpec?.Mounts ?? [] where mount.mountType == "volume" && mount.ReadOnly != true {
+        for mount in ContainerSpec?.Mounts ?? [] where mount.ReadOnly != true {
             guard let name = mount.Source, !name.isEmpty else { continue }
             if name.contains("{{"), placeholders.contains(where: { name.contains($0) }) { continue }
-            volumes.insert(name)
+            if mount.mountType == "volume" { volumes.insert(name) }
+            let isShared = name.hasSuffix(".sock") || Self.systemFolders.contains { (name + "/").hasPrefix($0) }
+            if mount.mountType == "bind", name != "/", !isShared { volumes.insert("\(name):\(mount.Target ?? "")") }
         }
         return volumes
     }
