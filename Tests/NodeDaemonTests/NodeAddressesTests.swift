@@ -69,6 +69,17 @@ import Testing
         #expect(try await Interfaces.source(toward: ["[", host]) == IPAddress("127.0.0.1"))
     }
 
+    @Test(arguments: [("2001:db8::7", "2001:db8::1"), ("2001:db8::2", "2001:db8::2"), ("10.0.0.1", "10.0.0.1")])
+    func aTemporaryAddressIsNotAdvertised(source: String, expected: String) throws {
+        let table = """
+            20010db8000100000000000000000001 03 40 00 80     eth1
+            20010db8000000000000000000000007 02 40 00 01     eth0
+            20010db8000000000000000000000001 02 40 00 00     eth0
+            20010db8000000000000000000000002 02 40 00 80     eth0
+            """
+        #expect(Interfaces.lasting(try #require(IPAddress(source)), table: table).description == expected)
+    }
+
     @Test func autodetectionFailsWithSeveralAddressesOrNone() {
         let refusal = #expect(throws: Failure.self) { try addresses() }
         #expect(refusal?.message.contains("10.0.0.1 on eth0, 10.1.0.1 on eth1") == true)

@@ -37,10 +37,25 @@ enum Interfaces {
             for host in hosts {
                 // The join reports a host that is malformed or unknown.
                 let address = try? NameLookup.address(of: try HostPort.read(host).host)
-                if let source = address.flatMap(InternetSocket.source) { return source }
+                if let source = address.flatMap(InternetSocket.source) { return lasting(source) }
             }
             return nil
         }
+    }
+
+    /// Replaces a temporary IPv6 address (RFC 8981), which expires within days, with a lasting one of its subnet.
+    ///
+    /// - Parameter table: lines of `ADDRESS LINK PREFIX SCOPE FLAGS NAME`, in hexadecimal.
+    static func lasting(_ source: IPAddress, table: String? = nil) -> IPAddress {
+        guard case .v6(let address) = source else { return source }
+        let text = table ?? (try? File.readText("/proc/net/if_inet6", maximumBytes: 1 << 20)) ?? ""
+        let lasting = text.split(separator: "\n").compactMap { line -> IPv6Address? in
+            let words = line.split(separator: " ")
+            // The lowest bit is IFA_F_TEMPORARY.
+            guard words.count > 4, UInt8(words[4], radix: 16)?.isMultiple(of: 2) == true else { return nil }
+            return UInt128(words[0], radix: 16).map { IPv6Address(value: $0) }
+        }
+        return lasting.contains(address) ? source : .v6(lasting.first { $0.high == address.high } ?? address)
     }
 
     /// All addresses, IPv4 first.
