@@ -57,7 +57,12 @@ public struct EngineServer: Sendable {
             eventLoopGroup: MultiThreadedEventLoopGroup.singleton, logger: logger)
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await local.run() }
-            group.addTask { try await remote.run() }
+            group.addTask {
+                try await remote.run()
+                // The server only logs an error of its listener.
+                if Task.isCancelled { return }
+                throw Failure(.unavailable, "the API no longer accepts connections at \(secure.host):\(secure.port)")
+            }
             try await group.next()
             group.cancelAll()
         }
