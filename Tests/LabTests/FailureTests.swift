@@ -17,7 +17,8 @@ import Testing
         _ result: Command.Result, _ texts: String..., sourceLocation: SourceLocation = #_sourceLocation
     ) {
         #expect(result.status == 1, "\(result)", sourceLocation: sourceLocation)
-        let lines = result.errors.split(separator: "\n")
+        // Only daemons of tests log that they check their invariants.
+        let lines = result.errors.split(separator: "\n").filter { !$0.contains("SWARM_CHECK_INVARIANTS") }
         #expect(lines.count == 1, "\(result.errors)", sourceLocation: sourceLocation)
         #expect(lines.first?.hasPrefix("swarmd: ") == true, "\(result.errors)", sourceLocation: sourceLocation)
         for text in texts {
