@@ -147,6 +147,26 @@ import Testing
         #expect(spec.ports.map(\.hostAddress) == expected)
     }
 
+    @Test func aChangedPortKeepsItsHostAddressWithAWarningUnlessThatIsUnclear() throws {
+        func ask(_ former: [PortConfig], _ sent: [(UInt16, UInt16)]) throws -> SpecUpdate {
+            let ports = sent.map { PortConfig(targetPort: $1, publishedPort: $0, mode: .host) }
+            let json = try DockerJSON.encode(Docker.ServiceSpec(bare { $0.ports = ports }))
+            return try SpecUpdate(
+                try RequestBody(decoding: json), from: Self.docker(50), current: bare { $0.ports = former },
+                resolving: Samples.references)
+        }
+        let closed = PortConfig(targetPort: 80, publishedPort: 8080, mode: .host, hostAddress: "127.0.0.1")
+        let open = PortConfig(targetPort: 80, publishedPort: 80, mode: .host)
+        #expect(try ask([closed, open], [(80, 80), (8080, 80)]).warnings == [])
+        let moved = try ask([closed], [(80, 80), (8080, 8000)])
+        #expect(moved.spec.EndpointSpec?.Ports?.map(\.HostIP) == [nil, "127.0.0.1"])
+        #expect(moved.warnings.count == 1 && moved.warnings[0].hasPrefix("EndpointSpec.Ports[1].HostIP is kept"))
+        for former in [[closed, open], [open, closed], [closed]] {
+            #expect(throws: Failure.self) { try ask(former, [(81, 80), (8081, 80)]) }
+        }
+        #expect(throws: Failure.self) { try ask([open, closed], [(8081, 80)]) }
+    }
+
     @Test func aLimitOfSwapEndsWithTheLimitOfMemory() throws {
         let current = bare { ($0.task.limits.memoryBytes, $0.task.limits.swapBytes) = (1 << 30, 0) }
         let limited = try update(task: #","Resources":{"Limits":{"MemoryBytes":8000000}}"#, of: current)

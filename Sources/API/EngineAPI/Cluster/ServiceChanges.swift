@@ -9,10 +9,11 @@ enum ServiceChanges {
     /// Reads and validates the spec of an update, including the settings that its client does not know.
     static func asked(
         by body: RequestBody<Docker.ServiceSpec>, from client: SpecClient, of current: ServiceSpec,
-        resolving references: References
+        resolving references: References, warnings: inout [String]
     ) throws(Failure) -> ServiceSpec {
         var spec = try ServiceSpec(body.value, resolving: references)
         let update = try SpecUpdate(body, from: client, current: current, resolving: references)
+        warnings += update.warnings
         if !update.kept.isEmpty {
             do { spec = try ServiceSpec(update.spec, resolving: references) } catch { throw update.explain(error) }
         }

@@ -80,7 +80,8 @@ extension Service: UpdatableKind {
         let current = try Lookup.service(name, in: tables)
         var spec = try ServiceChanges.asked(
             by: body, from: exchange.specClient, of: current.spec,
-            resolving: ServiceChanges.references(in: tables, locals: try await api.localNetworks()))
+            resolving: ServiceChanges.references(in: tables, locals: try await api.localNetworks()), warnings: &warnings
+        )
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
         // docker-py sends the mode only to change it. Falling back to the default replica count would stop replicas.

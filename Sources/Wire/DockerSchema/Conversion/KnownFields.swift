@@ -81,7 +81,8 @@ extension KnownField {
         KnownField(api: api, release: release, shape: field.shape)
     }
 
-    /// Fields that Docker added before API 1.37 count as known to all its clients.
+    /// Fields that Docker added before API 1.37 count as known to all its clients. `swarmctl` 0.1.0 and 0.2.0 cannot be
+    /// told apart, so the fields that 0.2.0 clears explicitly count as added in 0.3.0.
     static let service = group(
         "Name Labels Networks",
         [
@@ -98,7 +99,7 @@ extension KnownField {
     private static let ports = list(
         "Name Protocol TargetPort PublishedPort PublishMode", ["HostIP": added(api: nil)],
         keys: ["Protocol", "TargetPort", "PublishedPort", "PublishMode"], ["Protocol", "TargetPort", "PublishedPort"],
-        ["Protocol", "TargetPort"], ["Protocol", "PublishedPort"])
+        ["Protocol", "PublishedPort"], ["Protocol", "TargetPort"])
 
     private static let task = group(
         "ForceUpdate Runtime",
@@ -106,7 +107,7 @@ extension KnownField {
             "ContainerSpec": container, "Resources": resources, "LogDriver": driver,
             "RestartPolicy": setting("Condition Delay MaxAttempts Window"),
             "Placement": group("Constraints Preferences Platforms", ["MaxReplicas": added(api: 40)]),
-            "Networks": list("Target Aliases", ["IPv4Address": added(api: nil, release: 2)], keys: ["Target"]),
+            "Networks": list("Target Aliases", ["IPv4Address": added(api: nil, release: 3)], keys: ["Target"]),
         ])
 
     private static let driver = setting("Name Options")
@@ -116,7 +117,7 @@ extension KnownField {
         "",
         [
             "Limits": amounts, "Reservations": amounts, "SwapBytes": added(api: 52, release: 2),
-            "MemorySwappiness": added(api: 52, release: 2),
+            "MemorySwappiness": added(api: 52, release: 3),
         ])
 
     private static let container = group(
@@ -132,12 +133,12 @@ extension KnownField {
             "Configs": list("ConfigID ConfigName", ["File": file], keys: ["ConfigName", "File"], ["ConfigName"]),
             "Privileges": group(
                 "", ["NoNewPrivileges": added(api: 44), "Seccomp": added(api: 44, release: 2, setting("Mode Profile"))]),
-            "HostConfig": added(api: nil, release: 2, hostConfig), "PostStart": hooks, "PreStop": hooks,
+            "HostConfig": added(api: nil, release: 3, hostConfig), "PostStart": hooks, "PreStop": hooks,
         ])
 
     private static let file = setting("Name UID GID Mode")
     private static let hooks = added(
-        api: nil, release: 2, list("Command Env User WorkingDir Privileged", keys: ["Command"]))
+        api: nil, release: 3, list("Command Env User WorkingDir Privileged", keys: ["Command"]))
 
     private static let hostConfig = group(
         "Privileged Devices DeviceCgroupRules PidMode IpcMode UTSMode UsernsMode CgroupnsMode ShmSize MaskedPaths "

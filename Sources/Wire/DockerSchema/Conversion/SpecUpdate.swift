@@ -9,9 +9,14 @@ public struct SpecUpdate: Sendable {
     public private(set) var spec: Docker.ServiceSpec
     /// The paths of the fields that were kept, sorted.
     public private(set) var kept: [String] = []
+    /// A warning for each item of a list that was changed, and kept a field of the item that it replaces.
+    public private(set) var warnings: [String] = []
+    /// The items for which several others are candidates, and the choice would decide where a kept field goes.
+    private var ambiguous: [String] = []
     private let client: SpecClient
 
-    /// - Throws: ``Failure`` with code `invalidArgument` for a network that does not exist.
+    /// - Throws: ``Failure`` with code `invalidArgument` for a network that does not exist, or if it is unclear which
+    ///   item of a list a kept field belongs to.
     public init(
         _ body: RequestBody<Docker.ServiceSpec>, from client: SpecClient, current: ServiceSpec,
         resolving references: References
@@ -21,10 +26,15 @@ public struct SpecUpdate: Sendable {
         do {
             let sent = Sent(value: try JSONValue(encoding: spec), raw: body.json)
             let merged = merge(sent, try JSONValue(encoding: Docker.ServiceSpec(current)), KnownField.service, at: "")
-            if kept.isEmpty { return }
+            if kept.isEmpty, ambiguous.isEmpty { return }
             spec = try DockerJSON.decode(Docker.ServiceSpec.self, from: try DockerJSON.encode(merged))
         } catch { throw Failure(.internal, "completing the spec of service \(current.name)", cause: error) }
         kept.sort()
+        warnings.sort()
+        if let item = ambiguous.min() {
+            throw explain(
+                Failure(.invalidArgument, "\(item): it is unclear which item this one replaces: change one at a time"))
+        }
         // A limit of swap is relative to the limit of memory, and ends with it.
         let resources = body.value.TaskTemplate?.Resources
         if resources?.SwapBytes == nil, resources?.Limits?.MemoryBytes ?? 0 == 0 {
@@ -65,14 +75,43 @@ public struct SpecUpdate: Sendable {
         case .setting(let members): return sent.value == nil ? nil : merge(sent, former, members: members, at: path)
         case .group(let members): return merge(sent, former, members: members, at: path)
         case .list(let members, let keys):
-            guard var items = sent.value?.items else { return sent.value }
-            let (raws, formers) = (sent.raw?.items ?? [], former.items ?? [])
-            for (index, other) in SpecUpdate.pairs(items, formers, keys: keys) {
-                let item = Sent(value: items[index], raw: raws.indices.contains(index) ? raws[index] : nil)
-                items[index] = merge(item, formers[other], members: members, at: "\(path)[\(index)]") ?? items[index]
-            }
-            return .array(items)
+            guard let items = sent.value?.items else { return sent.value }
+            let raws = sent.raw?.items ?? []
+            let sent = items.indices.map { Sent(value: items[$0], raw: raws.indices.contains($0) ? raws[$0] : nil) }
+            return merge(items: sent, former.items ?? [], members: members, keys: keys, at: path)
         }
+    }
+
+    /// Pairs each sent item with at most one former item, which it continues.
+    private mutating func merge(
+        items: [Sent], _ former: [JSONValue], members: [String: KnownField], keys: [[String]], at path: String
+    ) -> JSONValue {
+        var merged = items.map { $0.value ?? .null }
+        var (open, unpaired) = (Set(items.indices), Set(former.indices))
+        for key in keys {
+            func values(_ item: JSONValue) -> [JSONValue?] { key.map { item[$0]?.isEmpty == false ? item[$0] : nil } }
+            let candidates = Dictionary(grouping: unpaired.sorted()) { values(former[$0]) }
+            for (value, indexes) in Dictionary(grouping: open.sorted(), by: { values(merged[$0]) }) {
+                let others = candidates[value] ?? []
+                let unknown = others.count { former[$0].members.keys.contains { !client.knows(members[$0]) } }
+                let isUnclear = unknown > 0 && (indexes.count > 1 || unknown < others.count)
+                for (index, other) in zip(indexes, others) {
+                    let (place, before) = ("\(path)[\(index)]", kept.count)
+                    merged[index] = merge(items[index], former[other], members: members, at: place) ?? merged[index]
+                    open.remove(index)
+                    unpaired.remove(other)
+                    if key == keys[0] { continue }
+                    warnings += kept[before...].map {
+                        "\($0) is kept from the item that this one replaces, because this client does not know it; "
+                            + "swarmctl changes it"
+                    }
+                    if isUnclear, items[index].value?.members.keys.allSatisfy({ client.knows(members[$0]) }) == true {
+                        ambiguous.append(place)
+                    }
+                }
+            }
+        }
+        return .array(merged)
     }
 
     private mutating func merge(
@@ -83,23 +122,6 @@ public struct SpecUpdate: Sendable {
             merged[name] = merge(sent[name], value, members[name], at: path.isEmpty ? name : "\(path).\(name)")
         }
         return merged.isEmpty ? sent.value : .object(merged)
-    }
-
-    /// Pairs the indexes of the sent items with those of the former items that they continue, each at most once.
-    private static func pairs(_ sent: [JSONValue], _ former: [JSONValue], keys: [[String]]) -> [(Int, Int)] {
-        var found: [(Int, Int)] = []
-        var (open, unpaired) = (Array(sent.indices), Set(former.indices))
-        for key in keys {
-            func values(_ item: JSONValue) -> [JSONValue?] { key.map { item[$0]?.isEmpty == false ? item[$0] : nil } }
-            var candidates = Dictionary(grouping: unpaired.sorted(by: >)) { values(former[$0]) }
-            open.removeAll { index in
-                guard let other = candidates[values(sent[index])]?.popLast() else { return false }
-                found.append((index, other))
-                unpaired.remove(other)
-                return true
-            }
-        }
-        return found
     }
 }
 
