@@ -129,7 +129,9 @@ final class Lab: Sendable {
                 if try condition() { return }
                 problem = ""
             } catch { problem = " (\(error))" }
-            usleep(50_000)
+            // A check starts programs, so frequent ones during a long wait would take a processor from other suites.
+            let waited = seconds - deadline.timeIntervalSinceNow
+            usleep(UInt32(min(max(waited / 5, 0.05), 0.3) * 1_000_000))
         }
         Issue.record("after \(seconds) s still not: \(what)\(problem)", sourceLocation: sourceLocation)
         throw LabError("not in time: \(what)")

@@ -11,7 +11,7 @@ work=.build/test-run
 # The directory with the tests and the programs, which the tests expect next to them.
 export PROGRAMS=.build/test
 # Number of lab suites run in parallel: each has its own cluster and mostly waits.
-lanes=${LAB_LANES:-3}
+lanes=${LAB_LANES:-4}
 runs=${1:-each}
 [ "$runs" != all ] || export SEEDS=${SEEDS:-400}
 mkdir -p "$work"
