@@ -1,5 +1,6 @@
 import ArgumentParser
 import AsyncHTTPClient
+import ByteStreams
 import DockerSchema
 import Foundation
 
