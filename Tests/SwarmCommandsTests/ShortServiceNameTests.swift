@@ -28,6 +28,18 @@ import Testing
         }
     }
 
+    @Test func aKeyThatBeginsAnotherServicesIDIsRefused() async throws {
+        try await FakeEngine.serve { engine in
+            _ = try await swarmctl("service", "create", "-d", "--name", "other", "web:1", on: engine)
+            let other = try #require(try await engine.cluster.tables().service(named: "other"))
+            let key = String(other.id.description.dropLast())
+            #expect(try await swarmctl("service", "scale", "-d", "\(key)=2", on: engine).status == 0)
+            _ = try await ComposeFolder().stack("deploy", "services: {\"\(key)\": {image: \"web:1\"}}", on: engine)
+            let result = try await swarmctl("service", "scale", "-d", "\(key)=0", on: engine)
+            #expect(result.status == 1 && result.stderr.contains("may mean service app_\(key), or other"), "\(result)")
+        }
+    }
+
     @Test func otherCommandsOnlyNameTheService() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()

@@ -9,9 +9,16 @@ extension EngineClient {
     /// Looks up a service by name or ID, and otherwise by its key.
     ///
     /// - Returns: the service, and the name for messages.
+    /// - Throws: ``CommandFailure`` for a key, such as `db`, with which the ID of another service begins.
     func service(orKey name: String) async throws -> (name: String, service: Docker.Service) {
         do {
             let service = try await get(["services", name], as: Docker.Service.self)
+            let isPrefix = service.Spec.Name != name && service.ID != name
+            if isPrefix, let other = try await services(withKey: name).first(where: { $0.ID != service.ID }) {
+                throw CommandFailure(
+                    "\(name) may mean service \(other.Spec.Name ?? other.ID), or \(service.Spec.Name ?? service.ID), "
+                        + "whose ID begins with it: use the full name")
+            }
             return (name, service)
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
             guard let service = try await onlyService(withKey: name) else { throw failure }
