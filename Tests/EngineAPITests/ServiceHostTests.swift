@@ -24,6 +24,27 @@ import Testing
         }
     }
 
+    /// Like those two releases, the test's client sends neither `User-Agent` nor `Host`.
+    @Test(arguments: [("", "x"), (#","VolumeOptions":{"Labels":{"a":"b"}}"#, nil)])
+    func theFirstSwarmctlKeepsASubpathThatTheSecondRemoves(options: String, subpath: String?) async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            func send(_ path: String, _ options: String) async throws -> TestClient.Answer {
+                let json = """
+                    {"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"web:1",
+                     "Mounts":[{"Type":"volume","Source":"v","Target":"/v"\(options)}]}}}
+                    """
+                return try await client.send("POST", "/v1.47" + path, raw: Array(json.utf8))
+            }
+            #expect(try await send("/services/create", #","VolumeOptions":{"Subpath":"x"}"#).status == 201)
+            let version = try await client.get("/services/web").decoded(Docker.Service.self).Version.Index
+            let answer = try await send("/services/web/update?version=\(version)", options)
+            #expect(answer.status == 200 && answer.text.contains("Subpath is kept") == (subpath != nil))
+            let spec = try await client.get("/services/web").decoded(Docker.Service.self).Spec
+            #expect(spec.TaskTemplate?.ContainerSpec?.Mounts?.first?.VolumeOptions?.Subpath == subpath)
+        }
+    }
+
     @Test func hostConfigAndPreStopAreKeptWhenAnUpdateOmitsThem() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

@@ -12,17 +12,38 @@ enum ServiceChanges {
         resolving references: References, warnings: inout [String]
     ) throws(Failure) -> ServiceSpec {
         var spec = try ServiceSpec(body.value, resolving: references)
-        let update = try SpecUpdate(body, from: client, current: current, resolving: references)
+        var update = try SpecUpdate(body, from: client, current: current, resolving: references)
+        let isOldSwarmctl = client == .swarmctl(EngineVersion(0, 2, 0))
+        if isOldSwarmctl, !hasFieldOfSecondRelease(body.value) {
+            let known = update.kept
+            update = try SpecUpdate(
+                body, from: .swarmctl(EngineVersion(0, 1, 0)), current: current, resolving: references)
+            warnings += update.kept.filter { !known.contains($0) }.map {
+                "\($0) is kept, because this swarmctl may not know it; version 0.3.0 and later can remove it"
+            }
+        }
         warnings += update.warnings
         if !update.kept.isEmpty {
             do { spec = try ServiceSpec(update.spec, resolving: references) } catch { throw update.explain(error) }
         }
         // Stable names are a label, which older versions of swarmctl replace with their default, `dnsrr`.
-        if client == .swarmctl(EngineVersion(0, 2, 0)), current.hasStableNames, spec.endpointMode == .dnsrr {
+        if isOldSwarmctl, current.hasStableNames, spec.endpointMode == .dnsrr {
             spec.hasStableNames = true
         }
         try ServiceValidation.validateAlone(spec)
         return spec
+    }
+
+    /// Whether the spec shows that its client is not `swarmctl` 0.1.0, which sends the same headers as 0.2.0.
+    private static func hasFieldOfSecondRelease(_ spec: Docker.ServiceSpec) -> Bool {
+        let container = spec.TaskTemplate?.ContainerSpec
+        if container?.HostConfig != nil || container?.PostStart != nil || container?.PreStop != nil { return true }
+        if container?.Privileges?.Seccomp != nil || spec.TaskTemplate?.Resources?.SwapBytes != nil { return true }
+        return (container?.Mounts ?? []).contains { mount in
+            let volume = mount.VolumeOptions
+            return mount.ImageOptions != nil || volume?.Labels != nil || volume?.DriverConfig != nil
+                || volume?.Subpath != nil
+        }
     }
 
     /// - Returns: the service after the user's update; nil if nothing changes.
