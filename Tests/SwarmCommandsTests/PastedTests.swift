@@ -48,11 +48,11 @@ import Testing
 
     @Test func joinSendsTheCleanTokenAndExplainsOneOfDocker() async throws {
         let bare = bare
-        try await FakeEngine.serve { engine in
-            let joined = try await swarmctl("join", " swarmctl join 'SWMTKN-worker'\r\n", on: engine)
-            #expect(joined.status == 0, "\(joined)")
+        try await FakeEngine.serve(member: .init(state: .inactive)) { engine in
             let docker = try await swarmctl("join", bare, "192.0.2.9:2377", on: engine)
             #expect(docker.status == 1 && docker.stderr.contains("is one of Docker Swarm"), "\(docker)")
+            let joined = try await swarmctl("join", " swarmctl join 'SWMTKN-worker'\r\n", on: engine)
+            #expect(joined.status == 0, "\(joined)")
         }
     }
 

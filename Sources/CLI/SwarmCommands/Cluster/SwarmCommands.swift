@@ -144,6 +144,7 @@ struct JoinCommand: EngineCommand {
 extension Docker.Info {
     /// Writes to standard error, because scripts read the token from standard output.
     fileprivate func tellChosenAddress() {
+        if Swarm.NodeAddr.isEmpty { return }
         Console.error("Other nodes reach this one at \(Swarm.NodeAddr) (--advertise-addr chooses another address)")
     }
 }
