@@ -287,7 +287,7 @@ let drivers: [Target] = [
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
             "DockerSchema", crypto, hummingbird, hummingbirdTLS, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
             logging,
-        ], for: .size),
+        ]),
     module(
         "BuildKitAPI",
         [
