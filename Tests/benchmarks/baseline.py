@@ -6,6 +6,7 @@ the release with the highest version. PEERS=0 leaves out Docker, runc and etcd.
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -107,11 +108,25 @@ def check_peers(are_optional: bool) -> None:
         fail("PEERS=0 is only for the benchmarks api, build, raft and run")
 
 
+def as_installed(programs: Path) -> Path:
+    """Returns a folder with stripped copies, as releases have. The linker's files start some milliseconds slower."""
+    folder = ROOT / ".build/stripped"
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    for name in PROGRAMS:
+        if subprocess.run(["strip", "--strip-all", "-o", folder / name, programs / name], check=False).returncode != 0:
+            fail(f"cannot strip {programs / name}: make build")
+    for tool in programs.glob("*-bench"):
+        (folder / tool.name).symlink_to(tool)
+    return folder
+
+
 def find_sides(optional_peers: bool = False) -> list[Side]:
     """Returns today's programs, from the command line, and then the release's, if there is one."""
     check_peers(optional_peers)
     release = find_release()
-    return [Side(os.path.abspath(sys.argv[1])), *([release] if release else [])]
+    today = Path(sys.argv[1]).resolve()
+    return [Side(str(as_installed(today))), release] if release else [Side(str(today))]
 
 
 def refuse_baseline() -> None:
