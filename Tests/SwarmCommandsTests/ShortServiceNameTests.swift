@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import EngineFakes
+import Primitives
 import Testing
 
 /// `web` for `app_web`.
