@@ -128,8 +128,8 @@ screenshots: client-deps build ## Make the manual's pictures of the dashboard ag
 	@WAIT=240 Tests/scripts/inside.sh Tests/dashboard/screenshots.sh $(RELEASE) docs/pictures
 
 .PHONY: test-core
-test-core: ## Run the tests of the pure modules only, with 24 seeds: 93 s from clean on a slow machine.
-	SEEDS=24 CORE_ONLY=1 swift test --scratch-path .build/core
+test-core: ## Run the tests of the pure modules only, with 50 seeds.
+	SEEDS=50 CORE_ONLY=1 swift test --scratch-path .build/core
 
 .PHONY: test-cgroup2
 test-cgroup2: test-deps build ## Run containers on cgroup v2 alone, in a virtual machine (QEMU).

@@ -7,7 +7,7 @@ import Testing
     private static let environment = ProcessInfo.processInfo.environment
     private static let faultSeconds = 3
     /// With fewer seeds, one of the rare events may not happen.
-    private static let leastSeeds = 24
+    private static let leastSeeds = 50
 
     private static var seeds: [UInt64] {
         if let seed = environment["SEED"].flatMap(UInt64.init) { return [seed] }
