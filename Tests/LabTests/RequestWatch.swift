@@ -14,7 +14,9 @@ struct RequestWatch {
         var answered: Int
         /// Requests that got no response within 5 s, or a response other than the page.
         var failed: Int
-        /// Seconds.
+        /// Connections whose first packet was lost, not merely late.
+        var lostPackets: Int
+        /// Seconds. On a busy machine this exceeds a second without any loss.
         var slowest: Double
         /// The start time of the slowest request, for searching the nodes' logs.
         var slowestAt: String
@@ -39,16 +41,22 @@ struct RequestWatch {
                 answer = await loop.sock_recv(resolver, 4096)
             if answer[3] & 15 or not answer[7]: raise OSError("no address of %s: code %d" % (host, answer[3] & 15))
             return socket.inet_ntoa(answer[-4:])
+        def lost_first_packet(writer):
+            # The first packet is repeated after a second. A shorter round trip means that only a repetition arrived.
+            info = writer.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 104)
+            microseconds, repetitions = struct.unpack("68xI28xI", info)
+            return repetitions > 0 and microseconds < 990_000
         class Way:
             def __init__(self, text):
                 self.name, place = text.split("=")
                 self.host, self.port = place.split(":")
-                self.answers, self.problems, self.slowest, self.slowest_at = [], [], 0.0, ""
+                self.answers, self.problems, self.lost, self.slowest, self.slowest_at = [], [], 0, 0.0, ""
             async def ask(self):
                 begin, at = time.monotonic(), time.strftime("%H:%M:%S")
                 try:
                     async with asyncio.timeout(5):
                         reader, writer = await asyncio.open_connection(await address(self.host), int(self.port))
+                        self.lost += lost_first_packet(writer)
                         writer.write(b"GET / HTTP/1.0\\r\\n\\r\\n")
                         answer = await reader.read()
                         writer.close()
@@ -59,7 +67,7 @@ struct RequestWatch {
                 if seconds > self.slowest: self.slowest, self.slowest_at = seconds, at
             def report(self):
                 gaps = sorted((b - a for a, b in zip(self.answers, self.answers[1:])), reverse=True)
-                return {"way": self.name, "answered": len(self.answers), "failed": len(self.problems),
+                return {"way": self.name, "answered": len(self.answers), "failed": len(self.problems), "lostPackets": self.lost,
                         "slowest": self.slowest, "slowestAt": self.slowest_at, "gaps": gaps[:5], "problems": self.problems[:3]}
         async def main():
             all, end = [Way(text) for text in ways], time.monotonic() + 240

@@ -45,7 +45,7 @@ import Testing
     }
 }
 
-/// The same upgrade from a version whose data path outlives `swarmd`: no request is delayed.
+/// The same upgrade from a version whose data path outlives `swarmd`: no packet is lost.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct ReplacementTests {
     @Test func r20dDaemonRestartsAndUpgradesLoseNoRequest() throws {
         let programs = try Release.copyOfToday()
@@ -97,7 +97,7 @@ extension UpgradedCluster {
         #expect(try lastingTasks() == tasks, "behind ten deaths")
         let reports = try watch.end()
         print("ten deaths: \(reports.map(\.answered).reduce(0, +)) requests answered")
-        for report in reports { #expect(report.failed == 0 && report.slowest < 1, "\(report)") }
+        for report in reports { #expect(report.failed == 0 && report.lostPackets == 0, "\(report)") }
         try setHeartbeat("5s")
     }
 
@@ -148,8 +148,7 @@ extension UpgradedCluster {
                 // machine.
                 #expect(report.gaps.first ?? 5 < 3 && report.gaps.dropFirst().first ?? 5 < 2, "\(report)")
             } else {
-                // A lost packet would be retransmitted after a second.
-                #expect(report.slowest < 1, "\(report)")
+                #expect(report.lostPackets == 0, "\(report)")
             }
         }
     }
