@@ -130,6 +130,28 @@ import Testing
         withExtendedLifetime(link) {}
     }
 
+    /// The old process may take seconds to exit, and carries nothing meanwhile.
+    @Test func `A successor gets its membership without waiting for the old process`() throws {
+        let process = try Self.process()
+        let old = try MessageSocket.makePair()
+        let new = try MessageSocket.makePair()
+        let former = NetworkProcess.Link(socket: ProcessSocket(old.first), child: nil)
+        let link = NetworkProcess.Link(socket: ProcessSocket(new.first), child: nil)
+        let (silent, successor) = (ProcessSocket(old.second), ProcessSocket(new.second))
+        process.take(try #require(Self.duties().first { $0.name == DutyName.membership }))
+        try SystemThread.start(name: "handover") { try? process.handOver(from: former, to: link) }
+        func next(_ socket: ProcessSocket) throws -> ProcessRequest {
+            guard let message = try socket.receive() else { throw Failure(.internal, "no request") }
+            return try ProcessRequest(bytes: message.bytes)
+        }
+        #expect(try next(successor) == .inherit)
+        guard case .take(let record) = try next(successor) else { throw Failure(.internal, "no duty") }
+        #expect(record.name == DutyName.membership)
+        #expect(try next(successor) == .count(0))
+        try successor.send(ProcessReply.counted(0, NetworkCounters()).bytes)
+        #expect(try next(silent) == .handOver)
+    }
+
     @Test func `A duty too large for the socket is rejected, and the others are sent`() throws {
         let reports = Mutex<[String]>([])
         let process = try Self.process { text in reports.withLock { $0.append(text) } }

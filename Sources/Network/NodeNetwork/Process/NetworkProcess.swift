@@ -493,8 +493,12 @@ extension NetworkProcess {
     }
 
     /// Transfers sessions and connections over a socket pair. An old process that does not support this closes its end.
-    private func handOver(from former: Link, to link: Link) throws(Errno) {
+    ///
+    /// No packet is carried between the old process's stop and the successor's membership, so that is queued at once,
+    /// and does not wait for the old process to exit.
+    func handOver(from former: Link, to link: Link) throws(Errno) {
         try connect(former, link)
+        try tellAll(link)
         try waitUntilDone(link)
     }
 
