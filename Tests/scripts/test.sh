@@ -1,7 +1,7 @@
 #!/bin/bash
-# test.sh [all]: runs the lab's tests (as root), in namespaces that each end with one process, while the other tests
-# compile. Then runs the unit and simulation tests, and the runtime tests on cgroup v2 in a virtual machine. All tests use
-# the optimized code of `make build`, which users get. `all` adds the lab suites that `lab-budgets` reserves for it.
+# test.sh [all]: runs the runtime tests on cgroup v2 in a virtual machine while the lab's tests compile, then those (as
+# root) while the other tests compile, then the unit and simulation tests. All tests use the optimized code of
+# `make build`, which users get. `all` adds the lab suites that `lab-budgets` reserves for it.
 # Prints each step's duration and its budget, which assumes two cores. The last line is "N passed, N failed";
 # skipped tests are in neither number.
 set -u
@@ -10,8 +10,9 @@ here=Tests/scripts
 work=.build/test-run
 # The directory with the tests and the programs, which the tests expect next to them.
 export PROGRAMS=.build/test
-# Number of lab suites run in parallel: each has its own cluster and mostly waits.
-lanes=${LAB_LANES:-4}
+# Number of lab suites run in parallel: each has its own cluster and mostly waits. More gain no time while the compiler
+# needs the rest of the processors, and delay the daemons by seconds.
+lanes=${LAB_LANES:-3}
 runs=${1:-each}
 [ "$runs" != all ] || export SEEDS=${SEEDS:-400}
 mkdir -p "$work"
@@ -77,8 +78,18 @@ report_build() { # report_build lab|unit BUDGET_SECONDS: ends the run if the bui
     exit 1
 }
 
+# The lab's tests are one module, whose build leaves a processor to the virtual machine.
+has_machine=
+[ "$(uname -m)" = x86_64 ] && command -v qemu-system-x86_64 >/dev/null && has_machine=yes
+machine() {
+    local start=$SECONDS
+    PROGRAMS=.build/release $here/cgroup2.sh >"$work/cgroup2.log" 2>&1
+    echo "$((SECONDS - start)) $?" >"$work/cgroup2.result"
+}
+[ -z "$has_machine" ] || machine &
 build lab
-report_build lab 150
+wait
+report_build lab 200
 # The compiler gets only the processor time and the disk that the lab leaves unused.
 build unit chrt --idle 0 ionice --class idle &
 
@@ -112,7 +123,7 @@ if [ -n "$root" ]; then
             tail -n 25 "$log"
         done
     done <"$work/suites"
-    took "lab" $((SECONDS - start)) 800
+    took "lab" $((SECONDS - start)) 1000
     $here/host-state.sh >"$work/after"
     # Ignore the cgroups of labs from other runs, which may disappear meanwhile.
     if diff <(grep -v /swarm-lab- "$work/before") <(grep -vxFf <(grep /swarm-lab- "$work/before") "$work/after") \
@@ -158,22 +169,22 @@ run "namespaces" 150 --filter "$waiting" &
 run "unit" 120 --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
 wait
 for name in "unit 120" "namespaces 150"; do report $name; done
-in_turn() { run "$1" "$2" --no-parallel --filter "^$1\." --skip "$waiting"; }
-# The commands' tests take as long as the others together.
+in_turn() { run "$1" "$2" --no-parallel --filter "^${1%-*}\." --skip "$waiting" "${@:3}"; }
+# The commands' tests mostly wait, and take longer than the others together, so they run in two halves.
+first_half='^SwarmCommandsTests\.[A-R]'
 others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
-in_turn SwarmCommandsTests 300 &
+run SwarmCommandsTests-1 200 --no-parallel --filter "$first_half" &
+in_turn SwarmCommandsTests-2 200 --skip "$first_half" &
 for module in $others; do in_turn "$module" 100; done
 wait
-report SwarmCommandsTests 300
+for half in 1 2; do report SwarmCommandsTests-$half 200; done
 for module in $others; do report "$module" 100; done
 # Run the simulations alone: they occupy all threads for so long that other tests would time out.
 run "simulation" 100 --filter SimulationTests
 report "simulation" 100
 
-if [ "$(uname -m)" = x86_64 ] && command -v qemu-system-x86_64 >/dev/null; then
-    start=$SECONDS
-    $here/cgroup2.sh >"$work/cgroup2.log" 2>&1
-    status=$?
+if [ -n "$has_machine" ]; then
+    read -r seconds status <"$work/cgroup2.result"
     grep -vE '^(ok|#) ' "$work/cgroup2.log"
     counts=$(sed -n 's/^cgroup v2: \([0-9]*\) passed, \([0-9]*\) failed$/\1 \2/p' "$work/cgroup2.log")
     counts=${counts:-0 0}
@@ -181,7 +192,7 @@ if [ "$(uname -m)" = x86_64 ] && command -v qemu-system-x86_64 >/dev/null; then
     passed=$((passed + ${counts%% *}))
     failed=$((failed + ${counts##* }))
     [ $status = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
-    took "cgroup v2, in a virtual machine" $((SECONDS - start)) 120
+    took "cgroup v2, in a virtual machine" "$seconds" 200
 else
     echo "skipped: cgroup v2 needs qemu-system-x86 on x86-64 (make test-deps)"
 fi

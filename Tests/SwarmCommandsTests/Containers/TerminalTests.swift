@@ -28,7 +28,7 @@ import Testing
 
     @Test(.timeLimit(.minutes(5))) func theDetachKeysLeaveAProgramRunning() async throws {
         try await FakeEngine.serve { engine in
-            let session = try session("run -it --name left web:1 sh -c 'echo here; sleep 25'", on: engine)
+            let session = try session("run -it --name left web:1 sh -c 'echo here; exec sleep 25'", on: engine)
             try await wait(for: "here", in: session)
             try session.type("\u{10}\u{11}")
             #expect(await session.end() == 0)
