@@ -11,7 +11,8 @@ options=(-c release --disable-xctest -debug-info-format "${DEBUG_INFO:-none}")
 # BoringSSL's 526 C++ files spend two fifths of their time on the same standard headers, so these are compiled once.
 # Clang refuses the result unless its options are those of the files, which are known only for Swift 6.3's own Clang.
 precompile_headers() {
-    local info header=$PWD/.build/standard-headers
+    local info header
+    header=$(pwd -P)/.build/standard-headers
     info=$(swift -print-target-info)
     [[ $info == *"Swift version 6.3"* && -z ${CC:-} && " $* " != *" -Xcc "* ]] || return 0
     field() { sed -n "s/.*\"$1\": \"\(.*\)\".*/\1/p" <<<"$info"; }
@@ -20,8 +21,8 @@ precompile_headers() {
         printf '#include <%s>\n' algorithm array atomic functional memory optional string string_view utility >"$header.hh"
     # Compile it each time: it is invalid once the system's headers have changed.
     "$(field runtimeResourcePath)/../../bin/clang" -target "$(field triple)" -O2 -fblocks -fPIC -std=c++17 \
-        -fpch-instantiate-templates -x c++-header "$header.hh" -o "$header.new" || return 0
-    if cmp -s "$header.new" "$header.pch"; then rm "$header.new"; else mv "$header.new" "$header.pch"; fi
+        -fpch-instantiate-templates -x c++-header "$header.hh" -o "$header.$$" || return 0
+    if cmp -s "$header.$$" "$header.pch"; then rm "$header.$$"; else mv "$header.$$" "$header.pch"; fi
     options+=(-Xcxx -include-pch -Xcxx "$header.pch")
 }
 

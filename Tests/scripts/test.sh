@@ -83,7 +83,7 @@ has_machine=
 [ "$(uname -m)" = x86_64 ] && command -v qemu-system-x86_64 >/dev/null && has_machine=yes
 machine() {
     local start=$SECONDS
-    PROGRAMS=.build/release $here/cgroup2.sh >"$work/cgroup2.log" 2>&1
+    CGROUP2_TIMEOUT_SECONDS=${CGROUP2_TIMEOUT_SECONDS:-800} PROGRAMS=.build/release $here/cgroup2.sh >"$work/cgroup2.log" 2>&1
     echo "$((SECONDS - start)) $?" >"$work/cgroup2.result"
 }
 [ -z "$has_machine" ] || machine &
