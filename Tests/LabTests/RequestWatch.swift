@@ -14,7 +14,7 @@ struct RequestWatch {
         var answered: Int
         /// Requests that got no response within 5 s, or a response other than the page.
         var failed: Int
-        /// Connections whose first packet was lost, not merely late.
+        /// Connections whose first packet was lost, not merely late. A lost reply to it looks like a late one.
         var lostPackets: Int
         /// Seconds. On a busy machine this exceeds a second without any loss.
         var slowest: Double

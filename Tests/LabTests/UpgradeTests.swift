@@ -45,7 +45,7 @@ import Testing
     }
 }
 
-/// The same upgrade from a version whose data path outlives `swarmd`: no packet is lost.
+/// The same upgrade from a version whose data path outlives `swarmd`: no connection loses its first packet.
 @Suite(.serialized, .enabled(if: getuid() == 0, "a lab needs root")) struct ReplacementTests {
     @Test func r20dDaemonRestartsAndUpgradesLoseNoRequest() throws {
         let programs = try Release.copyOfToday()

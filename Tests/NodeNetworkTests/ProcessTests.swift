@@ -139,16 +139,16 @@ import Testing
         let link = NetworkProcess.Link(socket: ProcessSocket(new.first), child: nil)
         let (silent, successor) = (ProcessSocket(old.second), ProcessSocket(new.second))
         process.take(try #require(Self.duties().first { $0.name == DutyName.membership }))
-        try SystemThread.start(name: "handover") { try? process.handOver(from: former, to: link) }
+        try successor.send(ProcessReply.counted(0, NetworkCounters()).bytes)
+        try process.handOver(from: former, to: link)
         func next(_ socket: ProcessSocket) throws -> ProcessRequest {
-            guard let message = try socket.receive() else { throw Failure(.internal, "no request") }
+            guard let message = try socket.receive(waits: false) else { throw Failure(.internal, "no request") }
             return try ProcessRequest(bytes: message.bytes)
         }
         #expect(try next(successor) == .inherit)
+        #expect(try next(successor) == .count(0))
         guard case .take(let record) = try next(successor) else { throw Failure(.internal, "no duty") }
         #expect(record.name == DutyName.membership)
-        #expect(try next(successor) == .count(0))
-        try successor.send(ProcessReply.counted(0, NetworkCounters()).bytes)
         #expect(try next(silent) == .handOver)
     }
 

@@ -494,12 +494,13 @@ extension NetworkProcess {
 
     /// Transfers sessions and connections over a socket pair. An old process that does not support this closes its end.
     ///
-    /// No packet is carried between the old process's stop and the successor's membership, so that is queued at once,
-    /// and does not wait for the old process to exit.
+    /// No packet is carried between the old process's stop and the successor's membership, so that does not wait for
+    /// the old process to exit. After a timeout it does, because the old data path may still be running.
     func handOver(from former: Link, to link: Link) throws(Errno) {
+        let timeout = Clock.now + .seconds(ProcessLimits.handoverSeconds)
         try connect(former, link)
-        try tellAll(link)
         try waitUntilDone(link)
+        if Clock.now < timeout { try tellAll(link) }
     }
 
     /// Passes one end of a socket pair to each process. No end stays open here, so each notices if the other exits.
