@@ -128,6 +128,8 @@ extension Timestamp {
         let fraction = scanner.skip(".") ? scanner.fraction() : 0
         guard let offset = scanner.zoneOffsetSeconds(), scanner.isAtEnd else { return nil }
         let days = Timestamp.daysSinceEpoch(year: year, month: month, day: day)
+        // A day beyond the month's end would count as one of the next month.
+        guard Timestamp.civilDate(daysSinceEpoch: days).day == day else { return nil }
         let seconds = days * 86_400 + hour * 3600 + minute * 60 + second - offset
         let (whole, isTooFar) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
         let (nanoseconds, isBehindEnd) = whole.addingReportingOverflow(fraction)
