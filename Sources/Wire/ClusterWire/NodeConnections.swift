@@ -24,6 +24,9 @@ public final class NodeConnections: Sendable {
     let links = LinkCalls()
     private let connections = Mutex<[End: Connection]>([:])
     private let verdicts = PeerVerdicts()
+    /// Only the verdicts on managers. A call to a former node at a manager's address fails, and says nothing about that
+    /// manager.
+    private let managerVerdicts = PeerVerdicts()
 
     public init(credentials: CredentialStore) {
         self.credentials = credentials
@@ -93,7 +96,7 @@ public final class NodeConnections: Sendable {
 
     /// The reason why this node rejects all managers at these addresses; nil if any was accepted or has not responded.
     public func refusal(ofAll addresses: [String]) -> String? {
-        let problems = addresses.map { verdicts.problem(at: $0) }
+        let problems = addresses.map { managerVerdicts.problem(at: $0) }
         return problems.contains(nil) ? nil : problems.first ?? nil
     }
 
@@ -107,14 +110,17 @@ public final class NodeConnections: Sendable {
     }
 
     private func verification(of end: End) -> PeerVerification.Callback {
-        { [credentials, verdicts] presented, promise in
+        { [credentials, verdicts, managerVerdicts] presented, promise in
             let now = credentials.current
             let (roots, cluster) = (now.roots, now.identity.cluster)
             let verification =
                 end.node.map { PeerVerification.node($0, roots: roots, cluster: cluster) }
                 ?? .managers(roots: roots, cluster: cluster)
-            verification.callback(clock: credentials.clock, onVerdict: { verdicts.set($0, at: end.address) })(
-                presented, promise)
+            let callback = verification.callback(clock: credentials.clock) { verdict in
+                verdicts.set(verdict, at: end.address)
+                if end.node == nil { managerVerdicts.set(verdict, at: end.address) }
+            }
+            callback(presented, promise)
         }
     }
 
