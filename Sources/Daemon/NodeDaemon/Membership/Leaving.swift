@@ -58,11 +58,18 @@ struct Leaving {
 
     private func refusal(_ isLast: Bool, _ managers: Int, hasLeader: Bool) -> Failure {
         if !isLast, !hasLeader {
+            // Managers that refuse this node are alive, so a recovery here would fork the cluster.
+            if let problem = runtime.keeper.problem, problem.code == .unauthenticated {
+                return Failure(
+                    .failedPrecondition,
+                    "\(problem.message). Leaving erases this manager's copy of the swarm's state, so it needs `--force`"
+                )
+            }
             return Failure(
                 .failedPrecondition,
-                "the managers have no leader. If the others are lost for good, this one has the last copy of the swarm's state, "
-                    + "which is erased when it leaves: run `swarmctl recover` to continue with it, or use `--force` to leave anyway"
-            )
+                "this manager reaches no leader. If `swarmctl node ls` works on another manager, this one is only cut off: use "
+                    + "`--force`, then demote and remove it there. Only if the others are lost for good, run `swarmctl recover` "
+                    + "instead: this one then has the last copy of the swarm's state, which is erased when it leaves")
         }
         let loss =
             isLast
