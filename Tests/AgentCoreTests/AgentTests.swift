@@ -289,11 +289,12 @@ import Testing
         for _ in 0..<2 {
             now = now + .seconds(1)
             _ = agent.onTick(now: now, wallClock: clock)
-            _ = agent.onHealthResult(task.id, exitCode: 1, now: now, wallClock: clock)
+            _ = agent.onHealthResult(task.id, exitCode: 1, output: "asking\nrefused\n", now: now, wallClock: clock)
         }
         #expect(agent[task.id]?.phase == .stopping)
         let ended = agent.onExited(
             task.id, ContainerExit(code: 143, finishedAt: clock), now: now, wallClock: clock)
+        #expect(agent[task.id]?.status.error == "task: unhealthy container (exit 143): refused")
         #expect(reported(ended) == [.failed])
     }
 

@@ -30,6 +30,9 @@ public struct Agent: Sendable {
         case report(TaskID, TaskStatus)
     }
 
+    /// The start of an unhealthy task's error, in Docker's words.
+    private static let unhealthy = "unhealthy container"
+
     var records: [TaskID: TaskRecord] = [:]
     private var secrets: [SecretID: Secret] = [:]
     private var configs: [ConfigID: Config] = [:]
@@ -317,8 +320,10 @@ public struct Agent: Sendable {
     }
 
     /// Handles a health check's exit code, which is nil if the check could not run or timed out.
+    ///
+    /// - Parameter output: the check's output, whose last line explains an unhealthy task.
     public mutating func onHealthResult(
-        _ id: TaskID, exitCode: Int32?, now: Instant, wallClock: Timestamp
+        _ id: TaskID, exitCode: Int32?, output: String = "", now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .running else { return [] }
         health[id]?.onResult(exitCode: exitCode, now: now)
@@ -338,7 +343,8 @@ public struct Agent: Sendable {
             return move(id, to: .running, judged(status, of: id))
         case .unhealthy:
             status.isServing = false
-            status.error = "unhealthy container"
+            let line = output.split(whereSeparator: \.isNewline).last { !$0.allSatisfy(\.isWhitespace) }
+            status.error = Agent.unhealthy + (line.map { ": \($0.prefix(AgentLimits.healthOutputCharacters))" } ?? "")
             return move(id, to: .stopping, status) + [stopDirective(record)]
         case .none, .starting:
             return move(id, to: .running, status)
@@ -361,7 +367,9 @@ public struct Agent: Sendable {
         let wasUnhealthy = record.status.container?.health == .unhealthy
         if wasUnhealthy {
             status.state = .failed
-            status.error = "task: unhealthy container (exit \(exit.code))"
+            let error = record.status.error
+            let output = error.hasPrefix(Agent.unhealthy) ? error.dropFirst(Agent.unhealthy.count) : ""
+            status.error = "task: \(Agent.unhealthy) (exit \(exit.code))\(output)"
         } else if record.isWantedRunning, record.phase == .stopping {
             status.error = record.status.error
         } else if record.isWantedRunning {

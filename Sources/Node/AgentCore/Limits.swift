@@ -19,6 +19,8 @@ public enum AgentLimits {
     public static let firstProbePause = Duration.milliseconds(100)
     /// Maximum backoff between updates of a task's "not ready" reason.
     public static let maxReadinessReportDelay = Duration.seconds(60)
+    /// Maximum length of a health check's output in a task's error.
+    static let healthOutputCharacters = 200
     /// Initial backoff after a failed stop or removal, in seconds; doubles with each failure.
     public static let retrySeconds = 1
     public static let retryCeilingSeconds = 60

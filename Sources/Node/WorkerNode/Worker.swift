@@ -22,6 +22,10 @@ public actor Worker {
     private var session: AsyncStream<AgentReport>.Continuation?
     private var networkUpdates = NetworkUpdates()
     private var networkAlarm = Alarm()
+    /// Tasks whose latest record is not on the disk.
+    private var unsaved: Set<TaskID> = []
+    private var saveBackoff = Backoff.ofContainer
+    private var saveAlarm = Alarm()
     private var usage = TaskMeter()
     /// The sequence number of the latest assignments in this session that still need an acknowledgement.
     private var unanswered: UInt64?
@@ -92,6 +96,7 @@ public actor Worker {
         for task in waits.values { task.cancel() }
         alarm.cancel()
         networkAlarm.cancel()
+        saveAlarm.cancel()
         trafficReports?.cancel()
         preparationReports?.cancel()
         session?.finish()
@@ -339,11 +344,30 @@ public actor Worker {
                     await self.note { $0.onRemovalFailed(id, now: $1) }
                 }
             }
-        case .save(let record):
-            do {
-                try runtime.save(record)
-            } catch { log.error("cannot keep the record of task \(record.task.id): \(error)") }
+        case .save(let record): save(record)
         case .report(let id, let status): statuses[id] = status
+        }
+    }
+
+    /// Writes a record, and retries until the disk takes it: without it, the next swarmd would not know the container.
+    private func save(_ record: TaskRecord) {
+        let id = record.task.id
+        do {
+            try runtime.save(record)
+            if unsaved.remove(id) != nil, unsaved.isEmpty { saveBackoff.reset() }
+        } catch {
+            if unsaved.insert(id).inserted { log.error("task \(id): \(error); trying again") }
+            if saveBackoff.retryAt == nil { saveBackoff.onFailure(now: Clock.now) }
+            saveAlarm.set(for: saveBackoff.retryAt) { [weak self] in await self?.retrySaving() }
+        }
+    }
+
+    private func retrySaving() {
+        saveAlarm = Alarm()
+        saveBackoff.begin()
+        if isStopped { return }
+        for id in unsaved.sorted() {
+            if let record = agent[id], record.phase != .removing { save(record) } else { unsaved.remove(id) }
         }
     }
 
@@ -404,7 +428,7 @@ public actor Worker {
 
     private func probed(_ id: TaskID, _ probe: Docker.Health.Probe) {
         let before = agent.healthMonitor(of: id)?.state
-        act { $0.onHealthResult(id, exitCode: probe.completedExitCode, now: $1, wallClock: $2) }
+        act { $0.onHealthResult(id, exitCode: probe.completedExitCode, output: probe.Output, now: $1, wallClock: $2) }
         guard let monitor = agent.healthMonitor(of: id) else { return }
         runtime.note(probe, of: id, monitor, hasChanged: monitor.state != before)
     }

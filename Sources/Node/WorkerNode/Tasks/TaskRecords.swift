@@ -35,7 +35,7 @@ final class TaskRecords: Sendable {
         do {
             // No fsync: a power failure ends the container, and the managers know the task's last state.
             try File.replace("\(folder)/\(record.task.id)", with: record.encoded, isDurable: false)
-        } catch { throw Failure(.internal, "cannot write \(folder)/\(record.task.id): \(error)") }
+        } catch { throw Failure(.internal, "cannot write the task's record: \(error)") }
     }
 
     func remove(_ task: TaskID) throws {
@@ -82,7 +82,7 @@ final class TaskRecords: Sendable {
             if mounted.isEmpty { return }
             let lines = mounted.map { "\($0)\n" }.joined()
             try File.replace(mountedFile(task), with: Array(lines.utf8), isDurable: false)
-        } catch { throw Failure(.internal, "cannot write \(imageFile(task)): \(error)") }
+        } catch { throw Failure(.internal, "cannot write the task's record: \(error)") }
     }
 
     func image(of task: TaskID) -> ContentDigest? {
