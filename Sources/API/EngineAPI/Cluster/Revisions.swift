@@ -46,11 +46,12 @@ extension EngineAPI {
     fileprivate func stackRemember(_ name: String) async throws -> Response {
         let now = cluster.now()
         var number: UInt64 = 0
-        try await write { tables in
+        try await writeInSteps { tables, _ in
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
             let history = RevisionHistory(ofStack: name, in: tables, now: now)
             number = history.entries.last?.number ?? 0
-            return history.changes(in: tables, id: freshRevisionID)
+            return StackRollback.steps(
+                services: [], history: history.changes(in: tables, id: freshRevisionID), in: tables)
         }
         return try Reply.json(Docker.RevisionNumber(Number: number))
     }
@@ -75,39 +76,67 @@ extension EngineAPI {
         }
         let forgets = exchange.query.flag("forget")
         let now = cluster.now()
-        var reached: UInt64 = 0
-        try await write { tables in
+        var plan: (target: RevisionHistory.Entry, history: RevisionHistory)?
+        try await writeInSteps { tables, hasBegun in
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
-            var history = RevisionHistory(ofStack: name, in: tables, now: now)
+            // A stack that is half rolled back is no revision, and does not choose another target.
+            let begun = hasBegun ? plan : nil
+            var history = begun?.history ?? RevisionHistory(ofStack: name, in: tables, now: now)
             let target =
-                try asked.map { try history.target($0, of: "stack \(name)") }
+                try begun?.target ?? asked.map { try history.target($0, of: "stack \(name)") }
                 ?? history.previous(of: tables.services(ofStack: name), "stack \(name)")
-            reached = target.number
             let services = try StackRollback.changes(
                 of: name, to: target.services, forgets: forgets,
                 message: "rolled back to revision \(target.number) of stack \(name)", in: tables, now: now,
                 id: { ServiceID(value: cluster.freshID()) })
-            let future = try checked(services, tables, now)
+            let future = try checked(StackRollback.steps(services: services, history: [], in: tables), tables, now)
             if forgets {
                 history.forget(after: target.number)
             } else {
                 history.note(future.services(ofStack: name).map(\.spec), since: now)
             }
-            return services + history.changes(in: tables, id: freshRevisionID)
+            plan = (target, history)
+            return StackRollback.steps(
+                services: services, history: history.changes(in: tables, id: freshRevisionID), in: tables)
         }
-        return try Reply.json(Docker.RevisionNumber(Number: reached))
+        return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
     }
 
-    /// Runs the cluster-wide checks on the state after all changes, so that services can swap ports.
+    /// Proposes transactions one after the other, and plans the rest anew after a conflict.
+    ///
+    /// - Parameter plan: receives the state, and whether a transaction has been applied.
+    private func writeInSteps(_ plan: (ClusterTables, _ hasBegun: Bool) throws -> [[Change]]) async throws {
+        var (written, conflicts) = (0, 0)
+        while true {
+            do {
+                for step in try plan(try await managerTables(), written > 0) {
+                    _ = try await cluster.propose(Transaction(step, time: cluster.now()))
+                    written += 1
+                }
+                return
+            } catch let failure as Failure {
+                conflicts += 1
+                if failure.code == .conflict, conflicts < EngineLimits.writeAttempts + written { continue }
+                guard written > 0 else { throw failure }
+                throw Failure(failure.code, "the change is made in part, so repeat the command: \(failure.message)")
+            }
+        }
+    }
+
+    /// Runs the cluster-wide checks on the state after all steps, so that services can swap ports.
     ///
     /// - Returns: that state.
-    private func checked(_ changes: [Change], _ tables: ClusterTables, _ now: Timestamp) throws -> ClusterTables {
+    private func checked(_ steps: [[Change]], _ tables: ClusterTables, _ now: Timestamp) throws -> ClusterTables {
         var future = tables
-        if case .failure(let refusal) = future.apply(Transaction(changes, time: now), at: tables.index + 1) {
-            throw Failure(refusal)
+        for step in steps {
+            let transaction = Transaction(step, time: now)
+            // No step may be refused once an earlier one is written.
+            let outcome = future.apply(
+                steps.count > 1 ? transaction.checked(in: future) : transaction, at: future.index + 1)
+            if case .failure(let refusal) = outcome { throw Failure(refusal) }
         }
-        for case .create(.service(let service)) in changes { _ = try check(service.spec, future) }
-        for case .update(.service(let service), _) in changes { _ = try check(service.spec, future) }
+        for case .create(.service(let service)) in steps.joined() { _ = try check(service.spec, future) }
+        for case .update(.service(let service), _) in steps.joined() { _ = try check(service.spec, future) }
         return future
     }
 

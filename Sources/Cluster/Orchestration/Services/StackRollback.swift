@@ -2,7 +2,7 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Rolls back a whole stack in one transaction, so that it is never left half rolled back.
+/// Rolls back a whole stack, in one transaction if that can hold it.
 public enum StackRollback {
     /// - Parameters:
     ///   - services: the specs to restore, ordered by name.
@@ -47,6 +47,41 @@ public enum StackRollback {
         }
         // Removals come first, to free names and ports.
         return removals.map { .delete(.service($0.id), version: $0.meta.version) } + updates + creations
+    }
+
+    /// Divides a rollback into transactions, to be proposed in order.
+    ///
+    /// If it needs several, the history comes first, so that an interrupted rollback can be repeated. Services whose
+    /// ports or routes change begin a transaction together, because they may swap them.
+    ///
+    /// - Parameters:
+    ///   - services: the result of ``changes(of:to:forgets:message:in:now:id:)``.
+    ///   - history: the changes of the stack's revisions, oldest first.
+    public static func steps(services: [Change], history: [Change], in tables: ClusterTables) -> [[Change]] {
+        func packed(_ units: [[Change]]) -> [[Change]] {
+            TransactionPacker.transactions(of: units, at: .zero).map(\.changes)
+        }
+        let whole = packed((services + history).map { [$0] })
+        if whole.count <= 1 { return whole }
+        var units: [[Change]] = []
+        for change in services {
+            switch change {
+            // Tasks are written with the service before them.
+            case .create(.task), .update(.task, _): units[units.count - 1].append(change)
+            default: units.append([change])
+            }
+        }
+        func isRemoval(_ change: Change) -> Bool { if case .delete = change { true } else { false } }
+        func movesClaims(_ change: Change) -> Bool {
+            guard case .update(.service(let service), _) = change, let present = tables.services[service.id]?.spec
+            else { return false }
+            return present.ports != service.spec.ports || present.httpRoutes != service.spec.httpRoutes
+        }
+        // A revision refers to the next newer one, which must be there first.
+        let revisions = history.filter { !isRemoval($0) }.reversed() + history.filter(isRemoval)
+        let others = units.filter { !isRemoval($0[0]) }
+        return packed(revisions.map { [$0] } + units.filter { isRemoval($0[0]) })
+            + packed(others.filter { movesClaims($0[0]) } + others.filter { !movesClaims($0[0]) })
     }
 
     /// Creates a completed task for each slot whose one-time work, such as a migration that other services wait for,
