@@ -117,6 +117,14 @@ import Testing
         #expect(serving(world, web) == ["v1", "v2", "v1"])
     }
 
+    @Test func aRollbackAfterTwoFailedUpdatesReturnsToTheVersionThatWorked() throws {
+        var (world, web) = try updating()
+        for _ in 0..<15 { try step(&world, failing: "v2") }
+        try world.update(web) { $0.task.container.image = "v3" }
+        for _ in 0..<15 { try step(&world, failing: "v3") }
+        #expect(try world.stored(web).previousSpec?.task.container.image == "v1")
+    }
+
     /// A user rolls back to a version that no longer works.
     @Test func aFailedManualRollbackKeepsTheRunningVersion() throws {
         var (world, web) = try updating()

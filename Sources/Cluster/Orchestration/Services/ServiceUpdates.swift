@@ -24,8 +24,8 @@ public enum ServiceUpdates {
             result.taskVersion = nextTaskVersion(service)
             result.update = nil
             let hasTrial = spec.canary != nil && service.spec.hasRoutes && service.spec.mode != .replicated(0)
-            // Taking a canary back must not roll out a version that has failed, or has not passed its own trial.
-            if service.isTestingCanary || hasTrial && service.update?.state == .paused && service.previousSpec != nil {
+            // A rollback must not roll out a version that has failed, or has not passed its trial as a canary.
+            if service.isTestingCanary || service.isUpdatePaused && service.previousSpec != nil {
                 result.previousSpec?.mode = spec.mode
             } else {
                 result.previousSpec = service.spec
