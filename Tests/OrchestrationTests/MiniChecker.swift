@@ -114,7 +114,10 @@ struct MiniChecker {
             let serving = tables.tasks(of: id).filter { $0.isActive && $0.status.isServing }
             let left = Set(serving.filter { !tasks.contains($0.id) }.map(\.slotKey)).count
             let before = Set(serving.map(\.slotKey)).count
-            let floor = config.order == .startFirst ? Int(replicas) : Int(replicas) - Int(config.parallelism)
+            // Replicas that wait for a node hold back no others.
+            let slots = Dictionary(grouping: tables.activeTasks(of: id), by: \.slotKey).values
+            let placed = Int(replicas) - slots.count { $0.allSatisfy { $0.isSchedulable && !$0.status.error.isEmpty } }
+            let floor = config.order == .startFirst ? placed : placed - Int(config.parallelism)
             if left < before, left < floor {
                 note("the update of \(service.spec.name) leaves \(left) of \(before) serving slots, \(floor) are due")
             }

@@ -74,7 +74,7 @@ import Testing
         var (world, web) = try running(replicas: 2, nodes: 3)
         let before = world.active(web).map(\.id)
         try world.update(web) { $0.task.container.image = "v2" }
-        for _ in 0..<10 {
+        for _ in 0..<20 {
             try step(&world, missing: "v2")
             #expect(serving(world, web) == ["v1", "v1"])
         }
@@ -94,6 +94,76 @@ import Testing
         for _ in 0..<30 { try step(&world) }
         #expect(serving(world, web) == ["v3", "v3"])
         #expect(try world.stored(web).update?.state == .completed)
+    }
+
+    @Test(arguments: UpdateOrder.allCases) func aReplicaWithoutANodeHoldsBackNoOthers(order: UpdateOrder) throws {
+        var (world, web) = try running(replicas: 4, nodes: 2) {
+            $0.task.placement.maxReplicasPerNode = 1
+            $0.update.order = order
+        }
+        try world.update(web) { $0.task.container.image = "v2" }
+        for _ in 0..<30 {
+            try step(&world)
+            #expect(!serving(world, web).isEmpty)
+        }
+        #expect(serving(world, web) == ["v2", "v2"] && world.active(web).count == 4)
+        #expect(try world.stored(web).update?.state == .completed)
+    }
+
+    @Test func aVersionThatFitsNowhereFailsBesideAWaitingReplica() throws {
+        var (world, web) = try running(replicas: 3, nodes: 2)
+        try world.update(web) { $0.task.reservations.memoryBytes = 64 << 30 }
+        for _ in 0..<130 { try step(&world) }
+        #expect(try world.stored(web).update?.state == .paused)
+        #expect(serving(world, web) == ["v1", "v1"])
+    }
+
+    /// - Parameter bad: how many of the three nodes reject every task.
+    @Test(arguments: 1...3, UpdateOrder.allCases)
+    func nodesThatRejectTasksStopAnUpdateOnlyIfNoOtherTakesThem(bad: Int, order: UpdateOrder) throws {
+        var (world, web) = try running(replicas: 3, nodes: 3) {
+            $0.task.reservations.memoryBytes = 0
+            $0.update.order = order
+        }
+        try world.update(web) { $0.task.container.image = "v2" }
+        for _ in 0..<50 {
+            try settle(&world)
+            for task in world.active(web)
+            where task.status.state == .assigned && world.nodeIDs.prefix(bad).contains(where: { $0 == task.nodeID }) {
+                try world.observe(task, .rejected, error: "disk full")
+            }
+            try world.playAgents()
+            world.wait(.seconds(1))
+        }
+        let update = try #require(try world.stored(web).update)
+        #expect(update.state == (bad < 3 ? .completed : .paused))
+        #expect(update.message.contains(": node n") == (bad == 3))
+        #expect(serving(world, web) == [String](repeating: bad < 3 ? "v2" : "v1", count: 3))
+    }
+
+    /// A node refuses new options of a volume while a task has it mounted.
+    @Test(arguments: [1, 2], UpdateOrder.allCases)
+    func tasksReleaseAVolumeBeforeItsOptionsChange(nodes: Int, order: UpdateOrder) throws {
+        func mount(_ device: String) -> Mount {
+            let definition = VolumeDefinition(options: ["type": "none", "o": "bind", "device": device])
+            return Mount(source: .volume(name: "data", copiesImageContent: true, definition: definition), target: "/v")
+        }
+        var (world, web) = try running(replicas: 4, nodes: nodes) {
+            $0.task.reservations.memoryBytes = 0
+            $0.task.container.mounts = [mount("/one")]
+            $0.update.order = order
+        }
+        try world.update(web) { $0.task.container.mounts = [mount("/two")] }
+        for _ in 0..<30 {
+            try settle(&world)
+            let placed = world.tables.tasks(of: web.id).filter { !$0.isUnassigned && !$0.status.state.isTerminal }
+            for tasks in Dictionary(grouping: placed, by: \.nodeID).values {
+                #expect(Set(tasks.map(\.spec.container.mounts)).count == 1)
+            }
+            try step(&world)
+        }
+        #expect(try world.stored(web).update?.state == .completed)
+        #expect(serving(world, web).count == 4)
     }
 
     @Test func rollingBackAnUpdateThatNeverStartedReplacesNoTask() throws {

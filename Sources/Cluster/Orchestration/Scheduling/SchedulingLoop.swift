@@ -43,7 +43,12 @@ public struct SchedulingLoop: ControlLoop {
         _ tasks: [ClusterTask], _ tables: ClusterTables, _ now: Timestamp, _ batch: inout ChangeBatch
     ) -> [ClusterTask] {
         nextAttempt = nil
+        var release = VolumeRelease(tables)
         return tasks.filter { task in
+            if let text = release.delay(of: task) {
+                batch.explain(task, text, now: now)
+                return false
+            }
             guard let pause = AttemptPause(before: task, tables, now: now) else { return true }
             nextAttempt = min(pause.end, nextAttempt ?? pause.end)
             batch.explain(task, pause.text, now: now)

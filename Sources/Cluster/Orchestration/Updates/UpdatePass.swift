@@ -212,7 +212,14 @@ struct UpdatePass {
         let obstruction = startFirstObstruction()
         let canPrepare = tables.canPrepareSuccessors
         var note: String?
+        if let first = todo.first, let sharing = slotsSharingRedefinedVolume(with: first, among: todo) {
+            guard room > 0, spare > 0 || !sharing.contains(where: \.isOutdatedServing) else { return }
+            for slot in sharing { stopAtOnce(slot, &random) }
+            return write(
+                .updating, "update in progress: a node's tasks are stopped first, because a volume has new options")
+        }
         for slot in todo where room > 0 && !batch.isFull {
+            if slotsSharingRedefinedVolume(with: slot, among: todo) != nil { break }
             if config.order == .startFirst, obstruction[slot.key] == nil, isAlive(slot) {
                 add(to: slot, desiring: .running, &random)
             } else {
@@ -232,6 +239,23 @@ struct UpdatePass {
         if let note { write(.updating, "update in progress: \(note)") }
     }
 
+    /// The slots whose old tasks must stop together, because they keep the former options of a volume in force on this
+    /// slot's node. Nil if no options change, or the new task can start first on a node without the service.
+    private func slotsSharingRedefinedVolume(
+        with slot: UpdateProgress.Slot, among slots: [UpdateProgress.Slot]
+    ) -> [UpdateProgress.Slot]? {
+        func node(of slot: UpdateProgress.Slot) -> NodeID? {
+            slot.outdated.first { $0.isInPlace && service.spec.task.volume(redefinedSince: $0.spec) != nil }?.nodeID
+        }
+        guard let own = node(of: slot) else { return nil }
+        if config.order == .startFirst, case .number = slot.key, service.spec.volumeTie != .firm {
+            let used = Set(progress.slots.flatMap { $0.outdated + $0.current }.compactMap(\.nodeID))
+            let free = tables.nodes.sorted.filter { $0.isAvailable && !used.contains($0.id) }
+            if free.contains(where: { $0.satisfies(service.spec.task.placement) }) { return nil }
+        }
+        return slots.filter { node(of: $0) == own }
+    }
+
     /// When the next slot may follow this one; nil while its new task does not serve. Monitoring continues in parallel.
     private func endOfTurn(_ slot: UpdateProgress.Slot) -> Timestamp? {
         slot.upSince.map { isOfThisUpdate(slot) ? $0 + config.delay : $0 }
@@ -240,7 +264,7 @@ struct UpdatePass {
     /// The number of slots whose new task does not serve yet, or has served for less than the delay.
     private mutating func busySlots() -> Int {
         var count = -heldBack
-        for slot in progress.slots where !slot.current.isEmpty {
+        for slot in progress.slots where !slot.current.isEmpty && !slot.isVacant {
             let end = endOfTurn(slot)
             if let end, end <= now { continue }
             count += 1
@@ -318,7 +342,9 @@ struct UpdatePass {
     private mutating func completeIfDone() {
         // If failures are tolerated, the old task keeps running next to a new one that cannot start.
         let isLeft = progress.slots.contains { !$0.outdated.isEmpty && !($0.isBeingPrepared && $0.failure != nil) }
-        guard !isLeft, progress.slots.allSatisfy({ $0.settledAt != nil || !isOfThisUpdate($0) }) else { return }
+        guard !isLeft, progress.slots.allSatisfy({ $0.settledAt != nil || $0.isVacant || !isOfThisUpdate($0) }) else {
+            return
+        }
         if service.isRollingBack {
             // A canary's rollback completes at once, and no task shows its reason.
             let reason = service.update.flatMap { $0.message.hasPrefix(UpdatePass.takenBack) ? ": " + $0.message : nil }

@@ -39,6 +39,8 @@ struct UpdateProgress {
         /// Whether the slot reverts to the former version, because the update is paused and the new version failed here
         /// last.
         var isGivenBack = false
+        /// Whether the slot has only a task that finds no node. The update goes on without it.
+        var isVacant = false
 
         var isServing: Bool { (outdated + current).contains(where: \.status.isServing) }
         /// Whether the new task waits for the old one, which keeps running until the new one is ready.
@@ -52,7 +54,7 @@ struct UpdateProgress {
     }
 
     private(set) var slots: [Slot] = []
-    /// The number of slots that the service should have.
+    /// The number of slots that the service should have, except for vacant ones.
     private(set) var wanted: Int
     /// Whether the service is replicated and has only tasks of the current version, so that no node change can make one
     /// outdated.
@@ -105,6 +107,24 @@ struct UpdateProgress {
         case .replicated(let replicas): wanted = Int(min(replicas, OrchestrationLimits.replicasPerService))
         case .global, .replicatedJob, .globalJob: wanted = slots.count
         }
+        if service.isRollingOut, !service.isTestingCanary { excuseVacantSlots(tasks, service, tables) }
+    }
+
+    /// Keeps replicas that wait for a node from holding back the others, and from failing the update.
+    ///
+    /// A version that fits nowhere still fails in the slots whose old task runs on. That needs prepared successors:
+    /// without them, the update would empty one slot after the other.
+    private mutating func excuseVacantSlots(_ tasks: SlotTable, _ service: Service, _ tables: ClusterTables) {
+        let vacant = slots.indices.filter { index in
+            let slot = slots[index]
+            return slot.outdated.isEmpty && slot.current.allSatisfy(\.findsNoNode)
+                && !tasks[slot.key].contains { tables.isStopping($0) || service.hasFailedUpdate($0) }
+        }
+        guard !vacant.isEmpty, vacant.count < slots.count, tables.canPrepareSuccessors else { return }
+        for index in vacant {
+            slots[index] = Slot(key: slots[index].key, current: slots[index].current, isVacant: true)
+        }
+        wanted = max(0, wanted - vacant.count)
     }
 
     /// When the task entered its current state, by the leader's clock. A leader's first pass uses stored times: the
@@ -162,8 +182,9 @@ struct UpdateProgress {
                 slot.isAtRest = true
             }
         }
-        for task in tasks where service.hasFailedUpdate(task) && !memory.survivors.contains(task.id) {
-            slot.failure = (task, task.status.error, task.status.timestamp.past(at: now))
+        let failed = tasks.filter { service.hasFailedUpdate($0) && !memory.survivors.contains($0.id) }
+        if let task = failed.last, !tables.areFaultsOfNodes(failed, in: tasks, of: service, now: now) {
+            slot.failure = (task, tables.reasonOfFailure(task), task.status.timestamp.past(at: now))
         }
         // A tolerated failure does not block the other slots.
         if slot.settledAt == nil { slot.settledAt = slot.failure?.at }
@@ -190,4 +211,11 @@ struct UpdateProgress {
 
     var failures: [Slot] { slots.filter { $0.failure != nil } }
     var hasOutdated: Bool { slots.contains { !$0.outdated.isEmpty } }
+}
+
+extension ClusterTask {
+    /// Whether the scheduler has looked for a node in vain, as opposed to delaying the task.
+    fileprivate var findsNoNode: Bool {
+        isSchedulable && notBefore == nil && !status.error.isEmpty && !VolumeRelease.isAwaited(by: self)
+    }
 }
