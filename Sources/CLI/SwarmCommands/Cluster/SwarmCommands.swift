@@ -81,9 +81,12 @@ struct JoinCommand: EngineCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Join token, or - to read it from standard input") var token: String
+    @Argument(help: "Join token, or - to read it from standard input") var token: String?
     @Argument(help: ArgumentHelp("Managers to contact, as with --manager", valueName: "address"))
     var addresses: [String] = []
+    @Option(
+        name: .customLong("token"), help: ArgumentHelp("Join token, as with `docker swarm join`", valueName: "token"))
+    var namedToken: String?
     @Option(help: "Contact this manager instead of those in the token: HOST:PORT; repeatable") var manager: [String] =
         []
     @Option(help: "Address at which other nodes reach this one: ADDRESS|INTERFACE[:PORT]") var advertiseAddr: String?
@@ -95,12 +98,19 @@ struct JoinCommand: EngineCommand {
         []
     @Flag(help: "Return to the cluster as the same node, with its tasks and volumes") var renew = false
 
+    /// The token, followed by the addresses.
+    private var words: [String] { [namedToken, token].compactMap { $0 } + addresses }
+
+    func validate() throws {
+        if words.isEmpty { throw ValidationError("Missing expected argument '<token>'") }
+    }
+
     func run(_ engine: EngineClient) async throws {
         var request = Docker.SwarmJoin()
         if renew { request.Renew = true }
         let pasted = try pastedToken()
         request.JoinToken = pasted.token
-        request.RemoteAddrs = manager + pasted.managers + (token == "-" ? addresses : [])
+        request.RemoteAddrs = manager + pasted.managers + (words.first == "-" ? Array(words.dropFirst()) : [])
         request.AdvertiseAddr = advertiseAddr
         request.ListenAddr = listenAddr
         request.DataPathAddr = dataPathAddr
@@ -128,14 +138,14 @@ struct JoinCommand: EngineCommand {
 
     private func pastedToken() throws -> PastedJoin {
         let pasted: PastedJoin
-        if token == "-" {
+        if words.first == "-" {
             pasted = try PastedJoin.read(isTerminal: isatty(STDIN_FILENO) == 1, nextLine: { readLine() })
         } else {
             // The shell splits a wrapped token that has no quotes.
-            pasted = try PastedJoin(([token] + addresses).joined(separator: " "))
+            pasted = try PastedJoin(words.joined(separator: " "))
         }
         guard !pasted.token.isEmpty else {
-            throw CommandFailure("no token was given" + (token == "-" ? " on standard input" : ""))
+            throw CommandFailure("no token was given" + (words.first == "-" ? " on standard input" : ""))
         }
         return pasted
     }
