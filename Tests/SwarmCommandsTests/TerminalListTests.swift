@@ -70,7 +70,7 @@ import Testing
             }
         }
         #expect(try names(isForTerminal: true) == ["t2 web.1", "t1 web.1", #"t3  \_ web.1"#, #"t0  \_ web.1 stops"#])
-        #expect(try names(isForTerminal: false) == ["t3 web.1", #"t2  \_ web.1"#, #"t1  \_ web.1"#, #"t0  \_ web.1"#])
+        #expect(try names(isForTerminal: false) == ["t2 web.1", #"t1  \_ web.1"#, #"t3  \_ web.1"#, #"t0  \_ web.1"#])
     }
 
     @Test func aServiceInTroubleHasANote() throws {

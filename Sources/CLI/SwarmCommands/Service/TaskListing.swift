@@ -19,10 +19,10 @@ enum TaskListing {
         ).print(output)
     }
 
-    /// Each slot's newest task comes first, with earlier ones indented below it.
+    /// Each slot's newest task comes first, with earlier ones indented below it. Tables put the tasks that are wanted
+    /// before those, such as one that serves after a failed update.
     ///
-    /// - Parameter isForTerminal: puts the tasks that are wanted first and does not indent them, such as one that
-    ///   serves next to a canary or after a failed update. Also marks tasks that should stop, because the terminal may
+    /// - Parameter isForTerminal: indents no task that is wanted, such as one next to a canary. Also marks tasks that should stop, because the terminal may
     ///   have no room for the desired state.
     static func rows(
         of tasks: [Docker.Task], nodes: [String: String], now: Timestamp, _ output: OutputOptions,
@@ -31,7 +31,7 @@ enum TaskListing {
         let sorted = tasks.sorted { a, b in
             let (left, right) = (key(a), key(b))
             if left != right { return left < right }
-            if isForTerminal, a.isWanted != b.isWanted { return a.isWanted }
+            if output.isTable, a.isWanted != b.isWanted { return a.isWanted }
             return (a.CreatedAt, a.ID) > (b.CreatedAt, b.ID)
         }
         let isTable = output.isTable
