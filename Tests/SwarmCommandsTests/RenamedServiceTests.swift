@@ -110,10 +110,7 @@ import Testing
     }
 
     @Test func aFailedRenamingIsUndone() async throws {
-        let check: ServiceCheck = { spec, _ in
-            if spec.name == "app_web" { throw Failure(.invalidArgument, "not here") }
-            return []
-        }
+        let check = LateRefusal(of: "app_web").check
         try await FakeEngine.serve(check: check) { engine in
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", file(service("db")), on: engine)

@@ -1,4 +1,6 @@
+import ClusterModel
 import DockerSchema
+import Primitives
 import Testing
 
 @testable import SwarmCommands
@@ -94,6 +96,61 @@ import Testing
         #expect(try verdict("no such image: box:1") == .working)
         // One node has a different image under that name.
         #expect(try verdict(error, other: "running") == .working)
+    }
+
+    @Test func anImageWithoutAPortForItsRouteFailsAtOnce() throws {
+        var spec = TaskSpec(container: ContainerSpec(image: "box:1"))
+        spec.httpPorts = [HTTPRoute.exposedPort]
+        let error = try #require(throws: Failure.self) { try spec.exposedPort(among: []) }.description
+        let tasks = [try task("a", slot: 1, "rejected", desired: "shutdown", error: error)]
+        #expect(ServiceProgress(try service(), tasks: tasks, current: ["a"]).verdict == .failed(error))
+    }
+
+    /// Each task is created at second 0, and starts after the restart delay of 5 s.
+    @Test(arguments: [(3, "06", true), (2, "06", false), (3, "59", false)])
+    func aProgramThatKeepsExitingAtOnceFails(runs: Int, end: String, fails: Bool) throws {
+        let tasks = try (0..<runs).map { number in
+            var task = try task("t\(number)", slot: 1, "complete", desired: "shutdown")
+            task.CreatedAt = "2030-01-01T00:0\(number):00Z"
+            task.Status.Timestamp = "2030-01-01T00:0\(number):\(end)Z"
+            return task
+        }
+        let verdict = ServiceProgress(try service(), tasks: tasks, current: Set(tasks.map(\.ID))).verdict
+        #expect((verdict != .working) == fails)
+    }
+
+    @Test func aReplicaWithoutRestartsLeftFails() throws {
+        var limited = try service()
+        limited.Spec.TaskTemplate = try DockerJSON.decode(
+            Docker.TaskSpec.self, from: #"{"RestartPolicy":{"MaxAttempts":1}}"#.utf8)
+        let first = try task("a", slot: 1, "failed", desired: "shutdown", error: "why")
+        let last = try task("b", slot: 1, "failed", error: "why")
+        #expect(ServiceProgress(limited, tasks: [last], current: ["b"]).verdict == .working)
+        #expect(ServiceProgress(limited, tasks: [first, last], current: ["a", "b"]).verdict != .working)
+    }
+
+    @Test func scalingIsNotJudgedByAnEarlierUpdate() throws {
+        let paused = try service(update: "paused")
+        for (state, verdict) in [("starting", ServiceProgress.Verdict.working), ("running", .converged)] {
+            let tasks = [try task("a", slot: 1, "running"), try task("b", slot: 2, state)]
+            var progress = ServiceProgress(paused, tasks: tasks, current: [])
+            progress.judgeScaling(of: paused, tasks: tasks)
+            #expect(progress.verdict == verdict && progress.warning == "why")
+        }
+    }
+
+    @Test(arguments: ["updating", "completed"]) func anUpdateDoesNotWaitForAReplicaWithoutANode(state: String) throws {
+        let web = try service(update: state)
+        let tasks = [try task("a", slot: 1, "running"), try task("b", slot: 2, "pending", error: "no suitable node")]
+        var progress = ServiceProgress(web, tasks: tasks, current: ["a", "b"])
+        progress.excuseWaitingReplicas(of: web, tasks: tasks, current: ["a", "b"])
+        #expect(progress.verdict == (state == "completed" ? .converged : .working))
+    }
+
+    @Test func aFailedUpdateNamesItsCauseOnce() throws {
+        let tasks = [try task("a", slot: 1, "failed", error: "why")]
+        let progress = ServiceProgress(try service(update: "paused"), tasks: tasks, current: ["a"])
+        #expect(progress.verdict == .failed("the update is paused: why"))
     }
 
     /// A completed task is not replaced, so its desired state stays running.

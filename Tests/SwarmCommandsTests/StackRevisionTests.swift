@@ -103,10 +103,7 @@ import Testing
     }
 
     @Test func rollingBackAFailedFirstDeploymentRemovesTheStack() async throws {
-        let refusal: ServiceCheck = { spec, _ in
-            if spec.name == "app_web" { throw Failure(.invalidArgument, "not here") }
-            return []
-        }
+        let refusal = LateRefusal(of: "app_web").check
         try await FakeEngine.serve(check: refusal) { engine in
             let folder = try ComposeFolder()
             let failed = try await folder.stack(

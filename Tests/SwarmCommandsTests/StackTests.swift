@@ -337,10 +337,7 @@ import Testing
     }
 
     @Test func aRejectedServiceReportsTheObjectsAlreadyCreated() async throws {
-        let refusal: ServiceCheck = { spec, _ in
-            if spec.name == "app_web" { throw Failure(.invalidArgument, "not here") }
-            return []
-        }
+        let refusal = LateRefusal(of: "app_web").check
         try await FakeEngine.serve(check: refusal) { engine in
             try await withFile("services: {db: {image: \"web:1\"}, web: {image: \"web:1\"}}") { file, _ in
                 let refused = try await swarmctl("stack", "deploy", "-c", file, "app", on: engine)

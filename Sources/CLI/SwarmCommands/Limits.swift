@@ -18,6 +18,11 @@ enum CommandLimits {
     static let moveFaultSeconds = 60
     /// How long a service or stack must stay converged before the command reports success.
     static let settleMilliseconds = 1000
+    /// How long a deployment waits for its other services after one has failed.
+    static let othersAfterFailureSeconds = 15
+    /// Tasks of a replica that exit with 0, each within `briefRunSeconds`, before a command takes it for a one-time job.
+    static let briefRuns = 3
+    static let briefRunSeconds = 3
     /// How long a command waits unless `--timeout` says otherwise.
     static let waitSeconds = 300
     /// Timeout for a `service_started` dependency. Its dependents are then deployed anyway.

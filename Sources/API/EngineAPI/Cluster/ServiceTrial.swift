@@ -6,7 +6,8 @@ import Orchestration
 import Primitives
 
 extension EngineAPI {
-    /// Predicts the outcome of deploying the given services, without changing anything.
+    /// Predicts the outcome of deploying the given services, without changing anything. With `refusals`, answers only
+    /// for those that would be refused, and places no tasks.
     func servicePlacement(_ exchange: Exchange) async throws -> Response {
         let request = try await exchange.body(Docker.PlacementTrial.self).value
         let locals = try await localNetworks()
@@ -14,7 +15,7 @@ extension EngineAPI {
         for name in request.Removed ?? [] { try trial.remove(name) }
         let services = request.Services ?? []
         for service in services { try trial.deploy(service, among: services, locals: locals, check: check) }
-        return try Reply.json(try trial.outcomes())
+        return try Reply.json(exchange.query.flag("refusals") ? trial.refusals : try trial.outcomes())
     }
 }
 
@@ -50,10 +51,11 @@ struct ServiceTrial {
         check: ServiceCheck
     ) throws(Failure) {
         let docker = try withObjectsToBeMade(docker)
-        let spec = try ServiceSpec(docker, resolving: ServiceChanges.references(in: tables, locals: locals))
+        var spec = try ServiceSpec(docker, resolving: ServiceChanges.references(in: tables, locals: locals))
         do {
             try ServiceValidation.validateAlone(spec)
             try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
+            _ = ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
             try expectRepositories(of: spec)
             try expectSecrets(ofRoutes: spec)
             tables = try PortRelease(for: spec, among: services, in: tables).applied(for: spec, to: tables, now: now)
@@ -70,6 +72,12 @@ struct ServiceTrial {
             results.append((spec.name, .deployed(service.id)))
         } catch {
             results.append((spec.name, .refused((error as? Failure)?.message ?? "\(error)")))
+        }
+    }
+
+    var refusals: [Docker.TrialOutcome] {
+        results.compactMap { name, result in
+            if case .refused(let reason) = result { Docker.TrialOutcome(Name: name, Refusal: reason) } else { nil }
         }
     }
 

@@ -111,10 +111,21 @@ struct EngineClient: Sendable {
 
     /// Removes the named objects and prints each name. `kind` is the first part of their API path.
     func remove(_ kind: String, _ names: [String], _ query: [(String, String)] = []) async throws {
+        var refusals: [CommandFailure] = []
         for name in names {
-            try await send("DELETE", [kind, name], query)
-            Console.line(name)
+            do {
+                try await send("DELETE", [kind, name], query)
+                Console.line(name)
+            } catch let failure as CommandFailure {
+                refusals.append(failure)
+                // As in Docker's client, a name that the daemon refuses does not keep the others.
+                if failure.httpStatus == nil { break }
+            }
         }
+        guard var failure = refusals.last else { return }
+        var seen: Set<String> = []
+        failure.message = refusals.map(\.message).filter { seen.insert($0).inserted }.joined(separator: "\n")
+        throw failure
     }
 
     /// Returns the response body as a stream.

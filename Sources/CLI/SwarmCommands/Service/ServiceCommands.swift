@@ -203,20 +203,30 @@ struct ServiceScale: EngineCommand {
             guard let count = UInt64(number) else { throw CommandFailure("\"\(text)\" is not SERVICE=NUMBER") }
             return (Pasted.name(name), count)
         }
-        var requested: [String: RequestedSpec] = [:]
-        var names: [String] = []
+        var changes: [(name: String, service: Docker.Service, count: UInt64)] = []
         for (given, count) in wanted {
             let (name, service) = try await engine.service(orKey: given)
-            names.append(name)
+            changes.append((name, service, count))
+        }
+        let specs = try changes.map { try $0.service.Spec.scaled(to: $0.count, named: $0.name) }
+        if specs.count > 1, let refused = await engine.refusals(of: specs).first {
+            throw CommandFailure("nothing was scaled: \(refused.name): \(refused.reason)")
+        }
+        var requested: [String: RequestedSpec] = [:]
+        for (name, service, count) in changes {
             requested[name] = try await engine.changeService(service) { service in
                 let spec = try service.Spec.scaled(to: count, named: name)
+                // The same spec again would resume a paused update.
+                if service.isPaused, service.JobStatus == nil, spec == service.Spec {
+                    return RequestedSpec(spec, version: service.Version, former: spec)
+                }
                 let updated = try await engine.updateService(service, to: spec, scales: true)
                 return RequestedSpec(spec, version: updated.Version, former: service.Spec)
             }
             if wait.detach, !wait.quiet { Console.line("\(name) scaled to \(count)") }
         }
         guard !wait.detach else { return }
-        for name in names {
+        for (name, _, _) in changes {
             try await ServiceWait(
                 engine: engine, options: wait, requested: requested[name], settle: .zero, waitsForEnds: true
             ).run(name)
@@ -250,8 +260,11 @@ struct ServiceRollback: EngineCommand {
         notes.reach(.sent)
         let requested = try await engine.rollBackService(current, to: to)
         notes.reach(.made(progress: nil))
-        try await ServiceWait(engine: engine, options: wait, requested: requested, notes: notes)
-            .run(current, named: service)
+        try await ServiceWait(
+            engine: engine, options: wait, requested: requested, notes: notes,
+            keepsReplicas: to == nil && current.PreviousSpec?.Mode == current.Spec.Mode
+        )
+        .run(current, named: service)
     }
 }
 
@@ -275,6 +288,19 @@ extension EngineClient {
             as: Docker.Updated.self)
         for warning in answer.Warnings ?? [] where printsWarnings { Console.error("WARNING: \(warning)") }
         return answer
+    }
+
+    /// The services that the managers would refuse, if they were deployed in this order after removing others.
+    ///
+    /// - Returns: empty if the daemon cannot tell. It checks each service again when that is written.
+    func refusals(
+        of specs: [Docker.ServiceSpec], removing removed: [Docker.Service] = []
+    ) async -> [(name: String, reason: String)] {
+        if specs.isEmpty { return [] }
+        let request = Docker.PlacementTrial(Services: specs, Removed: removed.map(\.ID))
+        let outcomes = try? await post(
+            ["services", "placement"], [("refusals", "1")], request, as: [Docker.TrialOutcome].self)
+        return (outcomes ?? []).compactMap { outcome in outcome.Refusal.map { (outcome.Name, $0) } }
     }
 
     /// - Parameter revision: nil for the spec before the last update.

@@ -207,7 +207,12 @@ extension StackDeployment {
             warn(updated.Warnings ?? [], of: name)
             let move = StackImage.move(
                 from: existing.Spec.TaskTemplate?.ContainerSpec?.Image, to: spec.task.container.image)
-            say("\(restarts ? "Restarting" : "Updating") service \(name)" + (move.map { ": " + $0 } ?? ""))
+            var details = move.map { [$0] } ?? []
+            if let old = existing.Spec.Mode?.Replicated?.Replicas, case .replicated(let new) = spec.mode, new != old {
+                details.append("replicas \(old) → \(new)")
+            }
+            let suffix = details.isEmpty ? "" : ": " + details.joined(separator: ", ")
+            say("\(restarts ? "Restarting" : "Updating") service \(name)\(suffix)")
             try await note(RequestedSpec(Docker.ServiceSpec(spec), version: updated.Version), of: existing.ID)
             try await notePorts(of: givers)
             return true

@@ -69,6 +69,7 @@ struct StackDeployment {
         try await fetchAfterConcurrentJobs()
         if prunes { try checkPruning() } else { try await checkWriters() }
         try await checkRoutes(prunes: prunes)
+        try await checkAcceptance(prunes: prunes)
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
         try await buildImages()

@@ -20,6 +20,7 @@ struct StackWait {
         let limit = try options.limit()
         var printer = ProgressPrinter(isQuiet: options.quiet)
         var since: ContinuousClock.Instant?
+        var failedSince: ContinuousClock.Instant?
         var canaryTime = Duration.zero
         while true {
             let look = try await look()
@@ -34,10 +35,17 @@ struct StackWait {
                 printer.show(
                     progress.line(progress.incomplete), problems: progress.problems, activity: progress.activity)
             }
-            if !progress.isWorking, !progress.failures.isEmpty {
+            failedSince = progress.failures.isEmpty ? nil : failedSince ?? clock.now
+            // The other services may wait for the failed one, and never converge.
+            if let failedSince,
+                !progress.isWorking || clock.now - failedSince >= .seconds(CommandLimits.othersAfterFailureSeconds)
+            {
                 printer.end()
+                let working = progress.services.filter { $0.progress.verdict == .working }.map(\.name)
+                let rest = working.isEmpty ? [] : ["not complete yet: " + working.joined(separator: ", ")]
                 throw await engine.explained(
-                    CommandFailure(progress.failures.joined(separator: "; "), status: .notReached), by: progress.open)
+                    CommandFailure((progress.failures + rest).joined(separator: "; "), status: .notReached),
+                    by: progress.open)
             }
             if progress.isConverged {
                 let first = since ?? clock.now

@@ -33,6 +33,13 @@ struct RequestedSpec: Hashable {
     /// Whether the command changes the number of replicas.
     var scales: Bool { former.map { $0.Mode?.Replicated?.Replicas != spec.Mode?.Replicated?.Replicas } ?? false }
 
+    /// Whether the command changes the number of replicas, and nothing else.
+    var onlyScales: Bool {
+        var scaled = former
+        scaled?.Mode = spec.Mode
+        return scales && scaled == spec
+    }
+
     /// Adopts the spec as the managers stored it, for example with the image's digest, unless the service has changed
     /// since.
     mutating func note(_ service: Docker.Service) {

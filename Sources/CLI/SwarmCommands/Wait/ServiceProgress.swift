@@ -31,6 +31,8 @@ struct ServiceProgress: Hashable {
     var canaryTime = Duration.zero
     /// Whether a canary serves until a user promotes it. Commands stop waiting then.
     var awaitsPromotion = false
+    /// A problem of the service that the command did not cause, and does not wait for.
+    var warning: String?
 
     /// - Parameters:
     ///   - tasks: all tasks of the service.
@@ -75,9 +77,7 @@ struct ServiceProgress: Hashable {
         if isOnce, !isDone, let failure = ServiceProgress.finalFailure(service, tasks, wanted, problems) {
             verdict = .failed(failure)
         }
-        if !isDone, running.isEmpty,
-            let reason = ServiceProgress.lackOfCommand(tasks.filter { current.contains($0.ID) })
-        {
+        if !isDone, let reason = PermanentFailure.reason(of: service, tasks.filter { current.contains($0.ID) }) {
             verdict = .failed(reason)
         }
         if service.isAsleep {
@@ -118,6 +118,43 @@ struct ServiceProgress: Hashable {
         problems = ServiceProgress.problems(of: service, tasks: tasks, current: Set(tasks.map(\.ID)), running: serving)
     }
 
+    /// Judges a command that only scales by the number of replicas, whatever becomes of another command's update.
+    mutating func judgeScaling(of service: Docker.Service, tasks: [Docker.Task]) {
+        guard !isJob, !service.isTestingCanary, let update = service.UpdateStatus, update.State != "completed" else {
+            return
+        }
+        var plain = service
+        plain.UpdateStatus = nil
+        // A slot has two tasks while one replaces the other. The one that serves counts.
+        let slots = Dictionary(grouping: tasks.filter(\.isWanted), by: ServiceProgress.placeKey)
+        let own = slots.values.compactMap { $0.first(where: \.isRunningAndReady) ?? $0.first }
+        let ended = tasks.filter { task in
+            !task.isWanted && slots[ServiceProgress.placeKey(task)]?.contains { $0.Spec == task.Spec } == true
+        }
+        self = ServiceProgress(plain, tasks: own + ended, current: Set((own + ended).map(\.ID)))
+        if service.isPaused { warning = update.Message }
+    }
+
+    /// Ends the wait for a finished update if only replicas without a node are missing: the update has not stopped a
+    /// task for them.
+    mutating func excuseWaitingReplicas(of service: Docker.Service, tasks: [Docker.Task], current: Set<String>) {
+        guard verdict == .working, !isJob, !running.isEmpty,
+            ["completed", "rollback_completed"].contains(service.UpdateStatus?.State)
+        else { return }
+        let serving = Set(running.map(\.ID))
+        let missing = tasks.filter { $0.isWanted && !serving.contains($0.ID) }
+        let failed = tasks.filter { current.contains($0.ID) && ["failed", "rejected"].contains($0.Status.State) }
+        let failing = Set(failed.map(ServiceProgress.placeKey))
+        let areWaiting = missing.allSatisfy { task in
+            current.contains(task.ID) && task.Status.State == "pending" && task.Status.Err?.isEmpty == false
+                && !failing.contains(ServiceProgress.placeKey(task))
+        }
+        guard !missing.isEmpty, areWaiting else { return }
+        verdict = .converged
+        outcome += ", \(missing.count) without a node"
+        warning = TaskProblems.grouped(problems).joined(separator: "; ")
+    }
+
     /// The commands that end a canary which awaits its promotion; otherwise nil.
     func promotionHint(for name: String) -> String? {
         guard awaitsPromotion else { return nil }
@@ -138,7 +175,13 @@ struct ServiceProgress: Hashable {
     private mutating func judgeUpdate(_ update: Docker.UpdateStatus?, _ isAsRequested: Bool, _ cause: String?) {
         guard let update, let state = update.State, state != "completed" else { return }
         let message = cause ?? ServiceProgress.withoutState(update.Message ?? "")
-        let reason = ([message] + problems.prefix(1)).filter { !$0.isEmpty }.joined(separator: "; ")
+        // A problem is `web.1: ERROR`, perhaps with the time of the next attempt before the error.
+        let others = problems.prefix(1).filter { problem in
+            let error = problem.split(separator: "the last one failed: ").last?.split(separator: ": ", maxSplits: 1)
+                .last
+            return !message.contains(error ?? problem[...])
+        }
+        let reason = ([message] + others).filter { !$0.isEmpty }.joined(separator: "; ")
         switch state {
         case "updating", "rollback_started": verdict = .working
         case "rollback_completed" where isAsRequested: break
@@ -171,13 +214,6 @@ struct ServiceProgress: Hashable {
         }
         guard isFinal, !pending, !tasks.isEmpty, let problem = problems.first else { return nil }
         return problem
-    }
-
-    /// Returns the error of a task rejected because neither the service nor its image has a command. Such tasks are
-    /// retried but never start, so waiting is pointless.
-    private static func lackOfCommand(_ tasks: [Docker.Task]) -> String? {
-        tasks.lazy.filter { $0.Status.State == "rejected" }.compactMap(\.Status.Err)
-            .first { $0.hasPrefix("no command: ") }
     }
 
     /// Returns the task error that caused an automatic rollback. The update's message has it only until the rollback
@@ -218,7 +254,7 @@ struct ServiceProgress: Hashable {
         return newest.sorted { $0.key < $1.key }.map { problem(of: $0.value, service) }
     }
 
-    private static func placeKey(_ task: Docker.Task) -> String { task.paddedSlot ?? task.NodeID ?? "" }
+    static func placeKey(_ task: Docker.Task) -> String { task.paddedSlot ?? task.NodeID ?? "" }
 
     /// One row per running task, with its node.
     ///

@@ -37,8 +37,10 @@ struct ServiceWait {
     var notes: ServiceNotes?
     /// How long the service must stay converged.
     var settle: Duration = .milliseconds(CommandLimits.settleMilliseconds)
-    /// Whether to also wait for surplus tasks to stop.
+    /// Whether the command only scales, and also waits for surplus tasks to stop.
     var waitsForEnds = false
+    /// Whether a command without a former spec in `requested` leaves the number of replicas as it is.
+    var keepsReplicas = false
 
     /// - Returns: the progress at the last poll.
     /// - Throws: ``CommandFailure`` with the tasks' errors on failure or timeout.
@@ -67,6 +69,7 @@ struct ServiceWait {
                 since = first
                 if progress.isJob || clock.now - first >= settle {
                     printer.end()
+                    if let warning = progress.warning { Console.error("WARNING: \(name): \(warning)") }
                     if !options.quiet { try await report(name, progress, after: clock.now - start) }
                     return progress
                 }
@@ -122,6 +125,11 @@ struct ServiceWait {
         var progress = ServiceProgress(
             object, tasks: tasks, current: Set(current.map(\.ID)), isAsRequested: standing == .requested,
             expectsRun: expectsRun)
+        if waitsForEnds || requested?.onlyScales == true {
+            progress.judgeScaling(of: object, tasks: tasks)
+        } else if standing == .requested, keepsReplicas || requested?.former != nil && requested?.scales == false {
+            progress.excuseWaitingReplicas(of: object, tasks: tasks, current: Set(current.map(\.ID)))
+        }
         if waitsForEnds || requested?.scales == true { progress.waitForReplicas(of: object, tasks: tasks) }
         if waitsForEnds, progress.verdict == .converged { progress.waitForEnds(of: try await leaving(tasks)) }
         return (object.Spec.Name ?? service, progress)

@@ -49,7 +49,42 @@ extension StackDeployment {
         return preview
     }
 
+    /// Refuses the deployment before its first change if the managers would refuse a part of it.
+    func checkAcceptance(prunes: Bool) async throws {
+        var future = self
+        _ = future.previewObjects()
+        let removed = prunes ? surplusServices : []
+        future.objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
+        // A static address is no obstacle where the deployment would go on without it.
+        let services = plan.inOrderOfDependencies.map { objects.withoutAddresses($0) ?? $0 }
+        let specs = try future.previewServices(services).specs.map(Docker.ServiceSpec.init)
+        let refusals = await engine.refusals(of: specs, removing: removed).map { name, reason in
+            let modes = [objects.services.first { $0.Spec.Name == name }?.Spec, specs.first { $0.Name == name }]
+            let changesMode = Set(modes.compactMap { $0?.Mode?.chosen }).count > 1
+            return (reason.contains(name) ? reason : "service \(name): \(reason)")
+                + (changesMode ? ": remove the service first, with `swarmctl service rm \(name)`" : "")
+        }
+        let faults = changedPayloads + refusals
+        if !faults.isEmpty { throw CommandFailure("nothing was deployed: " + faults.joined(separator: "\n")) }
+    }
+
     // MARK: Networks, secrets and configs
+
+    /// A message for each secret or config that has a fixed name and another content than the stored one.
+    private var changedPayloads: [String] {
+        [(StackObjects.PayloadKind.secrets, plan.secrets), (.configs, plan.configs)].flatMap { kind, plans in
+            plans.compactMap { payload -> String? in
+                guard case .created(let labels, _, _) = payload.source, let content = labels[StackLabels.content],
+                    let stored = objects[kind].first(where: { $0.Spec.Name == payload.name })?.Spec.Labels?[
+                        StackLabels.content],
+                    stored != content
+                else { return nil }
+                return
+                    "\(payload.place): \(kind.singular) \(payload.name): only updates to Labels are allowed; remove name: from the "
+                    + "file, so that each content gets its own name"
+            }
+        }
+    }
 
     private mutating func previewObjects() -> [StackPreview.Object] {
         var found: [StackPreview.Object] = []
