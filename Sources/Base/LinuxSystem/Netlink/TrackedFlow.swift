@@ -54,6 +54,7 @@ private enum FlowMessage {
     static let original: UInt16 = 1
     static let reply: UInt16 = 2
     static let status: UInt16 = 3
+    static let protocolInformation: UInt16 = 4
     static let identifier: UInt16 = 12
     static let zone: UInt16 = 18
     static let filter: UInt16 = 25
@@ -68,6 +69,14 @@ private enum FlowMessage {
     static let transport: UInt16 = 1
     static let sourcePort: UInt16 = 2
     static let destinationPort: UInt16 = 3
+
+    static let tcpInformation: UInt16 = 1
+    static let tcpState: UInt16 = 1
+    static let tcpReplyFlags: UInt16 = 5
+    /// The states SYN_RECV and ESTABLISHED, and FIN_WAIT and CLOSE_WAIT.
+    static let openStates: ClosedRange<UInt8> = 2...3
+    static let halfClosedStates: ClosedRange<UInt8> = 4...5
+    static let closedFirst: UInt8 = 0x04
 
     static let seenReply: UInt32 = 1 << 1
     static let destinationTranslated: UInt32 = 1 << 5
@@ -113,6 +122,15 @@ extension NetlinkRequest {
 
     /// Deletes exactly the flow of a dump message, not a later one between the same endpoints.
     static func deleteFlow(_ message: NetlinkReply) -> NetlinkRequest {
+        NetlinkRequest(type: FlowMessage.delete, flags: Flags.acknowledge, payload: key(ofFlow: message))
+    }
+
+    /// Asks for the current state of the flow of a dump message.
+    static func flow(_ message: NetlinkReply) -> NetlinkRequest {
+        NetlinkRequest(type: FlowMessage.get, flags: 0, payload: key(ofFlow: message))
+    }
+
+    private static func key(ofFlow message: NetlinkReply) -> NetlinkBytes {
         var reader = message.payload
         var payload = FlowMessage.header(reader.uint8() ?? RouteMessage.ipv4)
         _ = (reader.uint8(), reader.uint16())
@@ -123,23 +141,29 @@ extension NetlinkRequest {
             default: break
             }
         }
-        return NetlinkRequest(type: FlowMessage.delete, flags: Flags.acknowledge, payload: payload)
+        return payload
     }
 }
 
 extension TrackedFlow {
-    private struct Tuple {
+    fileprivate struct Tuple {
         var transport: UInt8?
         private var addresses: (source: IPv4Address?, destination: IPv4Address?)
-        private var ports: (source: UInt16, destination: UInt16) = (0, 0)
+        private(set) var ports: (source: UInt16, destination: UInt16) = (0, 0)
+        /// The addresses of either family, in network order.
+        private(set) var bytes: (source: [UInt8], destination: [UInt8]) = ([], [])
 
         var source: End? { addresses.source.map { End(address: $0, port: ports.source) } }
         var destination: End? { addresses.destination.map { End(address: $0, port: ports.destination) } }
 
-        init(_ content: NetlinkReader, _ subnets: [DualSubnet]) {
+        init(_ content: NetlinkReader, _ subnets: [DualSubnet], keepsBytes: Bool = false) {
             var content = content
             while case (let type, var part)? = content.attribute() {
                 while case (let field, var value)? = part.attribute() {
+                    if keepsBytes, type == FlowMessage.tupleAddresses {
+                        let isSource = field == FlowMessage.source || field == FlowMessage.ipv6Source
+                        if isSource { bytes.source = value.rest } else { bytes.destination = value.rest }
+                    }
                     switch (type, field) {
                     case (FlowMessage.tupleAddresses, FlowMessage.source): addresses.source = Tuple.ipv4(&value)
                     case (FlowMessage.tupleAddresses, FlowMessage.destination):
@@ -201,6 +225,42 @@ extension TrackedFlow {
     public struct Entry: Hashable, Sendable {
         public let flow: TrackedFlow
         fileprivate let deletion: NetlinkRequest
+        /// Set for an unanswered TCP flow, which may be answered at any moment.
+        fileprivate let query: NetlinkRequest?
+        /// Set for a TCP flow, unless its receiver has closed or reset it.
+        let challenge: ChallengeSegment?
+
+        init(_ flow: TrackedFlow, _ message: NetlinkReply) {
+            self.flow = flow
+            deletion = .deleteFlow(message)
+            let isTCP = flow.transport == TrackedFlow.tcp
+            query = isTCP && !flow.isAnswered ? .flow(message) : nil
+            var (original, isOpen): (Tuple?, Bool) = (nil, !flow.isAnswered)
+            var payload = message.payload
+            _ = payload.uint32()
+            while isTCP, let (type, value) = payload.attribute() {
+                if type == FlowMessage.original { original = Tuple(value, [], keepsBytes: true) }
+                if type == FlowMessage.protocolInformation, Entry.mayStillReceive(value) { isOpen = true }
+            }
+            challenge = (isOpen ? original : nil).flatMap {
+                ChallengeSegment(
+                    from: $0.bytes.destination, port: $0.ports.destination, to: $0.bytes.source, port: $0.ports.source)
+            }
+        }
+
+        /// Whether the client may be waiting for data: its receiver has sent neither FIN nor RST.
+        private static func mayStillReceive(_ information: NetlinkReader) -> Bool {
+            var information = information
+            var (state, replyFlags): (UInt8, UInt8) = (0, 0)
+            while case (FlowMessage.tcpInformation, var part)? = information.attribute() {
+                while case (let field, var value)? = part.attribute() {
+                    if field == FlowMessage.tcpState { state = value.uint8() ?? 0 }
+                    if field == FlowMessage.tcpReplyFlags { replyFlags = value.uint8() ?? 0 }
+                }
+            }
+            return FlowMessage.openStates.contains(state)
+                || FlowMessage.halfClosedStates.contains(state) && replyFlags & FlowMessage.closedFirst == 0
+        }
     }
 }
 
@@ -218,7 +278,7 @@ extension NetlinkSocket {
         var found: [TrackedFlow.Entry] = []
         func take(_ message: NetlinkReply, _ isAsked: (TrackedFlow) -> Bool) {
             guard let flow = TrackedFlow(message, in: subnets ?? []), isAsked(flow), isWanted(flow) else { return }
-            found.append(TrackedFlow.Entry(flow: flow, deletion: .deleteFlow(message)))
+            found.append(TrackedFlow.Entry(flow, message))
         }
         for transport in transports {
             try dump(.dumpFlows(transport: transport, family: family)) { take($0) { $0.transport == transport } }
@@ -230,7 +290,37 @@ extension NetlinkSocket {
     }
 
     /// Deletes flows, so that their next packet goes through the current rules. A flow that has ended is not an error.
+    ///
+    /// Clients of open TCP connections get a ``ChallengeSegment``, so call this in the socket's namespace. A connection
+    /// that was listed as unanswered and has been answered since is kept.
     public mutating func forget(_ entries: [TrackedFlow.Entry]) throws(Errno) {
-        try perform(entries.map(\.deletion), allowed: .noSuchFile)
+        let settled = entries.filter { $0.query == nil }
+        try perform(settled.map(\.deletion), allowed: .noSuchFile)
+        var challenges = settled.compactMap(\.challenge)
+        defer { ChallengeSegment.send(challenges) }
+        for entry in entries {
+            guard let query = entry.query else { continue }
+            let start = Clock.now
+            guard try isUnanswered(query) else { continue }
+            try perform([entry.deletion], allowed: .noSuchFile)
+            // The kernel has no conditional deletion. If this thread was preempted, the flow may have been answered.
+            if Clock.now - start > NetlinkLimits.shortestExchange, let challenge = entry.challenge {
+                challenges.append(challenge)
+            }
+        }
+    }
+
+    /// False also if the flow has ended.
+    private mutating func isUnanswered(_ query: NetlinkRequest) throws(Errno) -> Bool {
+        var payload: NetlinkReader
+        do throws(Errno) { payload = try ask(query).payload } catch {
+            if error == .noSuchFile { return false }
+            throw error
+        }
+        _ = payload.uint32()
+        while case (let type, var value)? = payload.attribute() {
+            if type == FlowMessage.status { return UInt32(bigEndian: value.uint32() ?? 0) & FlowMessage.seenReply == 0 }
+        }
+        return false
     }
 }
