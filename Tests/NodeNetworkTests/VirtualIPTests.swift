@@ -55,6 +55,7 @@ import Testing
                 add rule ip swarm_services refuse reject
                 add chain ip swarm_services among2
                 add rule ip swarm_services among2 dnat to ip daddr . numgen random mod 2 map @tasks
+                add rule ip swarm_services among2 dnat to ip daddr . numgen random mod 1 map @tasks
                 add element ip swarm_services services { 10.0.1.5 : goto among2 }
                 add element ip swarm_services tasks { 10.0.1.5 . 0 : 10.0.1.21, 10.0.1.5 . 1 : 10.0.1.22 }
                 add element ip swarm_services idle { 10.0.1.6 }
@@ -113,6 +114,7 @@ import Testing
 
         \tchain among2 {
         \t\tdnat to ip daddr . numgen random mod 2 map @tasks
+        \t\tdnat to ip daddr . numgen random mod 1 map @tasks
         \t}
         }
         """
@@ -178,6 +180,7 @@ import Testing
                 "add rule ip6 swarm_services refuse reject",
                 "add chain ip6 swarm_services among2",
                 "add rule ip6 swarm_services among2 dnat to ip6 daddr . numgen random mod 2 map @tasks",
+                "add rule ip6 swarm_services among2 dnat to ip6 daddr . numgen random mod 1 map @tasks",
                 "add element ip6 swarm_services services { fd01::5 : goto among2 }",
                 "add element ip6 swarm_services tasks { fd01::5 . 0 : fd01::15, fd01::5 . 1 : fd01::16 }",
                 "add element ip6 swarm_services idle { fd01::6 }",

@@ -95,9 +95,9 @@ print(s.makefile().readline() if select.select([], [s], [], 12)[1] and not s.set
 # Keeps a connection open, and prints whether it survives.
 KEEPER = r"""
 import socket, sys, time
-s = socket.create_connection((sys.argv[1], int((sys.argv + ["80"])[2])), timeout=3); lines = s.makefile()
+s = socket.create_connection((sys.argv[1], int((sys.argv + ["80"])[2])), timeout=20); lines = s.makefile()
 print(lines.readline().split()[0], flush=True); sys.stdin.readline()
-deadline = time.monotonic() + 5
+deadline = time.monotonic() + 20
 try:
     while time.monotonic() < deadline: s.sendall(b"more\n"); lines.readline(); time.sleep(0.05)
     print("goes on", flush=True)

@@ -103,10 +103,8 @@ extension NodeNetwork {
         try await serve(membership, threads.process)
         try await threads.thread.run { try threads.kernel.open().connect() }
         part = Part(membership: membership)
-        if let known = threads.process.view ?? viewFile.read() {
-            await translate(known)
-            _ = try publish(known)
-        }
+        part?.givenView = threads.process.view ?? viewFile.read()
+        try await followView()
     }
 
     /// Starts the data path, unless an earlier run left one with the same membership.
@@ -164,21 +162,13 @@ extension NodeNetwork {
         part?.isViewCurrent = true
         var new = given
         let orders = exchange(&new.httpOrders, with: [])
-        if new != part?.view {
-            part?.forgetHeardNodes(in: new)
-            await translate(new)
-            viewFile.keep(try publish(new))
-            Task { await followLostNodes() }
-        }
+        let isNew = new != part?.givenView
+        part?.givenView = new
+        part?.forgetHeardNodes(in: new)
+        try await followView()
+        if isNew { Task { await followLostNodes() } }
         part?.httpOrders = orders
         try await reconcile()
         await followFrontDoor()
-    }
-
-    /// - Returns: the encoded view.
-    private func publish(_ new: NetworkView) throws -> [UInt8] {
-        let process = try started().process
-        part?.take(new)
-        return process.take(.view(new))
     }
 }

@@ -79,7 +79,7 @@ final class FlowSweeper: Sendable {
     ) throws {
         let (now, before) = (redirections(wanted), former.map(redirections))
         if let before, !now.strand(flowsOf: before) { return }
-        // TCP connections may be numerous, and need sweeping only when a node is lost.
+        // TCP connections may be numerous, and need sweeping only when a task has ended or a node is lost.
         let transports = [TrackedFlow.udp] + (now.strandConnections(of: before) ? [TrackedFlow.tcp] : [])
         do throws(Errno) {
             var links = try NetlinkSocket()

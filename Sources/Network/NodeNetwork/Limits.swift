@@ -24,6 +24,10 @@ enum NetworkLimits {
     static let socketTablePieceBytes = 1 << 16
     /// Delay between a rule change and the conntrack sweep. Changes during the delay wait for the next sweep.
     static let sweepDelayMicroseconds: UInt32 = 100_000
+    /// How long an ended container's last packets are still delivered. Its remaining connections are reset afterwards.
+    static let lastPacketsSeconds = 3
+    /// Minimum delay before the node applies its own changes to the view, so that many exits cause one update.
+    static let viewRefreshMilliseconds = 100
     /// Conntrack timeout of an idle UDP flow that has seen traffic in both directions.
     static let datagramFlowSeconds = 300
     /// Timeout for probing a node that the managers have lost. The kernel retransmits the SYN after 1 s and 3 s.

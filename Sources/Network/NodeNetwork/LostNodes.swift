@@ -26,6 +26,7 @@ extension NodeNetwork {
         let silent = calls.unanswered.intersection(lostNodes.keys)
         if silent.isEmpty { return }
         part?.silentNodes.formUnion(silent)
+        refreshView()
         await reapplyView()
     }
 

@@ -50,6 +50,8 @@ extension NodeNetwork {
     func admit(_ id: TaskID, _ isReady: Bool) async throws {
         guard let task = tasks[id]?.task, unready.contains(id) == isReady else { return }
         if isReady { unready.remove(id) } else { unready.insert(id) }
+        // The managers' view usually follows soon, but there may be no manager.
+        if !isReady || part?.view != part?.givenView { refreshView() }
         if !task.ports.isEmpty { try await reconcile() }
     }
 
@@ -69,6 +71,7 @@ extension NodeNetwork {
             found.append((entry.task, namespace))
         }
         former = found
+        noteEnds(besides: Set(found.map(\.task.id)))
         awaited.remove(.cluster)
         do {
             try await takeFormer()
@@ -279,6 +282,7 @@ extension NodeNetwork {
             services.add(local.task.id, namespace)
             try await removeFormer(links(of: local.task.id))
             if local.isPlain { publishLocalNames() }
+            if part?.amendments.ended.remove(local.task.id) != nil { try await followView() }
             try await reconcile()
             try await followLANs(of: local.task.id)
             try await setParameters(of: local, in: namespace)
@@ -313,6 +317,7 @@ extension NodeNetwork {
         if case .plain(let container)? = tasks[id]?.place {
             lingering.networks.formUnion(container.endpoints.map(\.network))
         }
+        noteEnd(of: id)
         forget(id)
         if wasPlain { publishLocalNames() }
         try await reconcile()

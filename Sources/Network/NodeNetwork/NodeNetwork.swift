@@ -29,6 +29,10 @@ public actor NodeNetwork {
         var membership: ClusterNetwork.Membership
         /// Whether updates from the managers are accepted. If not, the network process continues with the last view.
         var isActive = true
+        /// The view as the managers sent it, or as an earlier run stored it.
+        var givenView: NetworkView?
+        var amendments = ViewAmendments()
+        /// The amended view, which the node follows.
         var view: NetworkView?
         /// Lost nodes of the view that do not respond to this node either.
         var silentNodes: Set<NodeID> = []
@@ -74,6 +78,11 @@ public actor NodeNetwork {
     nonisolated let proxy: ProxyControl
     let accessLog: AccessLogReceiver
     var isCallingNodes = false
+    /// The latest call of ``followView()``.
+    var viewChange: Task<Void, any Error>?
+    var viewRefresh: (time: Instant, task: Task<Void, Never>)?
+    /// Addresses of containers that have just ended, and until when connections at published ports may still finish.
+    var endedAddresses: [IPv4Address: Instant] = [:]
     /// Resources that the next repair removes unless they are needed again. Deleting a link makes the kernel wait until
     /// no CPU can be using it, 20 ms or more, which would slow down containers that run one after another.
     var lingering = Lingering()
@@ -169,6 +178,8 @@ public actor NodeNetwork {
         guard let threads else { return }
         self.threads = nil
         threads.repair.cancel()
+        viewRefresh?.task.cancel()
+        viewRefresh = nil
         await threads.process.close()
         part = nil
         accessLog.set(isOn: false)
@@ -211,9 +222,10 @@ public actor NodeNetwork {
         let known = Set((part?.view?.networks ?? []).map(\.id))
         let areKnown = tasks.values.allSatisfy { clusterNetworks(of: $0).isSubset(of: known) }
         state.isComplete = part.map { $0.isViewCurrent && areKnown } ?? true
-        let ports = PortTable(
+        var ports = PortTable(
             view: part?.view?.leading(past: part?.unreachableNodes ?? []), node: node, tasks: tasks, unready: unready,
             locals: locals, silent: part?.silentNodes ?? [], abandoned: part?.abandonedAddresses ?? [])
+        ports.liveAddresses = liveAddresses
         return (state, ports)
     }
 

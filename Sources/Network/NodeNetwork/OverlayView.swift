@@ -67,7 +67,7 @@ extension NetworkView {
     /// The name table of each network.
     func nameTables() -> [NetworkID: NameTable] {
         var entries: [NetworkID: [NameTable.Entry]] = [:]
-        for endpoint in endpoints {
+        for endpoint in endpoints where !endpoint.isAddressOnly {
             // A plain container has no service name.
             let entry =
                 endpoint.serviceName.isEmpty

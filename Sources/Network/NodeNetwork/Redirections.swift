@@ -15,6 +15,8 @@ struct Redirections: Hashable, Sendable {
     private(set) var targets: [Port: Set<TrackedFlow.End>] = [:]
     /// Addresses of lost tasks, whose connections only this node can end.
     private(set) var lost: Set<IPv4Address> = []
+    /// ``PortTable/liveAddresses``. Set only in the node's namespace.
+    private(set) var live: Set<IPv4Address>?
     /// The address that all of our rules forward to, which tells our flows from other programs'. Set only on the host.
     private(set) var receiver: IPv4Address?
 
@@ -37,6 +39,7 @@ struct Redirections: Hashable, Sendable {
     static func node(_ ports: PortTable) -> Redirections {
         var found = Redirections()
         found.lost = ports.lostAddresses
+        found.live = ports.liveAddresses
         for port in ports.ports {
             let key = Port(transport: port.protocol.number, number: port.innerPort)
             found.targets[key] = Set(port.targets.map { TrackedFlow.End(address: $0.address, port: $0.port) })
@@ -45,7 +48,7 @@ struct Redirections: Hashable, Sendable {
     }
 
     /// Whether flows that began under `former` may be stale: a port has lost a target or got its first one, or a task
-    /// was lost.
+    /// has ended or was lost.
     func strand(flowsOf former: Redirections) -> Bool {
         former.targets.contains { port, ends in !ends.isSubset(of: targets[port] ?? []) }
             || targets.contains { port, ends in !ends.isEmpty && former.targets[port]?.isEmpty != false }
@@ -54,13 +57,18 @@ struct Redirections: Hashable, Sendable {
             || strandConnections(of: former)
     }
 
-    /// Whether there may be connections to newly lost tasks.
-    func strandConnections(of former: Redirections?) -> Bool { !lost.isSubset(of: former?.lost ?? []) }
+    /// Whether there may be connections to tasks that have newly ended or been lost.
+    func strandConnections(of former: Redirections?) -> Bool {
+        if !lost.isSubset(of: former?.lost ?? []) { return true }
+        guard let live else { return false }
+        return former?.live?.isSubset(of: live) != true
+    }
 
     /// Whether a flow has another target than a new flow would get. `local` holds the namespace's addresses.
     func isStale(_ flow: TrackedFlow, local: Set<IPv4Address>) -> Bool {
         if flow.transport == TrackedFlow.tcp, flow.isAnswered {
-            return flow.isRedirected && lost.contains(flow.receiver.address)
+            let receiver = flow.receiver.address
+            return flow.isRedirected && (lost.contains(receiver) || live?.contains(receiver) == false)
         }
         // Leave an answered flow alone until its task exits. UDP is the exception, because its flows never close.
         guard flow.transport == TrackedFlow.udp || !flow.isAnswered else { return false }

@@ -59,6 +59,8 @@ struct PortTable: Hashable, Sendable {
     private(set) var hiddenFromClients: [IPv4Address] = []
     /// Addresses of tasks that were lost with their node, and cannot close their connections.
     private(set) var lostAddresses: Set<IPv4Address> = []
+    /// Addresses at which established connections may continue; nil while the node does not know them all.
+    var liveAddresses: Set<IPv4Address>?
     private(set) var ingressBridge: String?
     /// This node's address on the ingress network; nil until the managers have allocated one.
     private(set) var ingressAddress: IPv4Address?

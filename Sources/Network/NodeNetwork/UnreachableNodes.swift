@@ -10,6 +10,11 @@ extension NodeNetwork {
             return
         }
         part?.unreachableNodes = nodes
+        // A lost node may return to the overlay before the managers hear from it.
+        if let silent = part?.silentNodes, !silent.isDisjoint(with: former.subtracting(nodes)) {
+            part?.silentNodes = silent.subtracting(former.subtracting(nodes))
+            refreshView()
+        }
         await reapplyView()
         await followFrontDoor()
     }

@@ -138,10 +138,11 @@ struct VirtualIPRules: Hashable, Sendable {
                 }
             }
             let new = chains.sorted().flatMap { count in
-                [
-                    "add chain \(name) among\(count)",
-                    "add rule \(name) among\(count) dnat to \(family) daddr . numgen random mod \(count) map @tasks",
-                ]
+                // A commit between the two lookups may remove the chosen index. The first task then gets the flow.
+                ["add chain \(name) among\(count)"]
+                    + (count > 1 ? [count, 1] : [1]).map {
+                        "add rule \(name) among\(count) dnat to \(family) daddr . numgen random mod \($0) map @tasks"
+                    }
             }
             let old = unused.sorted().flatMap { ["flush chain \(name) among\($0)", "delete chain \(name) among\($0)"] }
             return new + elements("delete", removed) + elements("add", added) + old

@@ -31,7 +31,8 @@ struct VirtualIPTable: Hashable, Sendable {
         for virtualIP in services.flatMap(\.virtualIPs) { tasks[virtualIP] = [] }
         for endpoint in endpoints {
             serving[endpoint.address] = endpoint.isServing
-            if !endpoint.serviceName.isEmpty, !endpoint.isGone(silent) { containers.insert(endpoint.address) }
+            let mayBeTask = !endpoint.serviceName.isEmpty || endpoint.isAddressOnly
+            if mayBeTask, !endpoint.isGone(silent) { containers.insert(endpoint.address) }
             for virtualIP in endpoint.virtualIPs {
                 tasks[virtualIP, default: []].formUnion(endpoint.isServing ? [endpoint.address] : [])
             }
