@@ -49,6 +49,28 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [node.id])
     }
 
+    @Test(arguments: ["nothing", "drain", "label"])
+    func aTaskThatNoOtherNodeCanReplaceStaysOnItsUnheardNode(release: String) throws {
+        var world = try world(nodes: 2)
+        let db = try sticky(&world, replicas: 1)
+        let node = world.nodeIDs[1]
+        let task = try run(&world, db, slot: 1, node: 1)
+        var status = NodeStatus(state: .down, since: world.now)
+        status.message = NodeStatus.heartbeatFailure
+        try world.apply([.observeNode(node, status, nil)])
+        try settle(&world)
+        world.wait(.seconds(48 * 3600))
+        try settle(&world)
+        #expect(try world.active(db).map(\.id) == [task.id] && world.tables.staysOnLostNode(world.stored(task)))
+        switch release {
+        case "drain": try world.update(try #require(world.tables.nodes[node])) { $0.spec.availability = .drain }
+        case "label": try world.update(db) { $0.labels = [SlotHomes.label: "false"] }
+        default: try world.apply([.observeNode(node, NodeStatus(state: .ready, since: world.now), nil)])
+        }
+        try settle(&world)
+        #expect(try world.stored(task).desiredState == (release == "nothing" ? .running : .shutdown))
+    }
+
     /// Both tasks use the same volumes, and the old one may keep running while its node is cut off.
     @Test func aStickyTaskNeverRunsConcurrentlyWithItsPredecessor() throws {
         var world = try world(nodes: 2)

@@ -83,7 +83,7 @@ public actor Daemon {
                 let existing = tables.service(named: spec.name)
                 try ServiceValidation.validate(spec, existing: existing, in: tables)
                 try ServiceValidation.checkRepositories(spec, existing, tables, zones: SystemTimeZones.rules)
-                return []
+                return existing.map(tables.warningsOfUnheardNodes(updating:)) ?? []
             })
         let buildKit = BuildKitServer(
             builds: machine.builds, images: machine.images, networks: machine.networks,

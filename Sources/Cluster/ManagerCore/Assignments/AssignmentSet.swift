@@ -125,7 +125,8 @@ extension ClusterTables {
         guard let task = tasks[id], let node = task.nodeID.flatMap({ nodes[$0] }) else { return [] }
         let service = services[task.serviceID]
         return task.endpoints(
-            on: node.description, isLost: node.isLost, isLastServing: isLastServing(task),
+            on: node.description, isLost: node.isLost, stays: node.isLost && staysOnLostNode(task),
+            isLastServing: isLastServing(task),
             virtualIPs: service?.virtualIPs ?? [],
             keepsClientAddress: service?.spec.keepsClientAddress == true)
     }
@@ -225,18 +226,19 @@ extension ClusterTask {
     /// - Parameters:
     ///   - description: the description of the task's node.
     ///   - isLost: whether that node is down.
+    ///   - stays: whether the task serves all the same, because no other node can replace it.
     ///   - isLastServing: ``ClusterTables/isLastServing(_:)``.
     ///   - virtualIPs: the virtual IPs of the task's service.
     ///   - keepsClientAddress: the service's setting of that name.
     func endpoints(
-        on description: NodeDescription?, isLost: Bool = false, isLastServing: Bool = false,
+        on description: NodeDescription?, isLost: Bool = false, stays: Bool = false, isLastServing: Bool = false,
         virtualIPs: [VirtualIP] = [],
         keepsClientAddress: Bool = false
     ) -> [NetworkEndpoint] {
         guard let nodeID, status.state >= .assigned, status.state <= .running else { return [] }
         // Keep clients away from a stopping task unless it is the last one serving, and from a task on a down node,
         // which cannot report that itself.
-        let isAnswer = (desiredState <= .running || isLastServing) && !isLost
+        let isAnswer = (desiredState <= .running || isLastServing) && (!isLost || stays)
         let isServing = status.isServing && isAnswer
         let isRunning = status.state == .running && isAnswer
         var ownNames = isRunning ? ownNames(on: NodeNames(nodeID, description)) : []

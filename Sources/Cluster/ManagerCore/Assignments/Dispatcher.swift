@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Orchestration
 public import Primitives
 
 /// One agent's connection to this leader.
@@ -352,7 +353,7 @@ public struct Dispatcher: Sendable {
             guard var status = tables.nodes[node]?.status, status.state != .down else { continue }
             let silence = status.state == .disconnected ? Dispatcher.strandedGrace : tables.heartbeatTimeout
             status.state = .down
-            status.message = "heartbeat failure: nothing heard for \(silence)"
+            status.message = "\(NodeStatus.heartbeatFailure): nothing heard for \(silence)"
             status.since = wallClock
             directives.append(.write([.observeNode(node, status, nil)]))
         }

@@ -57,6 +57,7 @@ struct SharedView: Sendable {
             if before.spec.mode != after.spec.mode { noteLeaving(after.id, tables) }
             if before.virtualIPs != after.virtualIPs
                 || before.spec.keepsClientAddress != after.spec.keepsClientAddress
+                || before.spec.disconnect(.replaceAfter) != after.spec.disconnect(.replaceAfter)
             {
                 noteTasks(of: after.id, tables)
             }

@@ -1,6 +1,14 @@
-import ClusterModel
-import ClusterState
+public import ClusterModel
+public import ClusterState
 import Primitives
+
+extension NodeStatus {
+    /// The beginning of the message of a node that has stopped sending heartbeats.
+    public static let heartbeatFailure = "heartbeat failure"
+
+    /// Whether the node is down without having said goodbye, so that its containers may still run.
+    public var isUnheard: Bool { state == .down && message.hasPrefix(NodeStatus.heartbeatFailure) }
+}
 
 extension Node {
     /// Until when the service leaves its tasks on this down node; nil if it does not wait.
@@ -13,6 +21,34 @@ extension Node {
 }
 
 extension ClusterTables {
+    /// Whether a task keeps running and serving although its node is down, because no other node can replace it. Services
+    /// that say what is to happen on a lost node, and volumes with a copy elsewhere, follow their own rules.
+    public func staysOnLostNode(_ task: ClusterTask) -> Bool {
+        guard task.desiredState == .running, task.status.state == .running,
+            let node = task.nodeID.flatMap({ nodes[$0] }), node.status.isUnheard, node.spec.availability != .drain,
+            let spec = services[task.serviceID]?.spec, spec.disconnect(.replaceAfter) == nil,
+            spec.disconnect(.stopAfter) == nil, node.satisfies(spec.task.placement)
+        else { return false }
+        let slot = VolumeTransfer.Slot(of: task)
+        return !transfers.contains { $0.slots.contains(slot) } && hasVolumes(task)
+    }
+
+    /// Warnings for an update of a service whose clients may come through a node that the managers do not hear.
+    public func warningsOfUnheardNodes(updating service: Service) -> [String] {
+        let hasPorts = service.ports.contains { $0.mode == .ingress }
+        let networks = Set(service.spec.task.networks.map(\.network))
+        return nodes.sorted.filter { node in
+            guard node.status.isUnheard else { return false }
+            return hasPorts || node.attachments.contains { networks.contains($0.network) }
+                || tasks(on: node.id).contains { task in
+                    !task.status.state.isTerminal && task.networks.contains { networks.contains($0.network) }
+                }
+        }.map {
+            "node \($0.hostname) is down: if its machine still runs, its published ports and containers do not reach new "
+                + "tasks of \(service.spec.name) until its swarmd is back"
+        }
+    }
+
     /// Whether the slot's next task needs this task's volumes. It must then run on the same node, and waits for it
     /// however long it is down.
     func hasVolumes(_ task: ClusterTask) -> Bool {

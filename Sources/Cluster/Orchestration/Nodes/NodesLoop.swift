@@ -11,6 +11,8 @@ public struct NodesLoop: ControlLoop {
     private var agenda = Agenda<NodeID>()
     /// For each node, the slots whose task waits for a successor, and since when.
     private var waiting: [NodeID: [TaskSlot: Timestamp]] = [:]
+    /// For each down node, the services with a task that stays there; see ``ClusterTables/staysOnLostNode(_:)``.
+    private var staying: [NodeID: Set<ServiceID>] = [:]
 
     public init() {}
 
@@ -33,6 +35,7 @@ public struct NodesLoop: ControlLoop {
                 orphaning = node.status.since + OrchestrationLimits.orphanDelay
             }
             var isOccupied = false
+            staying[id] = nil
             var departures = node.map {
                 Departures(from: $0, tables, former: waiting[id] ?? [:], isFirstLook: changes == nil, now: now)
             }
@@ -41,6 +44,10 @@ public struct NodesLoop: ControlLoop {
                 if tables.isDrained(task), tables.transfer(moving: task) != nil || tables.takesVolumesAlong(task) {
                     // `VolumesLoop` stops the task, unless the move ends or never begins.
                     agenda.wake(id, at: now + OrchestrationLimits.movingTaskInterval)
+                    continue
+                }
+                if tables.staysOnLostNode(task) {
+                    staying[id, default: []].insert(task.serviceID)
                     continue
                 }
                 if departures?.keep(task, &outlook, &batch, &random) == true { continue }
@@ -72,6 +79,11 @@ public struct NodesLoop: ControlLoop {
             return touched.union(tables.nodesWithTasks)
         }
         for change in changes {
+            // A task's home depends on its slot, on its service, and on the volumes and transfers of all nodes.
+            for (node, services) in staying {
+                if case .task(let task) = change.after ?? change.before, !services.contains(task.serviceID) { continue }
+                touched.insert(node)
+            }
             if !waiting.isEmpty, case .task(let task) = change.after ?? change.before {
                 let slot = TaskSlot(of: task)
                 for (node, slots) in waiting where slots[slot] != nil { touched.insert(node) }
