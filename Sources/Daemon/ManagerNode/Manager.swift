@@ -92,7 +92,10 @@ public final class Manager: Sendable {
         // Entries in the log at startup are past events. The stored commit index may lag, so all of them count as past.
         let past = max(restored.entries.last?.index ?? 0, restored.applied)
         history.begin(behind: past)
-        _ = replica.observe { [history, figures = raft.figures] changes, view in
+        _ = replica.observe { [history, figures = raft.figures, log] changes, view in
+            if view.index > past {
+                for news in changes.lazy.compactMap(Outages.news(of:)) { log.log(level: news.level, "\(news.text)") }
+            }
             if view.index > past { figures.note(changes) }
             history.onApplied(changes, view.roster, through: view.index, at: Clock.wallTime)
             if let failure = view.failure { history.end(failure) }
@@ -264,10 +267,23 @@ public final class Manager: Sendable {
                 throw Failure(
                     .unavailable,
                     "the cluster has no leader at the moment: too few managers can be reached; start the others, or, if they are "
-                        + "lost for good, `swarmctl recover` here")
+                        + "lost for good, `swarmctl recover` here" + (self.missingManagers.map { ". " + $0 } ?? ""))
             }
         }
         try await waitUntilApplied(index, until: deadline)
+    }
+
+    /// Names the voters to which this manager has no link; nil if there is a leader, or no such voter.
+    public var missingManagers: String? {
+        let view = replica.view
+        guard view.status.leader == nil else { return nil }
+        let linked = transport.linked.withLock { $0 }
+        let voters = view.membership.voters.sorted()
+        let missing = voters.filter { $0 != settings.raftID && !linked.contains($0) }.map { member in
+            let name = view.roster.node(ofMember: member)?.hostname ?? "member \(member)"
+            return address(of: member).map { "\(name) at \($0)" } ?? name
+        }
+        return Outages.text(missing: missing, ofVoters: voters.count)
     }
 
     public var isLeader: Bool { replica.view.status.role == .leader }

@@ -14,6 +14,7 @@ public struct ManagerSession: Sendable {
     private let worker: Worker
     private let connections: NodeConnections
     private let marks: SessionMarkBook
+    private let contact: ManagerContact
     private let lineage: @Sendable () -> UInt64?
     private let describe: @Sendable () async throws -> NodeDescription
     private let onAssignments: @Sendable (AssignmentMessage) async -> Void
@@ -27,7 +28,7 @@ public struct ManagerSession: Sendable {
     ///   - onAssignments: receives each message, for its node-level parts: the wanted role and trust.
     ///   - onRefusal: receives the reason when the managers reject the node.
     public init(
-        worker: Worker, connections: NodeConnections, marks: SessionMarkBook, log: Logger,
+        worker: Worker, connections: NodeConnections, marks: SessionMarkBook, contact: ManagerContact, log: Logger,
         lineage: @escaping @Sendable () -> UInt64?,
         describe: @escaping @Sendable () async throws -> NodeDescription,
         onAssignments: @escaping @Sendable (AssignmentMessage) async -> Void,
@@ -36,6 +37,7 @@ public struct ManagerSession: Sendable {
         self.worker = worker
         self.connections = connections
         self.marks = marks
+        self.contact = contact
         self.log = log
         self.lineage = lineage
         self.describe = describe
@@ -88,6 +90,7 @@ public struct ManagerSession: Sendable {
                 }
             }
             await worker.endSession()
+            if let outage = contact.onSessionEnd(managers: managers, now: Clock.now) { log.warning("\(outage)") }
             if search.onEnded(at: address, ending) {
                 try? await Task.sleep(for: rest)
             }
@@ -135,13 +138,14 @@ public struct ManagerSession: Sendable {
         }
         var options = CallOptions.defaults
         options.waitForReady = false
-        try await unlessSilent(silence, address) { [worker, marks, onAssignments, options] in
+        try await unlessSilent(silence, address) { [worker, marks, contact, log, onAssignments, options] in
             try await client.exchange(NodeCalls.session, options: options, writing: write) { messages in
                 for try await message in messages {
                     silence.onMessage()
                     switch message.value {
                     case .assignments(let message):
                         marks.onAnswer()
+                        if let end = contact.onAssignments(now: Clock.now) { log.info("\(end)") }
                         await worker.take(message)
                         await onAssignments(message)
                     case .end(let end):

@@ -25,9 +25,15 @@ struct NodeList: EngineCommand {
     var filter: [String] = []
 
     func run(_ engine: EngineClient) async throws {
-        let nodes = try await engine.get(
-            ["nodes"], try EngineClient.filters(parsing: filter), as: [Docker.Node].self)
-        let swarm = try await engine.get(["info"], as: Docker.Info.self).Swarm
+        let filters = try EngineClient.filters(parsing: filter)
+        async let listed = engine.get(["nodes"], filters, as: [Docker.Node].self)
+        // Without a leader the list waits for an election, whereas `info` soon says which managers are missing.
+        let info = try? await engine.get(["info"], as: Docker.Info.self)
+        if let info, info.Swarm.ControlAvailable, !info.Swarm.Error.isEmpty {
+            for line in info.Warnings + ["Waiting for the managers to elect a leader"] { Console.error(line) }
+        }
+        let nodes = try await listed
+        let swarm = if let info, info.Swarm.Error.isEmpty { info.Swarm } else { try await NodeList.swarm(engine) }
         let isPlain = output.quiet || output.format != nil
         var rows = nodes.map { NodeList.row($0, own: swarm.NodeID, tls: swarm.Cluster?.TLSInfo, forQuiet: isPlain) }
         var disks = NodeDisks()
@@ -43,6 +49,10 @@ struct NodeList: EngineCommand {
             ], rows: rows, needsID: Set(rows.map { $0["Hostname"] }).count < rows.count
         ).print(output)
         if let warning = disks.warning { Console.error("WARNING: \(warning)") }
+    }
+
+    private static func swarm(_ engine: EngineClient) async throws -> Docker.SwarmInfo {
+        try await engine.get(["info"], as: Docker.Info.self).Swarm
     }
 
     /// Shortens the ID, and adds the trouble of the node's disk to its status.

@@ -26,6 +26,8 @@ final class PeerTransport: Sendable {
     private let log: Logger
     /// Nil once the transport is closed.
     private let peers = Mutex<[RaftID: Peer]?>([:])
+    /// The members that have accepted a link for messages, which is still open.
+    let linked = Mutex<Set<RaftID>>([])
 
     /// - Parameters:
     ///   - announcement: sent at the start of each link.
@@ -138,12 +140,15 @@ final class PeerTransport: Sendable {
         let isWelcome = Atomic(false)
         let use = LinkUse(
             next: { outbox.next() },
-            receive: { frame in
-                if frame.field == LinkFrame.Field.welcome { isWelcome.store(true, ordering: .relaxed) }
+            receive: { [self] frame in
+                guard frame.field == LinkFrame.Field.welcome else { return }
+                isWelcome.store(true, ordering: .relaxed)
+                if case .messages = lane { linked.withLock { _ = $0.insert(id) } }
             })
         var pause = ManagerLimits.peerBackoff
         while !Task.isCancelled {
             do {
+                defer { if case .messages = lane { linked.withLock { _ = $0.remove(id) } } }
                 try await connections.link(to: address, announcement.hello(lane), outbox.bell, use)
             } catch {
                 if Task.isCancelled { return }

@@ -9,8 +9,10 @@ import LinuxSystem
 import Logging
 import ManagerNode
 import NIOCore
+import Orchestration
 import Primitives
 import Synchronization
+import WorkerNode
 
 /// The API's view of the cluster.
 struct ClusterAdapter: ClusterPort {
@@ -32,7 +34,22 @@ struct ClusterAdapter: ClusterPort {
             isManager: runtime.manager != nil, error: failure?.description ?? "")
         membership.isExpired = runtime.keeper.isExpired
         membership.warnings = [runtime.credentials.current.rootWarning(at: Clock.wallTime)].compactMap { $0 }
+        if failure == nil { membership.warnings += ClusterAdapter.outages(runtime) }
         return membership
+    }
+
+    /// Warnings about the managers that this node misses, or about the nodes that the managers miss.
+    private static func outages(_ runtime: NodeRuntime) -> [String] {
+        if let outage = runtime.keeper.contact.warning(now: Clock.now) {
+            return [outage + (runtime.manager?.missingManagers.map { ". " + $0 } ?? "")]
+        }
+        var down: [String] = []
+        runtime.manager?.roster.nodes.forEachUnordered { if $0.status.isUnheard { down.append($0.hostname) } }
+        if down.isEmpty { return [] }
+        return [
+            "the managers do not hear from \(down.sorted().joined(separator: ", ")). Tasks whose volumes are there stay, "
+                + "and serve if only swarmd is away; `swarmctl node rm` gives a node up"
+        ]
     }
 
     func knownManagers() async -> [(id: NodeID, address: String)] {

@@ -54,6 +54,7 @@ actor MembershipKeeper {
     /// checks do not change its role then.
     private var session: Task<Void, Never>?
     nonisolated let marks: SessionMarkBook
+    nonisolated let contact = ManagerContact(now: Clock.now)
     var pace = RenewalBackoff()
     /// Admissions that wait for the previous one to be applied.
     private var turns: [CheckedContinuation<Void, Never>] = []
@@ -142,7 +143,7 @@ actor MembershipKeeper {
 
     private func startSession() {
         let session = ManagerSession(
-            worker: worker, connections: connections, marks: marks, log: log,
+            worker: worker, connections: connections, marks: marks, contact: contact, log: log,
             lineage: { [slot, record] in record.lineage(slot) }, describe: describe,
             onAssignments: { [weak self] in await self?.take($0) },
             onRefusal: { [weak self] in await self?.refused($0) })
