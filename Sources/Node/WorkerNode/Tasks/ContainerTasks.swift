@@ -240,7 +240,12 @@ public final class ContainerTasks: Sendable {
     /// Runs a health check; nil if the container has exited.
     func probe(_ task: TaskID, _ check: Healthcheck, timeout: Duration) async -> Docker.Health.Probe? {
         guard let container = container(of: task) else { return nil }
-        return await host.probe(container, check.test, timeout: timeout)
+        let probe = await host.probe(container, check.test, timeout: timeout)
+        // A check runs inside the container, so it also passes for a program that the front door cannot reach.
+        guard probe?.completedExitCode == 0, records[task]?.status.state == .starting, !routedPorts(of: task).isEmpty
+        else { return probe }
+        await awaitListener(of: task, at: [])
+        return container.process.isAlive ? probe : nil
     }
 
     func note(_ probe: Docker.Health.Probe, of task: TaskID, _ monitor: HealthMonitor, hasChanged: Bool) {
@@ -258,6 +263,7 @@ public final class ContainerTasks: Sendable {
     func stop(_ task: TaskID, signal: String, grace: Duration) async throws {
         guard let container = container(of: task) else { return }
         let name = signal.isEmpty ? await imageStopSignal(of: task) : signal
+        await awaitRequests(of: task, in: container, within: grace)
         let rest = await runStopHooks(of: task, in: container, grace: grace)
         try await container.stop(signal: Signal.number(name) ?? Signal.terminate, grace: rest)
     }
@@ -508,6 +514,16 @@ extension ContainerTasks {
     /// Runs a readiness probe: nil if the task is ready, otherwise the reason.
     func fault(of task: TaskID, _ readiness: Readiness) async -> String? {
         guard let container = container(of: task) else { return "there is no container of it here" }
+        if let fault = await fault(of: task, in: container, readiness) { return fault }
+        // A probe runs inside the container, so it also passes for a program that the front door cannot reach.
+        let routed = routedPorts(of: task)
+        guard !routed.isEmpty, records[task]?.status.container?.isReady != true,
+            let open = try? await container.listeningPorts(at: clientAddresses(of: task))
+        else { return nil }
+        return routed.subtracting(open).min().map { "the front door cannot reach port \($0): listen at 0.0.0.0:\($0)" }
+    }
+
+    private func fault(of task: TaskID, in container: Container, _ readiness: Readiness) async -> String? {
         do {
             try await container.awaitUnpaused()
             switch readiness.probe {
@@ -527,25 +543,6 @@ extension ContainerTasks {
         } catch let failure as Failure { return failure.message } catch { return "\(error)" }
     }
 
-    /// Returns when the task's program listens on these TCP ports, exits, or times out.
-    func awaitListener(of task: TaskID, at ports: [UInt16]) async {
-        guard let container = container(of: task) else { return }
-        let hasRoutes = records[task]?.task.spec.httpPorts.isEmpty == false
-        var deadline = Clock.now + (hasRoutes ? WorkerLimits.routeListenTime : WorkerLimits.listenTime)
-        var pause = WorkerLimits.firstListenerPollInterval
-        var isPartlyOpen = false
-        while Clock.now < deadline, let open = try? container.listeningPorts() {
-            let missing = ports.filter { !open.contains($0) }
-            if missing.isEmpty { return }
-            if missing.count < ports.count, !isPartlyOpen {
-                isPartlyOpen = true
-                deadline = min(deadline, Clock.now + WorkerLimits.furtherListenTime)
-            }
-            do { try await Task.sleep(for: pause) } catch { return }
-            pause = min(pause * 2, WorkerLimits.maxListenerPollInterval)
-        }
-    }
-
     private func addresses(of task: TaskID) -> [IPv4Address] { records[task]?.task.networks.map(\.address) ?? [] }
 
     /// Enables or disables forwarding from this node's ports to the task.
@@ -553,5 +550,61 @@ extension ContainerTasks {
         do {
             try await network.admit(task, isReady)
         } catch { log.error("ports of this node that lead to task \(task): \(error)") }
+    }
+}
+
+/// The beginning and the end of a task's service to its clients.
+extension ContainerTasks {
+    /// Returns when the task's program listens on these TCP ports and those of its routes, exits, or times out.
+    func awaitListener(of task: TaskID, at ports: [UInt16]) async {
+        guard let container = container(of: task), let record = records[task] else { return }
+        let wait = ListenerWait(record.task, routed: routedPorts(of: task), ports: ports)
+        let start = Clock.now
+        var pause = WorkerLimits.firstListenerPollInterval
+        while let reachable = try? await container.listeningPorts(at: clientAddresses(of: task)) {
+            let time = Clock.now - start
+            var local: Set<UInt16> = []
+            if time >= WorkerLimits.listenTime, wait.routed.isEmpty {
+                local = (try? await container.listeningPorts(at: [IPv4Address(127, 0, 0, 1)])) ?? []
+            }
+            if wait.isOver(reachable: reachable, local: local, after: time) { return }
+            do { try await Task.sleep(for: pause) } catch { return }
+            pause = min(pause * 2, WorkerLimits.maxListenerPollInterval)
+        }
+    }
+
+    /// Returns when the front door has no request under way at a task that the managers have withdrawn. Entry nodes
+    /// close their idle connections to such a task, so each one that is left carries a request.
+    private func awaitRequests(of task: TaskID, in container: Container, within limit: Duration) async {
+        let ports = routedPorts(of: task)
+        guard !ports.isEmpty, let record = records[task], record.task.desiredState > .running || record.isForgotten,
+            record.status.state == .running, record.status.container?.health != .unhealthy,
+            let addresses = ingress(of: task)?.network.allocation?.nodeAddresses
+        else { return }
+        let (nodes, deadline) = (Set(addresses.values), Clock.now + limit)
+        var pause = WorkerLimits.firstListenerPollInterval
+        while Clock.now < deadline, let sockets = try? container.sockets(),
+            sockets.contains(where: { ports.contains($0.port) && $0.isOpen(to: nodes) })
+        {
+            do { try await Task.sleep(for: pause) } catch { return }
+            pause = min(pause * 2, WorkerLimits.maxRequestPollInterval)
+        }
+    }
+
+    private func routedPorts(of task: TaskID) -> Set<UInt16> {
+        records[task].map { Set($0.task.httpPorts(in: $0.status.container).values) } ?? []
+    }
+
+    private func ingress(of task: TaskID) -> (network: Network, address: IPv4Address)? {
+        for attachment in records[task]?.task.networks ?? [] {
+            guard let network = networks.withLock({ $0[attachment.network] }), network.spec.isIngress else { continue }
+            return (network, attachment.address)
+        }
+        return nil
+    }
+
+    /// The front door and published ports lead to a task's address in the ingress network, if it has one.
+    private func clientAddresses(of task: TaskID) -> [IPv4Address] {
+        ingress(of: task).map { [$0.address] } ?? addresses(of: task)
     }
 }
