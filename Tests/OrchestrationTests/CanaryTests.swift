@@ -190,4 +190,22 @@ import Testing
         #expect(door.refusal { $0.labels[SlotHomes.label] = "true" }.contains("both would write to its volume"))
         #expect(door.refusal { $0.task.httpPorts = [] }.contains("give the service a host name"))
     }
+
+    @Test(arguments: [1, 2] as [UInt64]) func aCanaryWithFewErrorsNeedsMoreAnswers(errors: UInt64) throws {
+        var door = try trial()
+        try door.pass(seconds: 10)
+        try door.pass(
+            seconds: 2, ServiceTraffic(name: "web", canary: RequestCounts(requests: errors, errors: errors)), nodes: 1)
+        try door.pass(seconds: 100)
+        #expect(door.images == ["v1", "v1", "v1", "v2?"])
+        #expect(try door.service.update?.message.contains("until enough of them have succeeded") == true)
+        try door.pass(seconds: 60, traffic())
+        #expect(door.images == ["v2", "v2", "v2"])
+    }
+
+    @Test(arguments: [0, 1] as [UInt64]) func aCanaryWithoutAnswersPassesOnlyInAnIdleService(open: UInt64) throws {
+        var door = try trial()
+        try door.pass(seconds: 100, ServiceTraffic(name: "web", open: open))
+        #expect(door.images.contains("v1") == (open > 0))
+    }
 }

@@ -19,6 +19,8 @@ struct CanaryTrial: Hashable, Sendable {
     var shownAt = Timestamp.zero
     private var stable = RequestCounts.blank
     private var canary = RequestCounts.blank
+    /// Whether any task has had a request, finished or not.
+    private var isInUse = false
 
     init(version: UInt64) { self.version = version }
 
@@ -26,9 +28,11 @@ struct CanaryTrial: Hashable, Sendable {
         guard since != nil else { return }
         stable.add(traffic.stable)
         canary.add(traffic.canary)
+        isInUse = isInUse || traffic.open > 0 || stable.requests > 0
     }
 
-    /// Errors end the trial at once. Response times count only at its end, since new tasks are slow at first.
+    /// Errors end the trial at once. Response times count only at its end, since new tasks are slow at first. The
+    /// trial outlasts its time until the canary's answers are within the allowance, unless the service is idle.
     func verdict(_ rule: CanaryRule, now: Timestamp) -> Verdict {
         let allowed = min(1, stable.errorShare + rule.maxErrors)
         let expected = allowed * Double(canary.requests)
@@ -37,9 +41,11 @@ struct CanaryTrial: Hashable, Sendable {
             return .takeBack("its errors (\(figures))")
         }
         guard let since, let time = rule.promoteAfter, since + time <= now else { return .undecided }
-        // A canary that hangs shows no error until its clients give up.
-        let due = Double(stable.requests) * Double(rule.percent) / Double(100 - rule.percent)
-        if canary.requests == 0, due >= OrchestrationLimits.canaryMissingAnswers { return .undecided }
+        // Too few errors to take it back are no proof that it works. One that hangs shows none until its clients give up.
+        let hasWorked = canary.errors < canary.requests || rule.maxErrors >= 1
+        guard canary.requests == 0 ? !isInUse : hasWorked && Double(canary.errors) <= expected else {
+            return .undecided
+        }
         let isSlow =
             min(stable.requests, canary.requests) >= OrchestrationLimits.canaryRequests
             && canary.latency

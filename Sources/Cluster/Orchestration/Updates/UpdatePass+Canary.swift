@@ -98,9 +98,13 @@ extension UpdatePass {
         guard trial.isObserved else {
             return write(.updating, "canary: waiting for the entry nodes' figures", isCanary: true)
         }
+        let promotion = "`swarmctl service promote \(service.spec.name)`"
         let end =
-            rule.promoteAfter.map { "for \(max(0, (since + $0 - now).wholeMilliseconds + 999) / 1000) s more" }
-            ?? "until `swarmctl service promote \(service.spec.name)`"
+            switch rule.promoteAfter.map({ (since + $0 - now).wholeMilliseconds }) {
+            case nil: "until \(promotion)"
+            case let left? where left > 0: "for \((left + 999) / 1000) s more"
+            default: "until enough of them have succeeded, or \(promotion)"
+            }
         write(.updating, "canary: \(rule.percent)% of the requests \(end) (\(trial.figures))", isCanary: true)
     }
 }
