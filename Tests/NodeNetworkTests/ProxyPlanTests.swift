@@ -94,4 +94,20 @@ import Testing
             ])
         #expect(tidying == ["del server web.1/10.0.1.9:80"])
     }
+
+    @Test func idleConnectionsToDisabledServersAreClosed() throws {
+        func sweep(_ rows: String) throws -> [String]? {
+            let table = "# pxname,svname,status,scur,idle_conn_cur,safe_conn_cur\nweb.1,a,no check,1,1,1\n" + rows
+            return ProxyCommands.sweep(try #require(ProxyStatistics(table)))
+        }
+        #expect(try sweep("web.1,b,MAINT,0,0,0") == nil)
+        #expect(try sweep("web.1,b,MAINT,1,0,0") == [])
+        #expect(
+            try sweep("web.1,b,MAINT,0,0,2") == ["set server web.1/b state drain", "set server web.1/b state maint"])
+    }
+
+    @Test func refusedRequestsDoNotUseUpARate() throws {
+        let text = ProxyConfiguration(try .sample(["swarm.http.rate": "20/m"]), name: "").text()
+        #expect(text.contains("429 if { sc_gpc0_rate(0) ge 20 }\n    http-request sc-inc-gpc0(0)\n"))
+    }
 }

@@ -81,4 +81,16 @@ import Testing
         let later = [Duration.seconds(1), DoorTraffic.interval].map { begins(after: $0, held: 6) }
         #expect(later == [false, true])
     }
+
+    @Test mutating func failedCallsOfGRPCAreErrors() throws {
+        let plan = try ProxyPlan.sample(["swarm.canary": "10%"], canaries: [3: 3], isMeasured: true)
+        var traffic: DoorTraffic?
+        for (calls, failed) in [(10, 1), (20, 5)] {
+            var statistics = try #require(ProxyStatistics("# pxname,svname,stot,req_tot\n\(new),\(calls),\(calls)"))
+            statistics.readFailedCalls(
+                "# table: failed-calls\n0x55: key=web.1.canary/10.0.1.3:80 use=0 gpc0=\(failed)\n")
+            traffic = meter.take([1: statistics], held: nil, plan, now: now)
+        }
+        #expect(traffic?.services.first?.canary == RequestCounts(requests: 10, errors: 4))
+    }
 }

@@ -6,6 +6,7 @@ enum ProxyCommands {
     static let showNodes = "show acl \(ProxyConfiguration.nodesFile)"
     static let showBackends = "show stat -1 2 -1"
     static let showServerCounters = "show stat -1 4 -1"
+    static let showFailedCalls = "show table \(ProxyConfiguration.failedCallsTable)"
     static let showHold = "show stat \(ProxyConfiguration.holdServer) 1 -1"
 
     /// New servers come first, so that no backend is empty in between. A disabled server gets no more requests. A later
@@ -35,6 +36,19 @@ enum ProxyCommands {
         }
         needed += isEnabled.filter(\.value).keys.sorted().map { "disable server \($0)" }
         return (needed, isEnabled.keys.filter(retired.contains).sorted().map { "del server \($0)" })
+    }
+
+    /// Closes the idle connections to disabled servers, because a task is stopped only once it has no connections.
+    /// HAProxy closes them when a server enters maintenance, but keeps those whose request ends later. A server gets no
+    /// requests in either of the two states.
+    ///
+    /// - Parameter servers: the answer to ``showServerCounters``.
+    /// - Returns: nil if no disabled server has a connection left.
+    static func sweep(_ servers: ProxyStatistics) -> [String]? {
+        let disabled = servers.rows.filter(\.isDisabled)
+        let idle = disabled.filter { $0["idle_conn_cur"] > 0 || $0["safe_conn_cur"] > 0 }
+        guard !idle.isEmpty || disabled.contains(where: { $0["scur"] > 0 }) else { return nil }
+        return idle.flatMap { row in ["drain", "maint"].map { "set server \(row.proxy)/\(row.server) state \($0)" } }
     }
 
     /// - Parameter list: the answer to ``showNodes``.

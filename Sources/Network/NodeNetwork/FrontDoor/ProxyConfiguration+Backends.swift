@@ -65,6 +65,29 @@ extension ProxyConfiguration {
         if rule.percent > 0 { add("\(choice) \(share)") }
     }
 
+    /// The table that counts failed gRPC calls by `BACKEND/SERVER`. Their HTTP status is 200.
+    static let failedCallsTable = "failed-calls"
+
+    mutating func addFailedCalls() {
+        guard plan.routes.contains(where: { $0.canary != nil }) else { return }
+        section("backend \(Self.failedCallsTable)")
+        add(
+            "stick-table type string len \(ProxyLimits.serverKeyBytes) size \(ProxyLimits.failingServers) "
+                + "expire \(ProxyLimits.failedCallSeconds)s store gpc0")
+    }
+
+    /// Counts the codes that blame the server: UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE and
+    /// DATA_LOSS. Rules cannot read trailers, so they see only calls that fail before their first message.
+    private mutating func countFailedCalls() {
+        let hasFailed = "{ var(txn.failed) -m found }"
+        add(
+            """
+            http-response set-var(txn.failed) srv_name if { status 200 } { res.hdr_val(grpc-status) 2 4 12 13 14 15 }
+            http-response track-sc1 be_name,concat(/,txn.failed) table \(Self.failedCallsTable) if \(hasFailed)
+            http-response sc-inc-gpc0(1) if \(hasFailed)
+            """)
+    }
+
     mutating func addBackends(of route: ProxyPlan.Route) {
         let settings = route.settings
         if let file = route.users, userLists[file] == nil {
@@ -81,7 +104,7 @@ extension ProxyConfiguration {
         if let rate = settings.rate {
             add(
                 "stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s "
-                    + "store http_req_rate(\(rate.seconds)s)")
+                    + "store gpc0_rate(\(rate.seconds)s)")
         }
         addRules(of: route)
         lines.append(.servers(route.backend))
@@ -101,6 +124,7 @@ extension ProxyConfiguration {
         let settings = route.settings
         addGuards(of: route)
         addUpgradeRules(of: route)
+        if route.canary != nil { countFailedCalls() }
         let prefix = settings.path.replacing(".", with: "[.]")
         // A task that does not decode paths reads any other spelling of the prefix as a path of the route above.
         if settings.stripsPath || belowGuards.contains(route.backend) {
@@ -108,7 +132,7 @@ extension ProxyConfiguration {
         }
         if settings.stripsPath {
             add("http-request replace-path '^\(prefix)/*(.*)' '/\\1'")
-            add("http-request set-header x-forwarded-prefix \(settings.path)")
+            add("http-request set-header x-forwarded-prefix %[req.fhdr(x-forwarded-prefix),rtrim(/)]\(settings.path)")
         }
         for (action, headers) in [
             ("http-request", settings.requestHeaders), ("http-response", settings.responseHeaders),
@@ -123,11 +147,11 @@ extension ProxyConfiguration {
     private mutating func addGuards(of route: ProxyPlan.Route) {
         if let rate = route.settings.rate {
             // An IPv6 client usually has a whole /64.
-            add(
-                """
-                http-request track-sc0 var(txn.client),ipmask(32,64) table \(route.backend)
-                http-request deny deny_status 429 if { sc_http_req_rate(0) gt \(rate.requests) }
-                """)
+            add("http-request track-sc0 var(txn.client),ipmask(32,64) table \(route.backend)")
+            // Only admitted requests count. HAProxy keeps a count of 1 for a second period, so that one is doubled.
+            let weight: UInt32 = rate.requests == 1 ? 2 : 1
+            add("http-request deny deny_status 429 if { sc_gpc0_rate(0) ge \(rate.requests * weight) }")
+            for _ in 0..<weight { add("http-request sc-inc-gpc0(0)") }
         }
         if let list = route.users.flatMap({ userLists[$0] }) {
             add("http-request auth realm login unless { http_auth(\(list)) }")

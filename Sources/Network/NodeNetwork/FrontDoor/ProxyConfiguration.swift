@@ -41,6 +41,7 @@ struct ProxyConfiguration: Sendable {
         }
         addFrontend()
         addHoldFrontend()
+        addFailedCalls()
         for route in plan.routes { addBackends(of: route) }
     }
 
@@ -91,6 +92,7 @@ struct ProxyConfiguration: Sendable {
             fd-hard-limit \(ProxyLimits.descriptors)
             mworker-max-reloads \(ProxyLimits.reloadsOfOldWorker)
             tune.bufsize \(ProxyLimits.bufferBytes)
+            tune.h2.initial-window-size \(ProxyLimits.streamWindowBytes)
             tune.maxrewrite \(ProxyLimits.rewriteBytes)
             ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets
             ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
@@ -188,8 +190,13 @@ extension ProxyConfiguration {
             http-request set-var(txn.client) src
             http-request set-var(txn.scheme) ssl_fc,iif(https,http)
             """)
+        var (unlessTrusted, unlessNamed) = ("", "")
         if !plan.door.settings.trustedProxies.isEmpty {
             let trusted = trusted()
+            unlessTrusted = " unless { src \(trusted) }"
+            unlessNamed = " unless { req.fhdr(x-forwarded-host) -m found }"
+            // A proxy that replaces its client's headers does not know these spellings of them.
+            add("http-request del-header ^x(_forwarded[-_]|-forwarded.*_|[-_]real[-_]ip) -m reg")
             add(
                 "http-request set-var(txn.scheme) str(https) "
                     + "if { src \(trusted) } { req.hdr(x-forwarded-proto) -i https }")
@@ -201,12 +208,12 @@ extension ProxyConfiguration {
         }
         add(
             """
-            http-request del-header forwarded
-            http-request del-header ^x[-_](forwarded[-_]|real[-_]ip) -m reg
+            http-request del-header forwarded\(unlessTrusted)
+            http-request del-header ^x[-_](forwarded[-_]|real[-_]ip) -m reg\(unlessTrusted)
             http-request set-header x-forwarded-for %[var(txn.client)]
             http-request set-header x-real-ip %[var(txn.client)]
             http-request set-header x-forwarded-proto %[var(txn.scheme)]
-            http-request set-header x-forwarded-host %[req.fhdr(host)]
+            http-request set-header x-forwarded-host %[req.fhdr(host)]\(unlessNamed)
             """)
     }
 
@@ -272,11 +279,11 @@ extension ProxyConfiguration {
         }
         let isPlain = "{ var(txn.scheme) -m str http }"
         let isSecured = isAmong("secured.list", plan.certificates.filter { $0.value != nil }.keys)
-        let isWaiting = isAmong("waiting.list", plan.certificates.filter { $0.value == nil }.keys)
+        let isWaiting = isAmong("waiting.list", plan.waitingHosts)
         let notice = literal("This host is waiting for its certificate.\n")
         add(
             """
-            http-request redirect scheme https code 308 if \(isPlain) \(isSecured)
+            http-request redirect prefix https://%[req.fhdr(host),field(1,:)] code 308 if \(isPlain) \(isSecured)
             http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)
             """)
     }

@@ -16,6 +16,8 @@ final class ProxyControl: Sendable {
         var refusedCertificates: [String: String] = [:]
         /// The last configuration that HAProxy has refused, which is not checked again.
         var refusal: (name: String, failure: Failure)?
+        /// Whether ``sweep()`` is running.
+        var isSweeping = false
     }
 
     private let process: ProxyProcess
@@ -56,7 +58,30 @@ final class ProxyControl: Sendable {
                 followed.withLock { $0 = latest }
                 let before = current.withLock { exchange(&$0, with: status) }
                 if status.fault != before.fault, !status.fault.isEmpty { report("front door: \(status.fault)") }
+                if entryPlan != nil, !exchange(&work.isSweeping, with: true) { Task { await self.sweep() } }
             }
+        }
+    }
+
+    /// Closes the connections to disabled servers as their requests end, until none is left.
+    private func sweep() async {
+        var goesOn = true
+        while goesOn {
+            try? await Task.sleep(for: .milliseconds(ProxyLimits.sweepMilliseconds))
+            goesOn = await read { [self] _ in sweepOnce() } ?? true
+        }
+    }
+
+    /// Holds the lock, so that no server is enabled between the question and the commands.
+    private func sweepOnce() -> Bool {
+        work.withLock { work in
+            let commands = process.statistics(ProxyCommands.showServerCounters).flatMap { ProxyCommands.sweep($0) }
+            if let commands, !commands.isEmpty {
+                _ = try? process.ask(commands)
+                process.clearLog()
+            }
+            work.isSweeping = commands != nil
+            return work.isSweeping
         }
     }
 
@@ -103,6 +128,7 @@ final class ProxyControl: Sendable {
                 return .off
             }
             try apply(&plan, &work)
+            if !process.hasKeeper { plan.faults.append(ProxyControl.keeperFault) }
             return DoorStatus(isServing: true, fault: plan.faults.joined(separator: "; "))
         } catch {
             let isServing = process.runningName != nil
@@ -191,6 +217,10 @@ final class ProxyControl: Sendable {
         }
         return refused
     }
+
+    private static let keeperFault =
+        "\(ProxyKeeper.name) has ended, so only swarmd restarts the proxy after a crash, within 10 s: to have both "
+        + "replaced, end haproxy on that node, which closes its connections"
 
     private static let namePrefix = "files-"
 

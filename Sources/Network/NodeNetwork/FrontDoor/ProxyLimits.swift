@@ -3,6 +3,8 @@ enum ProxyLimits {
     /// A request's or response's head must fit into the buffer, less the room for the headers that are added.
     static let bufferBytes = 32 << 10
     static let rewriteBytes = 4 << 10
+    /// The bytes of an HTTP/2 upload that may be in flight, which is all that moves in one round trip.
+    static let streamWindowBytes = 1 << 20
     /// Allows about 50,000 connections, each with two descriptors.
     static let descriptors = 100_000
     /// Connections that wait while the proxy restarts; the kernel lowers it to `net.core.somaxconn`.
@@ -22,6 +24,8 @@ enum ProxyLimits {
     static let keepAliveSeconds = 75
     /// The time in which half of the idle connections to a task are closed.
     static let poolPurgeSeconds = 5
+    /// The interval at which swarmd closes the idle connections to disabled servers, while they have any.
+    static let sweepMilliseconds = 250
     static let clientSilenceSeconds = 300
     /// The time for a client to close a connection that the other side has closed.
     static let closingSeconds = 30
@@ -44,6 +48,10 @@ enum ProxyLimits {
     static let trustedHops = 3
     /// The clients whose rate a route remembers.
     static let ratedClients = 100_000
+    /// The servers whose failed gRPC calls are counted, the length of `BACKEND/SERVER`, and how long a count is kept.
+    static let failingServers = 10_000
+    static let serverKeyBytes = 128
+    static let failedCallSeconds = 3600
 
     /// The interval at which swarmd looks for requests to sleeping services.
     static let wakePollMilliseconds = 50

@@ -88,6 +88,14 @@ struct ProxyPlan: Hashable, Sendable {
         }
     }
 
+    /// The hosts that refuse requests because they lack a certificate. A private name without a login keeps its plain
+    /// HTTP instead, since the authority may never certify it.
+    var waitingHosts: [HostName] {
+        let withLogin = Set(routes.filter { $0.settings.auth != nil }.flatMap(\.settings.hosts))
+        let missing = certificates.filter { $0.value == nil }.keys
+        return missing.filter { !$0.isPrivate || !challengedHosts.contains($0) || withLogin.contains($0) }.sorted()
+    }
+
     /// The reachable ones, or all if there is none: this node may be the one that is cut off.
     private static func preferring<Element>(_ all: [Element], _ isReachable: (Element) -> Bool) -> [Element] {
         all.contains(where: isReachable) ? all.filter(isReachable) : all

@@ -32,15 +32,19 @@ struct ProxyProcess: Sendable {
         var found: [Int32: ProxyStatistics] = [:]
         for worker in processes("worker") {
             guard let answer = try? send("@!\(worker) \(ProxyCommands.showServerCounters)"),
-                let statistics = ProxyStatistics(answer)
+                var statistics = ProxyStatistics(answer),
+                let table = try? send("@!\(worker) \(ProxyCommands.showFailedCalls)")
             else { return nil }
+            statistics.readFailedCalls(table)
             found[worker] = statistics
         }
         return found.isEmpty ? nil : found
     }
 
+    var hasKeeper: Bool { keeper?.isAlive == true }
+
     /// A proxy that has lost its keeper is left running.
-    var isStarted: Bool { keeper?.isAlive == true || master != nil }
+    var isStarted: Bool { hasKeeper || master != nil }
 
     /// The name of the configuration that serves new connections; nil if no worker answers.
     var runningName: String? {

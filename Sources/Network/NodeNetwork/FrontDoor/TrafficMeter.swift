@@ -19,6 +19,8 @@ struct TrafficMeter: Sendable {
     }
 
     private var readings: [Key: Reading] = [:]
+    /// Each worker's ``ProxyStatistics/failedCalls``, which outlast a server's deletion.
+    private var failedCalls: [Int32: [String: UInt64]] = [:]
     private var readAt: Instant?
     private var triedAt: Instant?
     /// The hold frontend's count of requests just before the last report.
@@ -42,6 +44,7 @@ struct TrafficMeter: Sendable {
         _ workers: [Int32: ProxyStatistics], held: UInt64?, _ plan: ProxyPlan, now: Instant
     ) -> DoorTraffic? {
         let earlier = exchange(&readings, with: [:])
+        let earlierCalls = exchange(&failedCalls, with: workers.mapValues(\.failedCalls))
         var routes: [String: ProxyPlan.Route] = [:]
         for route in plan.routes where plan.measured.contains(route.service) {
             for backend in [route.backend, route.canaryBackend] { routes[backend] = route }
@@ -60,6 +63,10 @@ struct TrafficMeter: Sendable {
                 guard let route = routes[key.backend] else { continue }
                 let isHold = key.server == ProxyConfiguration.holdServer
                 var counts = isHold ? .blank : row.counts(since: before?.row, unanswered: reading.unanswered - known)
+                let name = "\(key.backend)/\(key.server)"
+                let failed = statistics.failedCalls[name] ?? 0
+                counts.errors = min(
+                    counts.requests, counts.errors + failed - min(failed, earlierCalls[worker]?[name] ?? 0))
                 guard counts.requests > 0 || row["scur"] > 0 || row.growth(of: "stot", since: before?.row) > 0 else {
                     continue
                 }
