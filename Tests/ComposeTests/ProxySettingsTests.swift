@@ -62,6 +62,14 @@ import Testing
         }
     }
 
+    @Test func whiteSpaceInAPathIsNotDropped() throws {
+        try expectRefusal(traefik([], rule: "Host(`a.test`) && PathPrefix(`/a b`)"), "is not a path prefix")
+    }
+
+    @Test func aHostThatIsNamedTwiceIsRefused() {
+        #expect(fault(webFile("x-http: [a.test, A.test]")).contains("a.test is already served by this service"))
+    }
+
     @Test func aLoginBecomesASecret() throws {
         let plan = try traefik(["routers.a.middlewares=m", Self.login, "middlewares.m.basicauth.removeheader=true"])
         let (route, secret) = (try #require(try routes(plan).first), try #require(plan.secrets.first))

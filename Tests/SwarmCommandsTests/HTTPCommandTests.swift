@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterModel
+import Compose
 import DockerSchema
 import Testing
 
@@ -62,5 +63,21 @@ import Testing
         let web = spec("web", ["swarm.http": "a.test", "swarm.http.certificate": "new"])
         api.yieldRoutes(to: web)
         #expect(api.httpClaims.map(\.description) == ["a.test/api"] && web.httpConflict(with: api) == nil)
+    }
+
+    @Test(arguments: [("true", true), ("false", false), ("", false)])
+    func aLabelThatIsNotUnderstoodTakesNoHostAway(enable: String, isRefused: Bool) throws {
+        let text = """
+            x-http: traefik
+            services:
+              web:
+                image: web
+                labels: [traefik.enable=\(enable), traefik.http.routers.a.rule=Host(`a.test`), traefik.http.routers.a.x=1]
+            """
+        let loader = ComposeLoader(stack: "s", environment: [:], folder: "/", readFile: { _ in [] })
+        let plan = try loader.load([ComposeFile(name: "compose.yml", bytes: Array(text.utf8))])
+        let loss = StackDeployment.loss(by: plan, [spec("s_web", ["swarm.http": "a.test"])])
+        #expect((loss != nil) == isRefused)
+        #expect(StackDeployment.loss(by: plan, []) == nil)
     }
 }

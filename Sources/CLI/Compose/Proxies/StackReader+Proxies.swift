@@ -32,11 +32,11 @@ extension StackReader {
             let (path, place) = (candidate.field.path, candidate.field.keyPlace)
             let ofHosts = candidate.hosts.sorted().lazy.compactMap { Self.refusal(of: $0, byHost[$0]?.map(\.1) ?? []) }
             if let refusal = candidate.refusal ?? ofHosts.first {
-                diagnostics.warn("\(path) is not published: \(refusal); write x-http for it", at: place)
+                diagnostics.warn("\(path)\(StackPlan.notPublished)\(refusal); write x-http for it", at: place)
                 continue
             }
             if let refusal = Self.refusal(of: candidate, byRoutersOf: candidates) {
-                diagnostics.warn("\(path) is not published: \(refusal)", at: place)
+                diagnostics.warn("\(path)\(StackPlan.notPublished)\(refusal)", at: place)
                 continue
             }
             for note in candidate.translation.notes { diagnostics.warn("\(path): \(note)", at: place) }
@@ -99,5 +99,18 @@ extension StackReader {
         // Traefik chooses among paths differently: `/admin` also matches `/admin.php`, and the longest rule wins.
         let routes = sharers.flatMap(\.translation.routes).filter { $0.hosts.contains(host) }
         return Set(routes.map(\.route.users)).count > 1 ? "a login guards only a part of \(host)" : nil
+    }
+}
+
+extension StackPlan {
+    fileprivate static let notPublished = " is not published: "
+
+    /// The warning that a service has no routes although its settings for another proxy ask for them; nil if there is
+    /// none.
+    public func refusedRoutes(of service: ServicePlan) -> String? {
+        let prefix = "services.\(service.key)\(StackPlan.notPublished)"
+        return warnings.map(\.message).first {
+            $0.hasPrefix(prefix) && !$0.hasPrefix(prefix + TraefikLabels.notEnabled)
+        }
     }
 }

@@ -17,6 +17,7 @@ struct TraefikLabels: ProxySettings {
     private var tcpRouters: [String: [String: String]] = [:]
     private var unknownLabels: [String] = []
 
+    static let notEnabled = "traefik.enable is not true"
     private static let plainEntrypoints: Set<String> = ["web", "http"]
     private static let secureEntrypoints: Set<String> = ["websecure", "web-secure", "https"]
     /// The lowest priority of a router that is translated: by default, it is the length of the rule.
@@ -91,7 +92,7 @@ struct TraefikLabels: ProxySettings {
     }
 
     func translate() throws(Failure) -> ProxyTranslation {
-        guard isEnabled else { throw Self.refusal("traefik.enable is not true") }
+        guard isEnabled else { throw Self.refusal(Self.notEnabled) }
         if let name = unknownLabels.min() { throw Self.refusal("traefik.\(name) is not understood") }
         var translation = ProxyTranslation()
         for (name, router) in routers.sorted(by: { $0.key < $1.key }) where !isReplacedByRedirect(router) {
@@ -125,7 +126,7 @@ struct TraefikLabels: ProxySettings {
     }
 
     private func matches(of router: [String: String], named name: String) throws(Failure) -> [Match] {
-        var rule = Rule(rest: (router["rule"] ?? "").filter { !$0.isWhitespace }[...])
+        var rule = Rule(router["rule"] ?? "")
         guard rule.rest.count <= ComposeLimits.traefikRuleCharacters, let matches = rule.alternatives(),
             rule.rest.isEmpty, matches.allSatisfy({ $0.host != nil })
         else {
@@ -196,10 +197,24 @@ struct TraefikLabels: ProxySettings {
         return target
     }
 
-    /// Parses a rule without white space. Its methods return nil for what they do not understand.
+    /// Parses a rule. Its methods return nil for what they do not understand.
     private struct Rule {
         var rest: Substring
         var depth = 0
+
+        /// Removes the white space outside of quotes.
+        init(_ text: String) {
+            var quote: Character?
+            let kept: String = text.filter { character in
+                if character == quote {
+                    quote = nil
+                } else if quote == nil, "`\"".contains(character) {
+                    quote = character
+                }
+                return quote != nil || !character.isWhitespace
+            }
+            rest = kept[...]
+        }
 
         mutating func alternatives() -> [Match]? {
             var all: [Match] = []
@@ -240,7 +255,7 @@ struct TraefikLabels: ProxySettings {
                 guard let quote = rest.popFirst(), "`\"".contains(quote) else { return nil }
                 let text = String(rest.prefix { $0 != quote })
                 guard take(text + String(quote)) else { return nil }
-                matches.append(isHost ? Match(host: text.lowercased()) : Match(path: text))
+                matches.append(isHost ? Match(host: text.lowercased().filter { !$0.isWhitespace }) : Match(path: text))
             } while take(",")
             return take(")") ? matches : nil
         }

@@ -32,6 +32,11 @@ extension ServiceReader {
                 throw http.error("has \(routes.count) routes, more than the limit of \(ModelLimits.routesPerService)")
             }
             for (index, route) in routes.enumerated() { try readRoute(route, number: index + 1) }
+            let claims = ((try? HTTPRoute.all(in: spec.labels)) ?? []).flatMap(\.claims)
+            for (index, claim) in claims.enumerated() {
+                let conflicts = claims[..<index].compactMap { claim.conflict(with: $0, of: "this service") }
+                if let conflict = conflicts.first { throw ComposeError("\(http.path): \(conflict)", at: http.place) }
+            }
         }
         spec.deriveHTTPPorts()
     }
