@@ -83,4 +83,11 @@ import Testing
             try ZoneResponse([0, 7, 0x80, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0xc0, 12, 0, 6, 0, 1])
         }
     }
+
+    @Test func aHookGetsTheTargetOfAnAlias() async {
+        for (name, expected) in [("own", "own.proofs.test"), ("apps", "_acme-challenge.apps.lab.test")] {
+            let target = await ZoneServer.target(of: "_acme-challenge.\(name).lab.test") { try answer(for: $0) }
+            #expect(target == expected)
+        }
+    }
 }

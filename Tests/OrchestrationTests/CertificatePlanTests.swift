@@ -167,4 +167,38 @@ extension World {
         #expect(world.certificatePlan().starts.isEmpty && world.certificatePlan().faults.count == 1)
         #expect(world.certificatePlan(after: 3 * 3600).starts.count == 1)
     }
+
+    @Test func aWildcardServesItsSubdomainsUnlessItFails() throws {
+        let (host, wildcard) = (try HostName("a.example.com"), try HostName("*.example.com"))
+        var world = try World(hosts: ["*.example.com", "a.example.com"])
+        #expect(world.tables.certifiedHosts == [wildcard, host])
+        try world.setACME { $0.dnsHook = "/hook" }
+        #expect(world.tables.certifiedHosts == [wildcard])
+        var failed = world
+        try failed.attempt("*.example.com")
+        #expect(failed.certificatePlan().starts == [host])
+        try world.attempt("*.example.com", days: 90)
+        #expect(world.certificatePlan().starts.isEmpty)
+        #expect(world.tables.servedCertificate(of: host)?.host == "*.example.com")
+        #expect(world.tables.servedCertificate(of: try HostName("b.a.example.com")) == nil)
+    }
+
+    @Test(arguments: [false, true]) func aUserCanRenewACertificate(drops: Bool) throws {
+        let (host, other) = (try HostName("a.example.com"), try HostName("b.example.com"))
+        var world = try World(hosts: ["a.example.com"])
+        try world.attempt("a.example.com", days: 90)
+        let tables = world.tables
+        #expect(throws: Failure.self) { try tables.renewal(of: other, drops: drops) }
+        try world.apply([try tables.renewal(of: host, drops: drops)])
+        #expect(world.certificatePlan().starts == [host])
+        #expect((world.tables.servedCertificate(of: host) == nil) == drops)
+    }
+
+    @Test func theFirstFailedChecksAreNotReported() {
+        var checks = HostChecks()
+        checks.fail(at: .zero)
+        checks.fail(at: .zero + .seconds(1))
+        #expect(!checks.isConclusive(.zero + .seconds(1)))
+        #expect(checks.isConclusive(.zero + CertificateLimits.newHostTime))
+    }
 }

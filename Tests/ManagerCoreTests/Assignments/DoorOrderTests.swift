@@ -83,4 +83,20 @@ import Testing
         }
         #expect(keys(1) == ["door", "site/s1", "site/s2"])
     }
+
+    @Test mutating func aHostKeepsItsOwnCertificateUntilAnOrderedOneIsThere() throws {
+        let host = "shop.example.com"
+        guard case .create(.service(var web)) = service(1, ["swarm.http": host]) else { return }
+        web.previousSpec = web.spec
+        web.previousSpec?.labels["swarm.http.certificate"] = "own"
+        var secret = Secret.blank
+        (secret.id, secret.name, secret.data) = (SecretID(value: 1), "own", Array("own".utf8))
+        try apply(.create(.secret(secret)))
+        try apply(.create(.service(web)))
+        #expect(orders[1]?["certificate/" + host] == .certificate(CertificateOrder(host: host, pem: "own")))
+        var certificate = HostCertificate(id: CertificateID(value: 1), host: host)
+        certificate.pem = "ordered"
+        try apply(.create(.certificate(certificate)))
+        #expect(orders[1]?["certificate/" + host] == .certificate(CertificateOrder(host: host, pem: "ordered")))
+    }
 }

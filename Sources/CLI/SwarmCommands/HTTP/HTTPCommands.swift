@@ -6,7 +6,7 @@ import Primitives
 struct HTTPCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "http", abstract: "Manage the front door: host names and certificates",
-        subcommands: [HTTPList.self, HTTPInspect.self, HTTPSet.self, HTTPLogs.self])
+        subcommands: [HTTPList.self, HTTPInspect.self, HTTPSet.self, HTTPRenew.self, HTTPLogs.self])
 }
 
 struct HTTPList: EngineCommand {
@@ -51,6 +51,24 @@ struct HTTPInspect: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let status = try await engine.newer { try await engine.get(EngineClient.doorPath, as: JSONValue.self) }
         try Inspection.print([status], format: format)
+    }
+}
+
+struct HTTPRenew: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "renew", abstract: "Order a host's certificate now, with a new key",
+        discussion: "EXAMPLE: swarmctl http renew shop.example.com")
+
+    @OptionGroup var connection: ConnectionOptions
+    @Flag(help: "Delete the present certificate and its key instead of serving it meanwhile") var drop = false
+    @Argument(help: "The host, as `http ls` shows it, without the scheme") var host: String
+
+    func run(_ engine: EngineClient) async throws {
+        let name = try HostName(host)
+        let query = [("host", name.description)] + (drop ? [("drop", "true")] : [])
+        try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath + ["renew"], query) }
+        Console.line(
+            "\(drop ? "Dropped" : "Renewing") the certificate of \(name): `swarmctl http ls` shows the next one")
     }
 }
 

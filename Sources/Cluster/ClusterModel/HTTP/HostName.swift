@@ -28,6 +28,12 @@ public struct HostName: Hashable, Comparable, Sendable, CustomStringConvertible 
 
     public var isWildcard: Bool { description.hasPrefix("*") }
 
+    /// The wildcard whose certificate is valid for this name too. Clients accept none for a top-level domain.
+    public var coveringWildcard: HostName? {
+        let domain = description.drop { $0 != "." }
+        return isWildcard || !domain.dropFirst().contains(".") ? nil : try? HostName("*" + domain)
+    }
+
     /// Whether no public authority issues certificates for it: an address, a single label, or a name below a domain
     /// that is reserved (RFC 6761, RFC 6762, RFC 8375) or commonly used in private networks.
     public var isPrivate: Bool {

@@ -15,8 +15,14 @@ struct DoorOrders: Hashable, Sendable {
     init(_ tables: ClusterTables) {
         let services = tables.routedServices
         guard !services.isEmpty, var settings = tables.cluster?.frontDoor else { return }
-        for host in tables.certifiedHosts {
-            guard let pem = tables.certificate(of: host)?.pem, !pem.isEmpty else { continue }
+        // A host that has changed from its own certificate to an ordered one keeps the former until that is there.
+        var formerSecrets: [HostName: String] = [:]
+        for claim in services.flatMap({ $0.previousSpec?.httpClaims ?? [] }) {
+            if case .secret(let name) = claim.certificate { formerSecrets[claim.host] = name }
+        }
+        for host in tables.automaticHosts {
+            guard let pem = tables.servedCertificate(of: host)?.pem ?? formerSecrets[host].flatMap(tables.routeSecret)
+            else { continue }
             content.append(.certificate(CertificateOrder(host: host.description, pem: pem)))
         }
         content += services.map { .site(SiteOrder($0, tables)) }
@@ -58,18 +64,20 @@ extension SiteOrder {
     fileprivate init(_ service: Service, _ tables: ClusterTables) {
         let spec = service.spec
         var secrets: [String: String] = [:]
-        for name in spec.httpRoutes.flatMap(\.secrets) {
-            // A secret that was removed and created again has not been validated.
-            guard let data = tables.secret(named: name)?.data, data.count <= ModelLimits.routeSecretBytes else {
-                continue
-            }
-            secrets[name] = String(decoding: data, as: UTF8.self)
-        }
+        for name in spec.httpRoutes.flatMap(\.secrets) { secrets[name] = tables.routeSecret(named: name) }
         self.init(
             name: spec.name, labels: spec.labels.filter { HTTPRoute.isLabel($0.key) || CanaryRule.isLabel($0.key) },
             secrets: secrets,
             isStopped: spec.mode == .replicated(0),
             isMeasured: service.isTestingCanary || spec.sleepsAfter != nil || spec.autoscaling?.requests != nil,
             isAsleep: service.isAsleep)
+    }
+}
+
+extension ClusterTables {
+    /// Checks the size again, because a secret that was removed and created anew has not been validated.
+    fileprivate func routeSecret(named name: String) -> String? {
+        guard let data = secret(named: name)?.data, data.count <= ModelLimits.routeSecretBytes else { return nil }
+        return String(decoding: data, as: UTF8.self)
     }
 }

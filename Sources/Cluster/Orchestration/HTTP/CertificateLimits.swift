@@ -18,6 +18,8 @@ public enum CertificateLimits {
     /// The delay after the first check that finds that a name does not lead here. It doubles.
     public static let firstCheck = Duration.seconds(1)
     public static let longestCheck = Duration.seconds(60)
+    /// The time for the nodes to learn of a new host, in which failed checks are not reported.
+    static let newHostTime = Duration.seconds(5)
     /// The failed checks after which DNS-01 is used if it is configured. The nodes need a moment to serve a new host.
     public static let checksBeforeDNS = 5
     /// The most orders in ``orderWindow``; Let's Encrypt allows 300.

@@ -54,10 +54,18 @@ extension HostCertificate {
 public struct HostChecks: Hashable, Sendable {
     public private(set) var failures = 0
     public private(set) var next = Timestamp.zero
+    private var firstFailure: Timestamp?
 
     public init() {}
 
+    /// Whether the failure of a check that began at this time is worth telling. Earlier ones may only have come before
+    /// the nodes knew the host.
+    public func isConclusive(_ start: Timestamp) -> Bool {
+        firstFailure.map { $0 + CertificateLimits.newHostTime <= start } ?? false
+    }
+
     public mutating func fail(at now: Timestamp) {
+        firstFailure = firstFailure ?? now
         failures += 1
         next = now + CertificateLimits.firstCheck.grown(by: 2, UInt64(failures), upTo: CertificateLimits.longestCheck)
     }

@@ -131,14 +131,17 @@ actor CertificateKeeper {
             bell.ring()
         }
         do {
-            let record = store.record(of: host)
+            let (record, start) = (store.record(of: host), Clock.wallTime)
             var usesDNS = host.isWildcard || record.fallsBackToDNS(with: settings)
             if !usesDNS, !settings.skipsCheck, !record.isFinalizing(with: settings),
                 let fault = await ChallengeProbe.fault(of: host, thumbprint: settings.thumbprint)
             {
                 checks[host, default: HostChecks()].fail(at: Clock.wallTime)
                 usesDNS = settings.updatesDNS && checks[host]?.failures ?? 0 >= CertificateLimits.checksBeforeDNS
-                guard usesDNS else { return try await store.note(fault, of: host) }
+                guard usesDNS else {
+                    if checks[host]?.isConclusive(start) == true { try await store.note(fault, of: host) }
+                    return
+                }
             }
             checks[host] = nil
             try await CertificateAttempt(host: host, settings: settings, usesDNS: usesDNS, store: store, log: log)

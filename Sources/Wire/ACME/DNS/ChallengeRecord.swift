@@ -65,6 +65,11 @@ public struct ChallengeRecord: Sendable {
         guard hook.hasPrefix("/"), access(hook, X_OK) == 0 else {
             throw Failure(.notFound, "the DNS hook \(hook) is not a program on the leader: install it on every manager")
         }
+        var name = name
+        if let resolver = ZoneServer.system {
+            name = await ZoneServer.target(of: name) { try await resolver.ask(.soa, of: $0) }
+        }
+        try Task.checkCancellation()
         let pid = try spawn([hook, verb, name + ".", value])
         let process = try? SharedDescriptor(Signal.openProcess(pid))
         let end = try await withTaskCancellationHandler {

@@ -32,18 +32,13 @@ struct ZoneServer: Sendable {
     static func locate(_ name: String, ask: (String) async throws -> ZoneResponse) async throws -> (
         zone: String, name: String
     ) {
-        func parent(of name: String) -> String { String(name.drop { $0 != "." }.dropFirst()) }
         var name = name
         for _ in 0...ACMELimits.aliases {
             var owner = name
             var response = try await ask(name)
-            if let target = response.targets(.cname, of: name).first {
-                // A wildcard's CNAME record delegates nothing: it no longer applies once the name has a record.
-                let wildcard = "*." + parent(of: name)
-                guard try await ask(wildcard).targets(.cname, of: wildcard) == [target] else {
-                    name = target
-                    continue
-                }
+            if let target = try await delegation(of: name, in: response, ask: ask) {
+                name = target
+                continue
             }
             // The answer for an alias has the SOA record of its target, if any.
             while !owner.isEmpty, !response.targets(.cname, of: owner).isEmpty {
@@ -57,6 +52,32 @@ struct ZoneServer: Sendable {
         }
         throw Failure(.resourceExhausted, "the name leads through more than \(ACMELimits.aliases) CNAME records")
     }
+
+    /// The name to which CNAME records delegate this one, as far as the server tells. The target's zone may be unknown
+    /// to it.
+    static func target(of name: String, ask: (String) async throws -> ZoneResponse) async -> String {
+        var name = name
+        for _ in 0..<ACMELimits.aliases {
+            guard let response = try? await ask(name),
+                let next = try? await delegation(of: name, in: response, ask: ask),
+                // The name becomes a hook's argument.
+                next.first != "-", next.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) })
+            else { break }
+            name = next
+        }
+        return name
+    }
+
+    /// A wildcard's CNAME record delegates nothing: it no longer applies once the name has a record.
+    private static func delegation(
+        of name: String, in response: ZoneResponse, ask: (String) async throws -> ZoneResponse
+    ) async throws -> String? {
+        guard let target = response.targets(.cname, of: name).first else { return nil }
+        let wildcard = "*." + parent(of: name)
+        return try await ask(wildcard).targets(.cname, of: wildcard) == [target] ? nil : target
+    }
+
+    private static func parent(of name: String) -> String { String(name.drop { $0 != "." }.dropFirst()) }
 
     func update(_ name: String, text: String, adds: Bool, key: TransactionKey) async throws {
         let place = try await locate(name)

@@ -8,12 +8,13 @@ import Primitives
 
 /// The front door's state and settings. An extension of Docker's API.
 enum FrontDoorRoute: SubjectRoute {
-    case inspect, update
+    case inspect, update, renew
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.dropFirst()) {
         case (.get, ["http"]): self = .inspect
         case (.post, ["http"]): self = .update
+        case (.post, ["http", "renew"]): self = .renew
         default: return nil
         }
     }
@@ -21,6 +22,11 @@ enum FrontDoorRoute: SubjectRoute {
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         if self == .inspect {
             return try Reply.json(Docker.HTTPStatus(try await api.managerTables(), now: api.cluster.now()))
+        }
+        if self == .renew {
+            let (host, drops) = (try HostName(exchange.query["host"] ?? ""), exchange.query.flag("drop"))
+            try await api.write { tables in [try tables.renewal(of: host, drops: drops)] }
+            return Reply.empty()
         }
         let request = try await exchange.body(Docker.HTTPSettings.self).value
         try await api.write { tables in
@@ -38,6 +44,7 @@ extension Docker.HTTPStatus {
         self.init()
         let door = tables.cluster?.frontDoor ?? FrontDoor()
         Settings = Docker.HTTPSettings(door)
+        let ordered = Set(tables.certifiedHosts)
         for service in tables.routedServices {
             let tasks = tables.tasks(of: service.id).filter { $0.status.isServing && $0.desiredState == .running }
             let routes = service.spec.httpRoutes
@@ -49,7 +56,7 @@ extension Docker.HTTPStatus {
                 for (index, claim) in route.claims.enumerated() {
                     var host = Docker.HTTPHost(
                         Host: claim.host.description, Path: claim.path, Service: service.spec.name, Tasks: ports.count,
-                        Certificate: Docker.HTTPCertificate(claim, own: own, door, tables, now: now))
+                        Certificate: Docker.HTTPCertificate(claim, own: own, ordered: ordered, door, tables, now: now))
                     host.Port = route.port == HTTPRoute.exposedPort ? ports.min() : route.port
                     if service.isAsleep { host.Asleep = true }
                     if index >= route.hosts.count { host.RedirectsTo = route.hosts[0].description }
@@ -69,8 +76,10 @@ extension Docker.HTTPStatus {
 }
 
 extension Docker.HTTPCertificate {
+    /// - Parameter ordered: the hosts that do not share a wildcard's certificate.
     fileprivate init(
-        _ claim: HTTPClaim, own: OwnCertificate?, _ door: FrontDoor, _ tables: ClusterTables, now: Timestamp
+        _ claim: HTTPClaim, own: OwnCertificate?, ordered: Set<HostName>, _ door: FrontDoor, _ tables: ClusterTables,
+        now: Timestamp
     ) {
         switch claim.certificate {
         case .none: self.init(Kind: .off)
@@ -80,9 +89,10 @@ extension Docker.HTTPCertificate {
             Fault = own == nil ? "the secret \(name) holds no certificate" : own?.fault(for: claim.host, now: now)
         case .automatic:
             self.init(Kind: door.ordersCertificate(for: claim) ? .acme : .privateName)
-            guard Kind == .acme, let stored = tables.certificate(of: claim.host) else { return }
-            if !stored.pem.isEmpty { NotAfter = stored.notAfter.rfc3339 }
-            if stored.fault.isEmpty { return }
+            guard Kind == .acme else { return }
+            NotAfter = tables.servedCertificate(of: claim.host)?.notAfter.rfc3339
+            let owner = ordered.contains(claim.host) ? claim.host : claim.host.coveringWildcard ?? claim.host
+            guard let stored = tables.certificate(of: owner), !stored.fault.isEmpty else { return }
             Fault = stored.fault
             if stored.retryAt > now { RetryAt = stored.retryAt.rfc3339 }
         }
