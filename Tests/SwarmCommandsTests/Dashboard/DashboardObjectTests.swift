@@ -80,6 +80,30 @@ import Testing
         #expect(objects.items.allSatisfy { $0.removal == nil })
     }
 
+    @Test func `A volume names the plain containers that use it`() {
+        var volume = Docker.ClusterVolume(Name: "data", NodeID: "1", Node: "n1")
+        (volume.Services, volume.Users) = (["web"], ["web.1.abc", "backup"])
+        var list = Docker.ClusterVolumeList()
+        list.Volumes = [volume]
+        #expect(DashboardObjects(volumes: list, services: [], now: .zero).items.map(\.containers) == [["backup"]])
+    }
+
+    @Test func `A service's settings are grouped, with the names of its networks`() throws {
+        let text = """
+            {"ContainerSpec":{"Env":["A=1"],"Mounts":[{"Type":"bind","Source":"/a","Target":"/b","ReadOnly":true}]},
+            "Networks":[{"Target":"n"}],"Resources":{"Limits":{"NanoCPUs":500000000}}}
+            """
+        let task = try DockerJSON.decode(Docker.TaskSpec.self, from: text.utf8)
+        let settings = DashboardSetting.all(of: task, networks: ["n": "back"])
+        #expect(settings.map(\.title) == ["Environment", "Mounts", "Networks", "Limits"])
+        #expect(settings.flatMap(\.lines) == ["A=1", "/b: bind /a, read-only", "back", "CPUs: 0.5"])
+    }
+
+    @Test func `A refusal by the dashboard is not reported as a failure of the daemon`() {
+        #expect(CommandFailure("compose.yml:1:1: not a map").dashboardStatus == 400)
+        #expect(CommandFailure("cannot connect", status: .unreachable).dashboardStatus == 502)
+    }
+
     @Test func `Images are those of services, of the registry and of this node`() async throws {
         try await FakeEngine.serve { engine in
             let client = try await prepared(engine)

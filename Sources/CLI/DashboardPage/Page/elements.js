@@ -2,9 +2,14 @@
 "use strict";
 const get = id => document.getElementById(id);
 
+// Text from programs, without the terminal's escape sequences. Other control characters are spelt out.
+const legible = part => typeof part !== "string" ? part
+  : part.replace(/\x1b\[[\d;?]*[A-Za-z]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)/g, "")
+    .replace(/[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]/g, letter => `\\x${letter.charCodeAt(0).toString(16).padStart(2, "0")}`);
+
 function element(name, properties, ...children) {
   const node = Object.assign(document.createElement(name), properties);
-  node.append(...children);
+  node.append(...children.map(legible));
   return node;
 }
 
@@ -15,7 +20,8 @@ const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
 
 // Skips unchanged text, because screen readers announce every update.
 function put(node, text) {
-  if (node.textContent !== text) node.textContent = text;
+  const shown = legible(text);
+  if (node.textContent !== shown) node.textContent = shown;
 }
 
 // A view's heading, which gets the focus when the view opens.

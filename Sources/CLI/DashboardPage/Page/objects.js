@@ -30,8 +30,9 @@ function objectsView(kind) {
   const columnsOf = titles => [
     {title: "Name", isLong: true, text: item => item.name, mood: () => "name"},
     ...titles.map((title, index) => ({title, isLong: true, text: item => item.cells[index]})),
-    {title: "Used by", isLong: true, parts: item => item.users.flatMap((user, index) =>
-      [...index ? [", "] : [], link(user.name, `#/services/${user.id}`)])},
+    {title: "Used by", isLong: true, parts: item =>
+      [...item.users.map(user => link(user.name, `#/services/${user.id}`)), ...item.containers]
+        .flatMap((user, index) => index ? [", ", user] : [user])},
     {title: "", isLong: true, text: item => item.problems.join("; "), mood: () => "bad"},
     {title: "", parts: item => [
       ...kind === "configs" ? [button("Show", () => showConfig(item).catch(error => say(error.message)))] : [],

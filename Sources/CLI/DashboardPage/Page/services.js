@@ -13,7 +13,7 @@ const serviceTable = (empty, showsStack) => table([
   ...showsStack ? [{title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack}] : [],
   {title: "Service", isLong: true, text: row => row.Name, href: row => `#/services/${row.ID}`, mood: () => "name"},
   {title: "Tasks", isLong: true, mood: row => `state ${isPaused(row) ? "bad" : isUpdating(row) ? "busy" : row.Short ? "bad" : "good"}`,
-    text: row => row.Replicas + (isPaused(row) ? ", update paused" : isUpdating(row) ? ", updating" : "")},
+    text: row => row.Replicas + (isPaused(row) ? isJob(row) ? ", failed" : ", update paused" : isUpdating(row) ? ", updating" : "")},
   longField("Image", "Image"), field("CPU", "CPUPerc"), field("Memory", "Memory"), field("Network/s", "NetRate"),
   {title: "Ports", text: row => row.Ports?.replaceAll(",", "\n")},
 ], empty);
@@ -68,9 +68,11 @@ function serviceView(closed, opened) {
     .map(([title, action]) => button(title, () => action(service)));
   const about = facts(), trouble = troubles(), tasks = taskTable(service, "It has no tasks.");
   const past = taskTable(service, ""), pastTitle = element("summary"), earlier = element("details", {}, pastTitle, past);
+  // Closed at first, because the environment may hold passwords.
+  const settings = facts(), setup = element("details", {className: "settings"}, element("summary", {}, "Settings"), settings);
   const stack = service.Stack ? [paint(link(service.Stack, stackAddress(service.Stack), "stack"), service.Stack)] : [];
   return {
-    parts: [heading(service.Name, ...stack, ...actions), about, trouble, section("Tasks", [], tasks, earlier),
+    parts: [heading(service.Name, ...stack, ...actions), about, setup, trouble, section("Tasks", [], tasks, earlier),
       logs({service: service.ID}, service.Name, closed, ["service", "logs", service.Name]), curves({service: service.ID}, closed)],
     async show(cluster, row) {
       service = row;
@@ -80,7 +82,10 @@ function serviceView(closed, opened) {
       trouble.show(cluster.troubles.filter(item => item.services.includes(row.Name)));
       const inside = await read(`services/${row.ID}`);
       about.show([["State", inside.summary], ["Mode", row.Mode], ["Image", row.Image], ["Ports", row.Ports?.replaceAll(",", ", ")],
-        ["Last update", row.UpdateMessage === inside.summary ? row.UpdateState : row.UpdateMessage || row.UpdateState]]);
+        [isJob(row) ? "Last run" : "Last update", (row.UpdateMessage !== inside.summary && row.UpdateMessage)
+          || (isJob(row) && isPaused(row) ? "failed" : row.UpdateState)]]);
+      settings.show(inside.settings.map(group => [group.title, group.lines.join("\n")]));
+      setup.hidden = !inside.settings.length;
       const isPast = task => !["Running", "Ready"].includes(task.DesiredState) && stateOf(task) !== "Running";
       const ended = inside.tasks.filter(isPast);
       tasks.show(inside.tasks.filter(task => !isPast(task)));

@@ -38,14 +38,17 @@ function deployView(closed, edited = "") {
   const output = element("pre", {className: "output", tabIndex: 0, ariaLabel: "Difference and progress"}), line = commandLine();
   const prune = element("input", {name: "prune", type: "checkbox"});
   const preview = element("button", {}, "Show the difference"), start = button("Deploy", null, "primary");
+  // Ends the wait for the deployment that is under way.
+  let waiting = null;
+  const stop = Object.assign(button("Stop waiting", () => waiting.abort()), {hidden: true});
   const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name),
-    element("label", {}, "Compose file", compose), box("controls", preview, start,
+    element("label", {}, "Compose file", compose), box("controls", preview, start, stop,
       element("label", {}, prune, "Remove what the file lacks"))), box("", notes, state, output, line));
   const typed = () => ({name: name.value, compose: compose.value, prune: prune.checked});
   // The draft whose difference is on the screen. Only that one can be deployed.
   let seen = null, isDeploying = false;
   const offer = draft => { seen = draft; start.disabled = !draft; };
-  const tell = (mood, ...parts) => { state.className = `cost ${mood}`; state.replaceChildren(...parts); };
+  const tell = (mood, ...parts) => { state.className = `cost ${mood}`; state.replaceChildren(...parts.map(legible)); };
   async function working(text, work) {
     if (preview.ariaBusy === "true") return;
     preview.ariaBusy = "true";
@@ -69,11 +72,17 @@ function deployView(closed, edited = "") {
   start.onclick = () => {
     const draft = seen;
     working("Deploying…", async () => {
-      isDeploying = true;
-      await deploy(draft, closed, text => { output.append(box("", text)); output.scrollTop = output.scrollHeight; })
-        .finally(() => { isDeploying = false; });
+      [isDeploying, waiting, stop.hidden] = [true, new AbortController(), false];
+      const note = text => { output.append(box("", text)); output.scrollTop = output.scrollHeight; };
+      const stack = link(draft.name, stackAddress(draft.name));
+      try {
+        await deploy(draft, AbortSignal.any([closed, waiting.signal]), note);
+      } catch (error) {
+        if (!waiting.signal.aborted) throw error;
+        return tell("", "The deployment goes on. Look at it, or deploy a corrected text: ", stack);
+      } finally { [isDeploying, stop.hidden] = [false, true]; }
       compose.defaultValue = draft.compose;
-      tell("good", "Deployed: ", link(draft.name, stackAddress(draft.name)));
+      tell("good", "Deployed: ", stack);
     });
   };
   offer(null);

@@ -99,7 +99,10 @@ actor DashboardBackend {
         let service = try await engine.get(["services", id], as: Docker.Service.self)
         let inside = try await tasks(ofServices: [service.ID])[service.ID] ?? .init(tasks: [], current: [])
         let nodes = try await engine.nodeNames()
-        return try DashboardService(service, inside, nodes: nodes, now: LocalTime.now)
+        let hasNetworks = service.Spec.TaskTemplate?.Networks?.isEmpty == false
+        let networks = hasNetworks ? try await engine.get(["networks"], as: [Docker.Network].self) : []
+        let names = Dictionary(networks.map { ($0.Id, $0.Name) }) { first, _ in first }
+        return try DashboardService(service, inside, nodes: nodes, networks: names, now: LocalTime.now)
     }
 
     /// - Returns: the daemon's warnings.

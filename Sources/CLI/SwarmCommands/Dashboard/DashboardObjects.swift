@@ -25,6 +25,8 @@ struct DashboardObjects: Codable, Hashable {
         var problems: [String] = []
         /// The command that removes it; nil if the dashboard does not remove it.
         var removal: String?
+        /// The names of other users, such as plain containers.
+        var containers: [String] = []
     }
 
     /// The titles of the columns besides name and users.
@@ -114,7 +116,9 @@ extension DashboardObjects {
             Item(
                 id: "\(volume.NodeID)/\(volume.Name)", name: volume.Name,
                 cells: ["Node", "Size", "LastBackup", "Copy"].map { row[$0] ?? "" },
-                users: volume.Services.flatMap { users[$0] ?? [] }, problems: volume.Problems)
+                users: volume.Services.flatMap { users[$0] ?? [] }, problems: volume.Problems,
+                containers: (volume.Users ?? []).filter { user in !volume.Services.contains { user.hasPrefix("\($0).") }
+                })
         }
         self.init(
             columns: ["Node", "Size", "Last backup", "Copy"], items: items, gaps: list.Warnings,

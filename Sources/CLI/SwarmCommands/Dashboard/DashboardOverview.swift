@@ -121,8 +121,16 @@ struct DashboardService: Codable, Hashable {
     /// As in progress lines, see ``TaskCounts``.
     var summary: String
     var tasks: [[String: String]]
+    var settings: [DashboardSetting]
 
-    init(_ service: Docker.Service, _ inside: DashboardTasksOfService, nodes: [String: String], now: Timestamp) throws {
+    /// - Parameters:
+    ///   - nodes: the host names by ID.
+    ///   - networks: the names by ID.
+    init(
+        _ service: Docker.Service, _ inside: DashboardTasksOfService, nodes: [String: String],
+        networks: [String: String] = [:], now: Timestamp
+    ) throws {
+        settings = DashboardSetting.all(of: service.Spec.TaskTemplate, networks: networks)
         let (tasks, current) = (inside.tasks, inside.current)
         summary = ServiceProgress(service, tasks: tasks, current: current).summary
         let output = try OutputOptions.with(format: "json", isWhole: true)

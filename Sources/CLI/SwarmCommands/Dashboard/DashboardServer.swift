@@ -108,7 +108,7 @@ final class DashboardServer: Sendable {
             answer.goesOn = { self.access.withLock { $0.isIn(caller, at: self.now) } }
             return answer
         } catch {
-            let status = (error as? CommandFailure)?.httpStatus ?? 502
+            let status = (error as? CommandFailure)?.dashboardStatus ?? 502
             // A 401 comes from a registry, and must not look like the dashboard's own.
             return .text(CommandFailure.text(of: error), .init(statusCode: status == 401 ? 502 : status))
         }
@@ -162,6 +162,13 @@ final class DashboardServer: Sendable {
             answer.fields = [("Retry-After", "\(seconds)")]
             return answer
         }
+    }
+}
+
+extension CommandFailure {
+    /// The daemon's status, or else 400 for a request that the dashboard itself refuses, such as a faulty compose text.
+    var dashboardStatus: Int {
+        httpStatus ?? ([.refused, .wrongUsage].contains(status) && disconnection == nil ? 400 : 502)
     }
 }
 
