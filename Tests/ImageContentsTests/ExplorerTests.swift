@@ -43,6 +43,12 @@ private func example() throws -> ImageContents {
                 .init(path: "/etc/passwd", layers: 2, wastedBytes: 50),
             ])
         #expect(abs(figures.efficiency - 350.0 / 900) < 1e-9)
+        var other = figures
+        let shares = [0, 1, 550, 1100].map { (bytes: Int64) in
+            other.userBytes = bytes
+            return other.userWaste
+        }
+        #expect(shares == [1, 1, 1, 0.5])
     }
 
     @Test func thresholdsPassFailOrAreSkipped() throws {

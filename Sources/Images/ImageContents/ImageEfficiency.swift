@@ -39,8 +39,8 @@ public struct ImageEfficiency: Hashable, Sendable {
         totalBytes == 0 ? 1 : Double(totalBytes - wastedBytes) / Double(totalBytes)
     }
 
-    /// Wasted bytes as a fraction of ``userBytes``; can exceed 1.
-    public var userWaste: Double { userBytes == 0 ? 0 : Double(wastedBytes) / Double(userBytes) }
+    /// Wasted bytes as a fraction of ``userBytes``; 1 if the upper layers waste more of the lowest one than they add.
+    public var userWaste: Double { wastedBytes == 0 ? 0 : Double(wastedBytes) / Double(max(userBytes, wastedBytes)) }
 }
 
 /// The thresholds that an image must meet for a build to pass.
