@@ -71,10 +71,13 @@ package final class DecompressedBytes {
 
     /// Decompresses a stream of unknown length.
     ///
-    /// - Parameter next: blocks until more data is available; returns nil at the end.
-    package init(pieces next: @escaping () throws -> ByteBuffer?) throws {
+    /// - Parameters:
+    ///   - isProbe: decompress one tar block at a time, so that damage further on does not hide the first entry.
+    ///   - next: blocks until more data is available; returns nil at the end.
+    package init(isProbe: Bool = false, pieces next: @escaping () throws -> ByteBuffer?) throws {
         let decompressor = try Decompressor(ArchiveInput(pieces: next))
-        way = .asked(decompressor, .allocate(byteCount: ImageStoreLimits.archiveBlockBytes, alignment: 64))
+        let bytes = isProbe ? ImageStoreLimits.archiveProbeBytes : ImageStoreLimits.archiveBlockBytes
+        way = .asked(decompressor, .allocate(byteCount: bytes, alignment: 64))
     }
 
     /// Decompresses a layer file from its current position.

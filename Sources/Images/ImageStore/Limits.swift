@@ -60,6 +60,8 @@ enum ImageStoreLimits {
     static let blockingThreads = 4
     static let fileChunkBytes = 1 << 20
     static let archiveBlockBytes = 256 << 10
+    /// The size of a tar header, which tells whether a file is an archive.
+    static let archiveProbeBytes = 512
     /// Blocks of a layer that are decompressed ahead of unpacking.
     static let archiveBlocksAhead = 4
     /// Compression level, from 1 to 9, for layers created on this node.

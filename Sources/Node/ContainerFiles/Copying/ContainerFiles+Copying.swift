@@ -118,10 +118,10 @@ extension ContainerFiles {
 
     // MARK: Archives in trees
 
-    /// Whether the file starts like a non-empty tar archive, compressed or not.
+    /// Whether the file starts like a non-empty tar archive, compressed or not. Later damage fails the extraction.
     private static func isArchive(_ path: String, in view: TreeView) -> Bool {
         do {
-            let tar = try LayerReader(try DecompressedBytes(pieces: try pieces(of: path, in: view)))
+            let tar = try LayerReader(try DecompressedBytes(isProbe: true, pieces: try pieces(of: path, in: view)))
             return try tar.next() != nil
         } catch { return false }
     }
