@@ -65,6 +65,39 @@ struct ArchiveTests {
         }
     }
 
+    @Test func `A layer may be a link that is relative to the archive's root`() async throws {
+        let layer = rootfs("one")
+        let config =
+            #"{"os":"linux","architecture":"amd64","rootfs":{"type":"layers","diff_ids":["\#(ContentDigest(hashing: layer))"]}}"#
+        var tar = TarWriter()
+        tar.member(".blob.tar", type: "0", content: layer, mode: 0o644)
+        tar.member("1/layer.tar", type: "2", link: ".blob.tar", mode: 0o777)
+        tar.file("c.json", config)
+        tar.file("manifest.json", #"[{"Config":"c.json","RepoTags":["links:1"],"Layers":["1/layer.tar"]}]"#)
+        let path = try folder.write(tar.finished(), to: "links.tar")
+        try await withStore(in: folder) { (store) async throws in
+            #expect(try await store.load(.file(path: path)).count == 1)
+        }
+    }
+
+    @Test func `An image with plain and compressed layers is listed with plain ones`() async throws {
+        let (base, top) = (rootfs("one"), rootfs("two"))
+        let path = try folder.write(archive([("web:1", base)]), to: "base.tar")
+        try await withStore(in: folder) { (store) async throws in
+            let parent = try #require(try await store.load(.file(path: path)).first)
+            let layer = AsyncThrowingStream<ByteBuffer, any Error> {
+                $0.yield(ByteBuffer(bytes: top))
+                $0.finish()
+            }
+            let image = try await store.commit(layer, onto: parent.id, parent.config)
+            var saved = ""
+            for try await piece in try await store.save([image.id.description]) { saved += String(buffer: piece) }
+            let paths = [base, top].map { "\"blobs/sha256/\(ContentDigest(hashing: $0).hex)\"" }
+            #expect(saved.contains("\"Layers\":[\(paths.joined(separator: ","))]"))
+            #expect(saved.contains(String(decoding: top, as: UTF8.self)))
+        }
+    }
+
     @Test func anIndexThatContainsItselfIsRefused() async throws {
         let digest = ContentDigest(hashing: [])
         let index = """

@@ -145,8 +145,22 @@ struct LoadedArchive: Sendable {
                 return file
             }
             path = Self.resolve(target, from: components.dropLast().map { String(decoding: $0, as: UTF8.self) })
+            // Some vendors' archives have links that are relative to the root, which Docker follows too.
+            if case let fromRoot = Self.resolve(target, from: []), !contains(path), contains(fromRoot) {
+                path = fromRoot
+            }
         }
         throw Failure(.invalidArgument, "\(path) in the archive: too many symbolic links")
+    }
+
+    /// Whether the archive has an entry of any kind at the path.
+    private func contains(_ path: String) -> Bool {
+        guard let components = try? TreeWriter.components(of: Array(path.utf8)), let last = components.last,
+            let root = try? OpenFile(folder, O_RDONLY | O_DIRECTORY)
+        else { return false }
+        var tree = TreeWriter(root: root)
+        guard let parent = try? tree.folder(components.dropLast(), creating: false) else { return false }
+        return TreeWriter.status(parent, nullTerminated(last)) != nil
     }
 
     /// Resolves `..` lexically, never going above the archive's root.

@@ -139,10 +139,18 @@ extension LocalImages {
                 let size = try file.size()
                 members.append((header(path(digest), size), file, size))
             }
+            // Readers of `manifest.json` assume that all layers are compressed like the first. The layout keeps the
+            // stored blobs, and so the image's digest.
+            let isMixed = Set(image.layers.map(\.asOCILayer.mediaType)).count > 1
+            for (layer, diffID) in zip(image.layers, image.diffIDs) where isMixed && seen.insert(diffID).inserted {
+                let file = try uncompressed(layer.digest, blobs)
+                let size = try file.size()
+                members.append((header(path(diffID), size), file, size))
+            }
             entries.append(
                 DockerEntry(
                     config: path(image.config.digest), tags: tags.map(\.familiar),
-                    layers: image.layers.map { path($0.digest) }))
+                    layers: (isMixed ? image.diffIDs : image.layers.map(\.digest)).map(path)))
             var descriptor = image.manifest
             descriptor.platform = nil
             for tag in tags {
@@ -157,6 +165,14 @@ extension LocalImages {
         add("index.json", try canonicalJSON(index))
         add("manifest.json", try canonicalJSON(entries))
         return SavedImages.Rest(members: members[...])
+    }
+
+    /// A layer's tar archive, in a file that is deleted when it is closed.
+    private static func uncompressed(_ layer: ContentDigest, _ blobs: BlobStore) throws -> OpenFile {
+        let plain = try blobs.writer()
+        let bytes = try DecompressedBytes(OpenFile(blobs.path(layer), O_RDONLY))
+        while let block = try bytes.next() { try plain.write(block) }
+        return try withExtendedLifetime(plain) { try plain.reopen() }
     }
 
     /// A file's tar header. Uses fixed metadata, so that the same images give the same archive.
