@@ -102,13 +102,18 @@ extension PlainContainers {
         if let fault = LogDriver(definition)?.fault { throw Failure(.invalidArgument, fault.text) }
         container.ports = try await maker.ports(of: container)
         let task = try maker.task(container)
+        var emptyBinds: [String] = []
         for mount in task.spec.container.mounts {
-            guard case .bind(let path, _, createsSource: false) = mount.source,
+            guard case .bind(let path, _, let createsSource) = mount.source,
                 !File.exists(ContainerPlan.source(ofBind: path, apiSocket: maker.apiSocket))
             else { continue }
-            throw Failure(
-                .invalidArgument,
-                "invalid mount config for type \"bind\": bind source path does not exist: \(path)")
+            let advice = maker.volumes.advice(onMissingBind: path).map { ": \($0)" }
+            guard createsSource else {
+                throw Failure(
+                    .invalidArgument,
+                    "invalid mount config for type \"bind\": bind source path does not exist: \(path)\(advice ?? "")")
+            }
+            if let advice { emptyBinds.append("\(path) is mounted as an empty folder\(advice).") }
         }
         container.mountedImages = try await maker.mountedImages(of: task.spec.container)
         let neighbours = try neighbours(of: definition, mustRun: false)
@@ -116,7 +121,8 @@ extension PlainContainers {
         // The volumes are now populated from the image. They are mounted again at start.
         await maker.volumes.unmount(for: container.id)
         try maker.runtime.check(configuration)
-        var warnings = try await maker.runtime.missing(configuration.limits).map {
+        var warnings = emptyBinds
+        warnings += try await maker.runtime.missing(configuration.limits).map {
             "Your kernel does not support \($0). Limitation discarded."
         }
         let mode = LocalNetworks.Mode(definition)

@@ -161,6 +161,9 @@ public struct ContainerPlan: Sendable {
                     try File.createFolders(path)
                 } catch { throw Failure(.failedPrecondition, "cannot make the folder \(path) to mount: \(error)") }
             }
+            if let advice = volumes.advice(onMissingBind: path), !File.exists(path) {
+                throw Failure(.failedPrecondition, "bind source path does not exist: \(path): \(advice)")
+            }
             var bind = LaunchMount(
                 .bind(
                     source: path, propagation: .init(volumes.propagation(propagation, ofBind: path)),

@@ -24,6 +24,13 @@ extension NodeVolumes {
         wanted == .rprivate && mayHaveMounts(below: path) ? .rslave : wanted
     }
 
+    /// Advice for a bind whose source is missing; nil unless the path is in Docker's data directory.
+    public func advice(onMissingBind path: String) -> String? {
+        guard path.pathNames.starts(with: ["var", "lib", "docker"]) else { return nil }
+        return "this node keeps nothing in /var/lib/docker: its volumes are in \(folders.path), and logs are read "
+            + "through the API"
+    }
+
     /// Records which of a task's named volumes are mounted at its image's `VOLUME` paths.
     func note(_ task: ClusterTask, declared: [String]) {
         guard task.serviceID.value != 0 else { return }
@@ -54,11 +61,11 @@ extension VolumeRequest {
     /// Nil if the mount is not a volume.
     init?(_ mount: ClusterModel.Mount, of task: ClusterTask) {
         guard case .volume(let name, let copiesImageContent, let definition) = mount.source else { return nil }
-        // A subpath mount is never filled with the image's content.
         self.init(
             name: name.isEmpty ? NodeVolumes.anonymousName(mount.target, task.id) : name, target: mount.target,
             definition: definition, copiesImageContent: copiesImageContent && mount.subpath.isEmpty,
             isAnonymous: name.isEmpty)
+        if copiesImageContent, !mount.subpath.isEmpty { filledSubpath = mount.subpath }
         if task.serviceID.value != 0 { slot = VolumeTransfer.Slot(of: task) }
         guard name.isEmpty, task.handsOnVolumes, let slot = VolumeSlot(of: task, at: mount.target) else { return }
         inheritance = VolumeInheritance(slot: slot, startsAfterFormer: task.desiredState < .running)

@@ -18,6 +18,8 @@ public struct VolumeRequest: Hashable, Sendable {
     public var definition: VolumeDefinition
     /// Fill an empty volume with the image's content at the target.
     public var copiesImageContent: Bool
+    /// A directory of the volume that is filled in the same way, because only it is mounted.
+    var filledSubpath: String?
 
     public init(
         name: String, target: String, definition: VolumeDefinition = VolumeDefinition(),
@@ -72,7 +74,7 @@ extension NodeVolumes {
                         record.claims.append(
                             VolumeClaim(
                                 volume: name, target: wish.target, copiesImageContent: wish.copiesImageContent,
-                                isAnonymous: isAnonymous))
+                                isAnonymous: isAnonymous, filledSubpath: wish.filledSubpath))
                     }
                     return volume
                 })
@@ -100,11 +102,8 @@ extension NodeVolumes {
                 let folder = try await turns.take(claim.volume) { [self] in try await mount(claim, for: record.user) }
                 folders[claim.target] = folder
                 // A copy gets all its files from its source.
-                if claim.copiesImageContent, catalog.copy(of: claim.volume) == nil {
-                    fillings.append(
-                        VolumeFilling(
-                            folder: folder, target: claim.target, marker: self.folders.copyMarker(claim.volume),
-                            endMarker: self.folders.fillMarker(claim.volume)))
+                if claim.copiesImageContent || claim.filledSubpath != nil, catalog.copy(of: claim.volume) == nil {
+                    fillings.append(VolumeFilling(claim, at: folder, self.folders))
                 }
             }
             try await content.fill(fillings, from: layers)

@@ -38,6 +38,8 @@ struct VolumeClaim: Hashable, Codable {
     var mount: String?
     /// The plugin's mount point while it is mounted.
     var folder: String?
+    /// See ``VolumeRequest/filledSubpath``.
+    var filledSubpath: String?
 }
 
 /// An unmount that has not reached its plugin.

@@ -1,4 +1,5 @@
 import Glibc
+import ImageStore
 import LinuxSystem
 import Primitives
 import Synchronization
@@ -7,19 +8,45 @@ import Synchronization
 struct VolumeFilling: Hashable, Sendable {
     /// The volume's directory on this node.
     var folder: String
+    /// The directory of the volume that is filled; nil for the whole volume.
+    var subpath: String?
     /// The mount point in the container.
     var target: String
 
     /// A file that exists during the copy, and so marks incomplete content.
     var marker: String
-    /// A file written when the copy is complete.
-    var endMarker: String
+    /// A file written when the copy is complete. Nil for a subpath: the rest of the volume may hold a user's data.
+    var endMarker: String?
+
+    init(_ claim: VolumeClaim, at folder: String, _ folders: VolumeFolders) {
+        self.folder = folder
+        subpath = claim.filledSubpath
+        target = claim.target
+        let suffix = claim.filledSubpath.map { "-" + ContentDigest(hashing: Array($0.utf8)).short } ?? ""
+        marker = folders.copyMarker(claim.volume) + suffix
+        endMarker = claim.filledSubpath == nil ? folders.fillMarker(claim.volume) : nil
+    }
+
+    /// Opens the directory to fill. Symlinks in a subpath cannot escape the volume.
+    func open() throws(Errno) -> OwnedDescriptor {
+        guard let subpath else { return try File.open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW) }
+        return try AnchoredFolder(path: folder).open(subpath, O_RDONLY | O_DIRECTORY)
+    }
+
+    /// Not inlined, for the reason given at `VolumeContent.copy`.
+    @inline(never) private func isSubpathWanted() throws(Errno) -> Bool {
+        let directory = try open()
+        let names = try TreeCopy.names(in: directory.number)
+        return names.isEmpty || File.exists(marker)
+    }
 
     /// Whether the volume needs filling.
     ///
     /// False if the server denies root access to a share (NFS: `root_squash`): such a volume is left unchanged.
     var isWanted: Bool {
         get throws(Errno) {
+            // A subpath may be a file. If it is missing, the mount reports that.
+            if subpath != nil { return (try? isSubpathWanted()) ?? false }
             do throws(Errno) {
                 return File.exists(marker) ? true : try File.names(in: folder).isEmpty
             } catch {
@@ -84,10 +111,10 @@ final class VolumeContent: Sendable {
             if error == .noSuchFile || error == .notDirectory { return }
             throw error
         }
-        let target = try File.open(filling.folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
+        let target = try filling.open()
         try File.replace(filling.marker, with: [])
         try TreeCopy.copyContent(of: source, to: target)
         try File.remove(filling.marker)
-        try VolumeWrites.mark(filling.endMarker)
+        if let endMarker = filling.endMarker { try VolumeWrites.mark(endMarker) }
     }
 }
