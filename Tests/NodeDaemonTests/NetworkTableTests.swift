@@ -311,8 +311,47 @@ import Testing
         #expect(table.members[Self.id(1)]?.allLinks == [:])
         settings.Links = ["nobody"]
         let before = table
+        try table.disconnect(Self.id(1), from: "bridge")
+        #expect(throws: Failure.self) { try table.connect(Self.id(1), to: "bridge", settings) }
+        table = before
+        settings.Links = ["a:b:c"]
         #expect(throws: Failure.self) { try table.connect(Self.id(1), to: "back", settings) }
         #expect(table == before)
+    }
+
+    @Test func `A link in a user-defined network may name a later container`() throws {
+        var table = try Self.table()
+        var settings = Docker.EndpointSettings()
+        settings.Links = ["Later:db"]
+        try table.reserve(
+            Self.id(1), id: Self.webID, name: "web", Self.create("back", ["back": settings], links: ["Later:db"]))
+        #expect(table.members[Self.id(1)]?.allLinks == ["db": "later"])
+    }
+
+    @Test func `A stopped container can leave the host network, and return only there`() throws {
+        var table = try Self.table()
+        try table.reserve(Self.id(1), id: Self.webID, name: "web", Self.create("host"))
+        table.started(Self.id(1))
+        #expect(throws: Failure.self) { try table.disconnect(Self.id(1), from: "host") }
+        table.stopped(Self.id(1))
+        try table.disconnect(Self.id(1), from: "host")
+        #expect(throws: Failure.self) { try table.connect(Self.id(1), to: "back", Docker.EndpointSettings()) }
+        try table.connect(Self.id(1), to: "host", Docker.EndpointSettings())
+        #expect(table.members[Self.id(1)]?.endpoints.count == 1)
+    }
+
+    @Test func `An overlay takes back only MAC addresses that it could have given`() throws {
+        var overlay = try Self.definition("wide", "10.9.0.0/24")
+        overlay.kind = .overlay
+        var table = NetworkTable([overlay])
+        var settings = Docker.EndpointSettings()
+        settings.MacAddress = MACAddress(container: try #require(IPv4Address("10.9.0.7"))).description
+        try table.reserve(Self.id(1), id: Self.webID, name: "web", Self.create("wide", ["wide": settings]))
+        #expect(table.members[Self.id(1)]?.endpoints.map(\.settings.MacAddress) == [nil])
+        settings.MacAddress = "92:d0:0a:09:00:07"
+        #expect(throws: Failure.self) {
+            try table.reserve(Self.id(2), id: "b", name: "app", Self.create("wide", ["wide": settings]))
+        }
     }
 
     @Test func `A link on the default bridge requires its target to run there`() throws {

@@ -22,18 +22,21 @@ extension BuildOrder {
         options.platform = query["platform"] ?? ""
         options.ignoresCache = query.flag("nocache")
         options.pulls = query.flag("pull")
+        var ownNetwork: String?
         switch query["networkmode"] ?? "default" {
-        case "default", "bridge": options.network = .standard
+        case "", "default", "bridge": options.network = .standard
         case "none": options.network = .none
         case "host": options.network = .host
-        case let other:
-            throw Failure(.unimplemented, "networkmode: \"\(other)\" is not one of default, none, host")
+        case let other where other.hasPrefix("container:"):
+            throw Failure(.unimplemented, "networkmode: a build cannot share the network of \(other); name a network")
+        case let other: ownNetwork = other
         }
         options.cacheSources = try places(query, "cachefrom", isTarget: false)
         options.cacheTargets = try places(query, "cacheto", isTarget: true)
         var order = BuildOrder(options: options)
         order.remote = query["remote"]
         order.host = try limits(query)
+        order.host.NetworkMode = ownNetwork
         order.accounts = try accounts(exchange)
         order.hasPreface = exchange.request.headers[.contentType] == Docker.BuildPreface.contentType
         return order

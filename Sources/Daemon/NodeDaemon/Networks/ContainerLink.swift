@@ -96,7 +96,7 @@ struct ContainerLink: Hashable, Sendable {
 extension NetworkTable {
     /// The targets of a container's links on Docker's `bridge`. Other networks use DNS instead.
     ///
-    /// - Parameter texts: as for ``links(_:)``. Removed targets are skipped.
+    /// - Parameter texts: as for ``links(_:mustExist:)``. Removed targets are skipped.
     /// - Throws: ``Failure`` if a target is not running.
     func bridgeLinks(of container: TaskID, _ texts: [String]) throws(Failure) -> [ContainerLink] {
         guard let member = members[container], bridgeEndpoint(of: member) != nil else { return [] }

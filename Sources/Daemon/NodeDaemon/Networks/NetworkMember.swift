@@ -31,12 +31,15 @@ struct NetworkMember: Codable, Hashable, Sendable {
     var name: String
     /// Empty unless a hostname was requested.
     var hostname: String
-    /// The short id of each linked container, by lower-case alias and name.
+    /// The short id of each linked container, by lower-case alias and name; its name, if it did not exist yet.
     var links: [String: String]
     var endpoints: [Endpoint]
     /// If the container was started without a network: the digest of its initial resolv.conf, which lists the host's
     /// resolvers.
     var startedResolver: String?
+    /// Set once the container was disconnected from `host`. It still starts in the host's namespace, where the
+    /// interfaces of other networks must not be created.
+    var hasLeftHost: Bool?
 
     var allLinks: [String: String] { endpoints.reduce(links) { $0.merging($1.links ?? [:]) { first, _ in first } } }
 

@@ -129,10 +129,13 @@ struct NetworkTable: Hashable, Sendable {
         if !isNew || !member.endpoints.isEmpty { try checkCompany(of: network, member) }
         var settings = settings
         // Tools that recreate containers send back the output of inspect, including the derived MAC address.
-        if network.kind == .overlay, settings.EndpointID?.isEmpty == false { settings.MacAddress = nil }
+        if network.kind == .overlay, settings.EndpointID?.isEmpty == false || network.derives(settings.MacAddress) {
+            settings.MacAddress = nil
+        }
         try Docker.EndpointSettings.check(settings, in: network)
         let endpoint = NetworkMember.Endpoint(
-            network: network.id, interface: member.nextInterface, settings: settings, links: try links(settings.Links))
+            network: network.id, interface: member.nextInterface, settings: settings,
+            links: try links(settings.Links, mustExist: network.isPredefined))
         if let name = endpoint.askedInterface,
             running.contains(container)
                 ? member.hasInterface(name) : member.endpoints.contains(where: { $0.askedInterface == name })
@@ -158,7 +161,7 @@ struct NetworkTable: Hashable, Sendable {
                 .permissionDenied, "endpoint with name \(member.name) already exists in network \(network.name)")
         }
         let others = member.endpoints.compactMap { networks[$0.network] }
-        if network.kind == .host || others.contains(where: { $0.kind == .host }) {
+        if (network.kind == .host) != (member.hasLeftHost == true) || others.contains(where: { $0.kind == .host }) {
             throw Failure(
                 .invalidArgument,
                 "container cannot be connected to or disconnected from host network: it shares the host's interfaces")
@@ -183,7 +186,10 @@ struct NetworkTable: Hashable, Sendable {
             throw Failure(.permissionDenied, "container \(member.name) is not connected to network \(network.name)")
         }
         if network.kind == .host {
-            throw Failure(.invalidArgument, "container cannot be disconnected from host network")
+            guard !running.contains(container) else {
+                throw Failure(.invalidArgument, "container cannot be disconnected from host network: stop it first")
+            }
+            member.hasLeftHost = true
         }
         member.endpoints.removeAll { $0.network == network.id }
         if !running.contains(container) { member.numberInterfaces() }
@@ -299,7 +305,8 @@ extension NetworkTable {
             for (network, settings) in try places(definition) {
                 try connect(container, to: network, settings, isNew: true)
             }
-            let links = try links(definition.HostConfig?.Links)
+            let main = members[container]?.endpoints.first.flatMap { networks[$0.network] }
+            let links = try links(definition.HostConfig?.Links, mustExist: main?.isPredefined ?? true)
             members[container]?.links = links
         } catch {
             self = before
@@ -333,7 +340,10 @@ extension NetworkTable {
     }
 
     /// Resolves `--link` values, `NAME[:ALIAS]`, to a map from names to short container ids.
-    func links(_ texts: [String]?) throws(Failure) -> [String: String] {
+    ///
+    /// - Parameter mustExist: false in user-defined networks, where a link only adds a DNS name. Its target may be
+    ///   created later, and is then found by name.
+    func links(_ texts: [String]?, mustExist: Bool) throws(Failure) -> [String: String] {
         var links: [String: String] = [:]
         for text in texts ?? [] {
             let parts = text.split(separator: ":").map { $0.split(separator: "/").last.map(String.init) ?? "" }
@@ -342,6 +352,10 @@ extension NetworkTable {
             }
             let other: NetworkMember
             do throws(Failure) { other = try member(try container(target)) } catch {
+                if !mustExist, error.code == .notFound {
+                    links[alias.lowercased()] = target.lowercased()
+                    continue
+                }
                 throw Failure(error.code, "could not get container for \(target): \(error.message)")
             }
             // Store the id, which survives a rename of the other container.
@@ -419,6 +433,13 @@ extension NetworkTable {
 }
 
 extension NetworkDefinition {
+    /// Whether the MAC address follows from an IP address of this network.
+    fileprivate func derives(_ text: String?) -> Bool {
+        guard let mac = text.flatMap({ MACAddress($0) }), let subnet = addresses?.subnet else { return false }
+        let address = IPv4Address(value: UInt32(truncatingIfNeeded: mac.value))
+        return MACAddress(container: address) == mac && AddressPlan.isUsable(address, in: subnet)
+    }
+
     /// Converts a cluster network. Returns nil if it has no subnet yet.
     init?(overlay network: ClusterModel.Network) {
         guard let allocation = network.allocation else { return nil }
