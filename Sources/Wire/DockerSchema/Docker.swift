@@ -5,6 +5,9 @@
 public enum Docker {
     /// The newest supported API version.
     public static let apiVersion = APIVersion(major: 1, minor: 50)
+    /// The release of Docker that introduced ``apiVersion``. Docker's clients get it as the server's version, because
+    /// some refuse low numbers. It has no suffix: cAdvisor refuses a text with a second version in it.
+    public static let engineVersion = "28.2.0"
     /// The newest version that every release of this project supports, because a cluster's nodes are not all upgraded
     /// at once.
     public static let commonAPIVersion = APIVersion(major: 1, minor: 47)

@@ -11,6 +11,7 @@ final class EncodedObjects: Sendable {
         let object: ObjectKey
         /// Service lists are requested both with and without the status.
         var hasServiceStatus = false
+        var hasSpelling = false
     }
 
     /// All inputs of an object's JSON. The cached text is valid while they are unchanged.
@@ -68,12 +69,20 @@ final class EncodedObjects: Sendable {
 }
 
 extension EngineAPI {
-    func json(_ service: Service, _ tables: ClusterTables, status: Docker.ServiceStatus? = nil) throws -> [UInt8] {
+    /// - Parameter asSent: restore the ``SpecSpelling``. `swarmctl` compares specs in their standard form instead.
+    func json(
+        _ service: Service, _ tables: ClusterTables, status: Docker.ServiceStatus? = nil, asSent: Bool = false
+    ) throws -> [UInt8] {
+        let hasSpelling = asSent && (service.spec.hasSpelling || service.previousSpec?.hasSpelling == true)
         let update = Jobs.update(of: service, tables)
         return try encoded.text(
-            EncodedObjects.Key(object: .service(service.id), hasServiceStatus: status != nil),
+            EncodedObjects.Key(object: .service(service.id), hasServiceStatus: status != nil, hasSpelling: hasSpelling),
             EncodedObjects.Source(service.meta, in: tables, .service(status, update))
-        ) { Docker.Service(service, status: status, update: update) { tables.networks[$0] } }
+        ) {
+            var shown = Docker.Service(service, status: status, update: update) { tables.networks[$0] }
+            if hasSpelling { shown.restoreSpelling(of: service) }
+            return shown
+        }
     }
 
     func json(_ task: ClusterTask, _ tables: ClusterTables) throws -> [UInt8] {

@@ -49,16 +49,17 @@ extension Service: UpdatableKind {
                 && filters.allowsExact("mode", service.spec.mode.kind.rawValue)
                 && filters.allowsExact("runtime", "container")
         }
-        let withStatus = exchange.query.flag("status")
+        let (withStatus, asSent) = (exchange.query.flag("status"), !exchange.isFromSwarmctl)
         return Reply.list(
             texts: try services.map {
-                try api.json($0, tables, status: withStatus ? EngineAPI.status(of: $0, tables) : nil)
+                try api.json($0, tables, status: withStatus ? EngineAPI.status(of: $0, tables) : nil, asSent: asSent)
             })
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let tables = try await api.managerTables()
-        return Reply.json(text: try api.json(try Lookup.service(name, in: tables), tables))
+        let service = try Lookup.service(name, in: tables)
+        return Reply.json(text: try api.json(service, tables, asSent: !exchange.isFromSwarmctl))
     }
 
     static func update(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
@@ -112,6 +113,7 @@ extension Service: UpdatableKind {
         }
         ServiceChanges.keepPlatforms(of: current.spec, in: &spec)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
+        spec.spelling = exchange.isFromSwarmctl ? current.spec.spelling : SpecSpelling(body.value)
         let now = api.cluster.now()
         let release = PortRelease(exchange.query)
         warnings += try api.check(spec, try release.applied(for: spec, to: tables, now: now))
@@ -182,6 +184,7 @@ extension EngineAPI {
         spec.task.container.registryAuth = try exchange.credentials()?.stored
         try await pinImage(of: &spec, exchange, warnings: &warnings)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
+        spec.spelling = exchange.isFromSwarmctl ? nil : SpecSpelling(body.value)
         let now = cluster.now()
         let release = PortRelease(exchange.query)
         warnings += try check(spec, try release.applied(for: spec, to: tables, now: now))
@@ -281,6 +284,8 @@ extension Exchange {
             userAgent: request.headers[.userAgent], hasHost: request.head.authority?.isEmpty == false,
             version: target.version)
     }
+
+    var isFromSwarmctl: Bool { if case .swarmctl = specClient { true } else { false } }
 }
 
 extension APICredentials {

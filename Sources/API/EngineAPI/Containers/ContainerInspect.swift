@@ -1,3 +1,5 @@
+import ClusterModel
+import ClusterState
 import DockerSchema
 import HummingbirdCore
 import Primitives
@@ -11,7 +13,19 @@ extension EngineAPI {
             container.SizeRw = sizes.writtenBytes
             container.SizeRootFs = sizes.totalBytes
         }
-        return try Reply.json(try JSONValue(encoding: container).completed(with: container.defaultsWithNetworks))
+        let json = try JSONValue(encoding: container).completed(with: container.defaultsWithNetworks)
+        guard let task = details.task, name == task.id.description, case .object(let own) = json,
+            case .object(let added) = try await taskJSON(task)
+        else { return try Reply.json(json) }
+        // `docker inspect TASK` takes the first answer, and asks for a container first, as `exec` and `logs` do.
+        return try Reply.json(JSONValue.object(own.merging(added) { own, _ in own }))
+    }
+
+    /// A task as the managers have it, or else as its node does.
+    private func taskJSON(_ task: ClusterTask) async throws -> JSONValue {
+        let membership = await cluster.membership()
+        let tables = membership.isManager ? try? await tablesWithTimeout() : nil
+        return try JSONValue(encoding: Docker.Task(tables?.tasks[task.id] ?? task) { tables?.networks[$0] })
     }
 }
 
@@ -27,6 +41,7 @@ extension Docker.Container {
         ExecIDs = container.execs.isEmpty ? nil : container.execs
         RestartCount = container.restartCount
         HostConfig = (container.definition.HostConfig ?? Docker.HostConfig()).withoutBlanks
+        HostConfig.Links = HostConfig.shownLinks(of: container.name)
         Mounts = container.mounts.map { Docker.MountPoint($0) }
         Config = container.definition.config
         if Config.Hostname?.isEmpty ?? true { Config.Hostname = String(container.id.prefix(12)) }
@@ -64,6 +79,16 @@ extension Docker.ContainerState {
 }
 
 extension Docker.HostConfig {
+    /// The links in the form that Docker reports on its `bridge`: `/db:/web/sql`.
+    func shownLinks(of container: String) -> [String]? {
+        guard ["", "default", "bridge"].contains(NetworkMode ?? "") else { return Links }
+        return Links?.map { link in
+            let names = link.split(separator: ":").compactMap { $0.split(separator: "/").last }
+            guard let target = names.first, let alias = names.last else { return link }
+            return "/\(target):/\(container)/\(alias)"
+        }
+    }
+
     /// The configuration as sent, without the empty values that mean "default". ``Docker/Container/defaults`` fills
     /// those in.
     fileprivate var withoutBlanks: Docker.HostConfig {

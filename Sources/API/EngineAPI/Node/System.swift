@@ -24,8 +24,8 @@ enum SystemRoute: SubjectRoute {
 
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         switch self {
-        case .version: try await api.version()
-        case .info: try await api.info()
+        case .version: try await api.version(exchange)
+        case .info: try await api.info(exchange)
         case .events: try await api.events(exchange)
         case .diskUsage: try await api.diskUsage(exchange)
         // Managed plugins cannot be installed, and Docker does not list standalone volume plugins here either.
@@ -35,7 +35,7 @@ enum SystemRoute: SubjectRoute {
 }
 
 extension EngineAPI {
-    func version() async throws -> Response {
+    func version(_ exchange: Exchange) async throws -> Response {
         let facts = await node.facts()
         let architecture = Platform.goName(ofArchitecture: facts.architecture)
         let details = [
@@ -44,12 +44,15 @@ extension EngineAPI {
         ]
         var component = Docker.Component()
         component.Name = "Engine"
-        component.Version = facts.engineVersion
+        component.Version = exchange.shownVersion(of: facts.engineVersion)
         component.Details = details
+        var product = Docker.Component()
+        product.Name = "Swarm"
+        product.Version = facts.engineVersion
         var version = Docker.VersionInfo()
         version.Platform.Name = "Swarm"
-        version.Components = [component]
-        version.Version = facts.engineVersion
+        version.Components = [component, product]
+        version.Version = component.Version
         version.ApiVersion = Docker.apiVersion.description
         version.MinAPIVersion = Docker.oldestAPIVersion.description
         version.Os = "linux"
@@ -58,7 +61,7 @@ extension EngineAPI {
         return try Reply.json(version)
     }
 
-    func info() async throws -> Response {
+    func info(_ exchange: Exchange) async throws -> Response {
         let facts = await node.facts()
         let states = try await containers.containers().map(\.state.phase)
         var info = Docker.Info()
@@ -90,7 +93,7 @@ extension EngineAPI {
         info.MemTotal = facts.memoryBytes
         info.DockerRootDir = facts.rootFolder
         info.Labels = facts.labels.map { "\($0.key)=\($0.value)" }.sorted()
-        info.ServerVersion = facts.engineVersion
+        info.ServerVersion = exchange.shownVersion(of: facts.engineVersion)
         info.DefaultRuntime = "container-init"
         info.Runtimes = ["container-init": Docker.Empty()]
         info.LiveRestoreEnabled = true
@@ -145,6 +148,11 @@ extension EngineAPI {
             return tables
         }
     }
+}
+
+extension Exchange {
+    /// The server's version for this client: `swarmctl` compares it with this project's releases, others with Docker's.
+    fileprivate func shownVersion(of own: String) -> String { isFromSwarmctl ? own : Docker.engineVersion }
 }
 
 extension Docker.Info {

@@ -1,3 +1,4 @@
+public import ClusterModel
 public import DockerSchema
 public import LinuxSystem
 public import Primitives
@@ -106,6 +107,8 @@ public struct ContainerDetails: Sendable {
     public var execs: [String] = []
     /// Whether the container belongs to a task. Clients cannot rename, remove or start such a container.
     public var isTask: Bool
+    /// The container's task, with the status that its node reports.
+    public var task: ClusterTask?
 
     public init(id: String, name: String, created: Timestamp, definition: Docker.ContainerCreate, state: ContainerState)
     {

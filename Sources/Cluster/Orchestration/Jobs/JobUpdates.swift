@@ -67,7 +67,7 @@ extension ServiceUpdates {
         func comparable(_ spec: ServiceSpec) -> ServiceSpec {
             var spec = spec
             spec.task = old.task
-            spec.labels = spec.labels.filter { !JobSchedule.isLabel($0.key) }
+            spec.labels = spec.labels.filter { !JobSchedule.isLabel($0.key) && $0.key != ServiceSpec.spellingLabel }
             return spec
         }
         return old.task.makesSameTask(as: new.task) && comparable(old) == comparable(new)

@@ -19,7 +19,9 @@ struct RemoteContainers: RemoteContainerPort {
             let address = node.agentAddress
         else { return nil }
         if (try? await own.container(name)) != nil { return nil }
-        return ContainerPlace(containerID: container, address: address, node: id.description)
+        // A container that is inspected by its task's id also shows the task's fields.
+        let called = task.id.description.hasPrefix(name) ? task.id.description : container
+        return ContainerPlace(containerID: called, address: address, node: id.description)
     }
 
     func place(ofNode id: String) -> ContainerPlace? {

@@ -65,6 +65,10 @@ struct TaskContainer: Sendable {
         details.mounts = ContainerMount.all(of: withVolumes(image?.volumes ?? []), in: tasks.volumes)
         details.logPath = tasks.folder(of: task.id) + "/container-json.log"
         details.isTask = true
+        details.task = task
+        details.task?.status = record.status
+        details.task?.meta.createdAt = created
+        details.task?.meta.updatedAt = record.status.timestamp
         addNetworks(to: &details)
         return details
     }

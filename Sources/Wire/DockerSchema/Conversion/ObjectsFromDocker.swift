@@ -24,6 +24,7 @@ extension ClusterModel.ClusterSpec {
         if let name = docker.Name?.nonEmpty, name != "default" {
             throw Failure(.invalidArgument, "Name: a cluster's name is \"default\" and cannot be changed")
         }
+        try docker.checkFixedSettings()
         labels = docker.Labels ?? labels
         taskHistoryLimit = docker.Orchestration?.TaskHistoryRetentionLimit ?? taskHistoryLimit
         // Clients send 0 for "not set".
@@ -43,6 +44,29 @@ extension ClusterModel.ClusterSpec {
             guard certificateValidity >= .seconds(3600) else {
                 throw Failure(.invalidArgument, "CAConfig.NodeCertExpiry: at least one hour is needed")
             }
+        }
+    }
+}
+
+extension Docker.SwarmSpec {
+    /// Refuses changes of the settings that are only reported. Clients send them back, or send 0 for "not set".
+    fileprivate func checkFixedSettings() throws(Failure) {
+        func check<Number: BinaryInteger>(_ name: String, _ field: (Docker.RaftConfig) -> Number?) throws(Failure) {
+            guard let value = Raft.flatMap(field), value != 0, value != field(.usual) else { return }
+            throw Failure(
+                .unimplemented,
+                "Raft.\(name): \(value) would have no effect, because managers choose their Raft settings themselves; omit it"
+            )
+        }
+        try check("SnapshotInterval") { $0.SnapshotInterval }
+        try check("KeepOldSnapshots") { $0.KeepOldSnapshots }
+        try check("LogEntriesForSlowFollowers") { $0.LogEntriesForSlowFollowers }
+        try check("ElectionTick") { $0.ElectionTick }
+        try check("HeartbeatTick") { $0.HeartbeatTick }
+        guard TaskDefaults?.LogDriver.flatMap(ClusterModel.LogDriver.init) == nil else {
+            throw Failure(
+                .unimplemented,
+                "TaskDefaults.LogDriver: a cluster has no default for logs; give --log-driver to each node's swarmd")
         }
     }
 }

@@ -255,5 +255,6 @@ extension Docker.SwarmSpec {
         CAConfig = Docker.CAConfig(
             NodeCertExpiry: spec.certificateValidity.wholeNanoseconds, ForceRotate: spec.forceRotate.nonZero)
         Raft = .usual
+        TaskDefaults = Docker.TaskDefaults()
     }
 }

@@ -72,6 +72,7 @@ extension Docker.ServiceSpec {
     public init(_ spec: ClusterModel.ServiceSpec) {
         Name = spec.name
         Labels = spec.labels
+        if spec.hasSpelling { Labels?[SpecSpelling.label] = nil }
         TaskTemplate = Docker.TaskSpec(spec.task)
         switch spec.mode {
         case .replicated(let count): Mode = Docker.ServiceMode(Replicated: Docker.ReplicatedService(Replicas: count))
@@ -203,7 +204,7 @@ extension Docker.FileTarget {
 
 extension Docker.HealthConfig {
     public init(_ check: ClusterModel.Healthcheck) {
-        Test = check.test
+        Test = check.test.nonEmpty
         Interval = check.interval.nonZeroNanoseconds
         Timeout = check.timeout.nonZeroNanoseconds
         StartPeriod = check.startPeriod.nonZeroNanoseconds

@@ -31,9 +31,16 @@ extension Docker {
         public var Orchestration: OrchestrationConfig?
         public var Dispatcher: DispatcherConfig?
         public var CAConfig: CAConfig?
-        /// Accepted but not stored: the consensus core has its own settings.
+        /// Always ``RaftConfig/usual``: the consensus core has its own settings.
         public var Raft: RaftConfig?
+        /// Always empty: each node has its own defaults for logs.
+        public var TaskDefaults: TaskDefaults?
         public var EncryptionConfig: EncryptionConfig?
+        public init() {}
+    }
+
+    public struct TaskDefaults: Codable, Hashable, Sendable {
+        public var LogDriver: Driver?
         public init() {}
     }
 
