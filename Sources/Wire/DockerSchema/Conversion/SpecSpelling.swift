@@ -16,6 +16,8 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
     /// The targets of the binds that name the default propagation.
     private var privateBinds: [String]?
     private var hasZeroWindow: Bool?
+    private var declinesInit: Bool?
+    private var isolation: String?
     private var seLinux: Docker.SELinuxContext?
     private var appArmor: Docker.AppArmorOptions?
 
@@ -28,8 +30,12 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
         hasZeroWindow = (task?.RestartPolicy?.Window == 0).ifTrue
         seLinux = task?.ContainerSpec?.Privileges?.SELinuxContext
         appArmor = task?.ContainerSpec?.Privileges?.AppArmor
-        if constraints == nil, privateBinds == nil, hasZeroWindow == nil, seLinux == nil, appArmor == nil { return nil }
+        declinesInit = (task?.ContainerSpec?.Init == false).ifTrue
+        isolation = task?.ContainerSpec?.Isolation?.nonEmpty
+        if self == SpecSpelling() { return nil }
     }
+
+    private init() {}
 
     private static func standard(_ constraint: String) -> String? {
         (try? Constraint(parsing: constraint))?.description
@@ -50,6 +56,8 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
             mount.BindOptions = Docker.BindOptions(Propagation: "rprivate", CreateMountpoint: nil)
             return mount
         }
+        if declinesInit == true, container.Init == nil { container.Init = false }
+        if let isolation { container.Isolation = isolation }
         if seLinux != nil || appArmor != nil {
             var privileges = container.Privileges ?? Docker.Privileges()
             (privileges.SELinuxContext, privileges.AppArmor) = (seLinux, appArmor)
