@@ -42,7 +42,7 @@ import Testing
         ),
         ("volumes: [data:/data]", "compose.yml:4:15: services.web.volumes[0] names the volume \"data\", which is not"),
         (
-            "volumes: [/data, /data]",
+            "volumes: [/data, /a:/data]",
             "compose.yml:4:22: services.web.volumes[1] uses /data, where another mount already is"
         ),
         ("volumes: [.:data]", "compose.yml:4:15: services.web.volumes[0] \"data\" is not an absolute path"),
@@ -165,7 +165,8 @@ import Testing
             "services:\n  web:\n    image:a",
             "3:5: services.web must be a map of keys, not text: \"image:…\" is text: a space"
         ),
-        ("services:\n  web:\n    image:a\n    tty: true", "4:8: not YAML: \"image:…\" is text: a space is missing"),
+        ("services:\n  web:\n    image:a\n    tty: true", "3:5: not YAML: \"image:…\" is text: a space is missing"),
+        ("services:\n  web:\n    image:\u{a0}a\n    tty: true", "3:5: not YAML: after \"image:\" comes a no-break"),
         ("services:\n  web:\n    image: a\n    tty:true", "not YAML: \"tty:…\" is text: a space is missing"),
         (
             "services:\n  web:\n    image: a\n    ports:\n    -\"80:80\"\n",

@@ -22,6 +22,9 @@ public struct MergedFiles: Hashable, Sendable {
 
 /// Reads compose files by the Compose Specification, and as `docker stack deploy` does, without touching disk or network itself.
 public struct ComposeLoader: Sendable {
+    /// The maximum size of a file. ``readFile`` need not read further.
+    public static let fileBytes = ComposeLimits.fileBytes
+
     /// The stack's name; nil takes the next ``StackNameSource``.
     public var stack: String?
     /// The path that identifies ``folder``, without symbolic links. If nil, the stack cannot be named after the folder.
@@ -76,10 +79,16 @@ public struct ComposeLoader: Sendable {
         var reader = StackReader(
             loader: loader, project: project, stack: (try? stackName(project.root)) ?? "stack", isPartial: true)
         let plan = try reader.read(project.root)
-        let faults = plan.logFaults.sorted { $0.key < $1.key }.map {
+        var faults = plan.logFaults.sorted { $0.key < $1.key }.map {
             ComposeWarning($0.value.message, at: $0.value.place)
         }
         var root = project.root.element
+        if try project.root.members().allSatisfy({ ["version", "name"].contains($0.key) || $0.element.isNull }) {
+            let names = files.map(\.name).joined(separator: ", ")
+            faults.append(
+                ComposeWarning("there is nothing to deploy: add services under services:", at: Place(file: names)))
+            if root.isNull { root.content = .map([]) }
+        }
         try ComposeSpelling.complete(&root, from: loader.environment)
         return MergedFiles(text: root.yaml, warnings: plan.warnings + faults)
     }

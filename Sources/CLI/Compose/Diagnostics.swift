@@ -26,7 +26,7 @@ public struct ComposeError: Error, Hashable, Sendable, CustomStringConvertible {
     public var message: String
 
     public init(_ message: String, at place: Place) {
-        self.message = message
+        self.message = message.asShortLine
         self.place = place
     }
 
@@ -64,17 +64,34 @@ public struct ComposeWarning: Hashable, Sendable, CustomStringConvertible {
     var subject = ""
 
     public init(_ message: String, at place: Place) {
-        self.message = message
+        self.message = message.asShortLine
         self.place = place
-        kind = .like(WarningSummary.general(message))
+        kind = .like(WarningSummary.general(self.message))
     }
 
     /// `compose.yml:4: services.web.devices is not supported and ignored`.
     public var description: String { "\(place.lineDescription): \(message)" }
 }
 
-/// Collects warnings without duplicates, in the order of the file's sections.
+extension String {
+    /// A message as one line of limited length. The middle is left out, because the cause is often at the end.
+    fileprivate var asShortLine: String {
+        var line = self
+        if unicodeScalars.dropFirst(ComposeLimits.messageCharacters).first != nil {
+            let half = ComposeLimits.messageCharacters / 2
+            line = String(Substring(unicodeScalars.prefix(half))) + "…" + String(Substring(unicodeScalars.suffix(half)))
+        }
+        guard line.utf8.contains(UInt8(ascii: "\n")) else { return line }
+        return line.unicodeScalars.map { $0 == "\n" ? "\\n" : String($0) }.joined()
+    }
+}
+
+/// The account of one reading of a stack: its budget, and its warnings without duplicates, in the order of the file's
+/// sections.
 struct Diagnostics {
+    var budget = ComposeBudget()
+    /// By service name; see ``StackPlan/interpretedLines``.
+    var interpretedLines: [String: [InterpretedLine]] = [:]
     private(set) var warnings: [ComposeWarning] = []
     private var seen: Set<ComposeWarning> = []
     /// By service name; see ``StackPlan/logFaults``.

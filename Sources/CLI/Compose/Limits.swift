@@ -3,7 +3,7 @@ enum ComposeLimits {
     /// The length of a Traefik rule, and the nesting of its parentheses.
     static let traefikRuleCharacters = 4_096
     static let traefikRuleDepth = 8
-    /// Size of a compose file or env_file.
+    /// Size of a compose file, and of each file that it names.
     static let fileBytes = 4 << 20
     /// Compose files per stack, counting `include` and `extends`; also YAML documents per file.
     static let files = 64
@@ -11,10 +11,22 @@ enum ComposeLimits {
     static let extendedLevels = 32
     /// Nesting depth of lists and maps, with aliases expanded.
     static let nestingLevels = 100
-    /// Values per file with aliases expanded, so that a few lines cannot grow into gigabytes.
-    static let fileValues = 200_000
-    /// All text of one file after interpolation.
-    static let interpolatedBytes = 16 << 20
+    /// All values of a stack's files, and all their text, in whichever way they expand; see ``ComposeBudget``.
+    static let expandedValues = 400_000
+    static let expandedBytes = 16 << 20
+    /// Processor time for reading a stack. It ends work that grows faster than the number of values.
+    static let processorSeconds = 20
+    /// Values between two readings of the clock.
+    static let clockIntervalValues = 64
+    /// The cost in values of a published port, of text that is parsed character by character, and of a long path of
+    /// keys.
+    static let valuesPerPort = 3
+    static let scannedBytesPerValue = 16
+    static let pathBytesPerValue = 256
+    /// Length of a file's path: the kernel's PATH_MAX.
+    static let pathBytes = 4_096
+    /// Length of an error or warning, which may quote a value of any size.
+    static let messageCharacters = 1_000
     /// Nesting depth of variables: `${A:-${B:-…}}`.
     static let nestedVariables = 16
     /// Hexadecimal digits of a content's hash in an object's name.

@@ -21,6 +21,19 @@ public struct StackPlan: Hashable, Sendable {
     /// Whether the files say `services: {}`, so that pruning may remove all services.
     public var hasNoServicesOnPurpose = false
     public var nameSource = StackNameSource.argument
+    /// By service name, each list sorted by variable.
+    public var interpretedLines: [String: [InterpretedLine]] = [:]
+}
+
+/// A line of an `env_file` whose value differs from its text, which `docker stack deploy` passes on unchanged.
+public struct InterpretedLine: Hashable, Sendable {
+    public var variable: String
+    /// The text after the equals sign.
+    public var literal: String
+    public var value: String
+    public var place: Place
+    /// Whether the text has no quotes and loses a `$` or a `#…`, which may be part of a password.
+    public var losesCharacters: Bool
 }
 
 /// The source of a stack's name, in order of precedence.

@@ -45,6 +45,7 @@ struct ProjectReader {
         self.folder = folder
         filesLeft = files
         self.diagnostics = diagnostics
+        self.diagnostics.budget.startClock()
     }
 
     /// Reads the files and merges each over the previous ones.
@@ -70,8 +71,9 @@ struct ProjectReader {
 
     mutating func parse(_ file: ComposeFile, from folder: String, _ scope: Scope) throws(ComposeError) -> Element {
         if scope.number > 0 { environments[file.name] = scope.environment }
-        var reader = YAMLReader(file: file.name, interpolation: Interpolation(variables: scope.environment))
+        var reader = YAMLReader(file: file.name, variables: scope.environment, budget: diagnostics.budget)
         var root = try reader.read(file.bytes)
+        diagnostics.budget = reader.budget
         try RelativePaths.resolve(in: &root, from: folder, project: loader.folder)
         try ComposeSpelling.translate(in: &root)
         return root
@@ -92,6 +94,9 @@ struct ProjectReader {
     /// Returns the absolute path of the file or directory that `field` refers to.
     func path(_ field: Field, from folder: String) throws(ComposeError) -> String {
         let text = try field.nonEmptyText()
+        guard text.utf8.count <= ComposeLimits.pathBytes else {
+            throw field.error("exceeds the limit of \(ComposeLimits.pathBytes) bytes for a path")
+        }
         guard !text.contains("://"), !text.hasPrefix("git@"), !text.hasPrefix("oci:") else {
             throw field.error("names \(text), which is not a file on this machine: other sources are not supported")
         }
@@ -117,11 +122,12 @@ extension ProjectReader {
     private func pass(
         _ variables: [String: String], to root: inout Element, over earlier: Element
     ) throws(ComposeError) {
-        guard let earlier = Field(root: earlier)["services"] else { return }
+        guard case .map(let known)? = Field(root: earlier)["services"]?.element.content else { return }
+        let earlier = Dictionary(known.map { ($0.key, $0.value) }) { first, _ in first }
         try root.change(["services"]) { services throws(ComposeError) in
             guard case .map(var entries) = services.content else { return }
             for index in entries.indices {
-                guard let base = earlier[entries[index].key]?.element else { continue }
+                guard let base = earlier[entries[index].key] else { continue }
                 try Self.pass(variables, toService: &entries[index].value, over: base)
             }
             services.content = .map(entries)
@@ -213,6 +219,8 @@ extension ProjectReader {
             throw name.error("names the service \"\(step.service)\", which \(source.name) does not have")
         }
         let whole = try extended(base, of: source, scope, trail: trail + [step]).settled
+        try diagnostics.budget.spend(
+            copying: whole, scope.environment, pathBytes: service.path.utf8.count, at: extends.place)
         var own = service.element.without("extends")
         own.rule = .merges
         try Self.pass(scope.environment, toService: &own, over: whole)

@@ -3,8 +3,8 @@ extension ComposeLoader {
     ///
     /// - Throws: ``ComposeError`` also for a setting that needs a file, a folder or a variable.
     public static func load(standalone file: ComposeFile, stack: String) throws(ComposeError) -> StackPlan {
-        var reader = YAMLReader(
-            file: file.name, interpolation: Interpolation(variables: ["COMPOSE_PROJECT_NAME": stack]))
+        var reader = YAMLReader(file: file.name, variables: ["COMPOSE_PROJECT_NAME": stack])
+        reader.budget.startClock()
         try StandaloneText.check(Field(root: try reader.read(file.bytes)))
         let loader = ComposeLoader(stack: stack, environment: [:], folder: "/") { _ in
             throw UnreadableFile.other("this text cannot use files")

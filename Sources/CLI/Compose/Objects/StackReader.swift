@@ -31,6 +31,7 @@ struct StackReader {
 
     /// Reports something missing that another file could supply: an error in a deployment, otherwise a warning.
     mutating func miss(_ fault: ComposeError) throws(ComposeError) {
+        try diagnostics.budget.check()
         guard isPartial else { throw fault }
         diagnostics.warn(fault.message, at: fault.place)
     }
@@ -61,9 +62,12 @@ struct StackReader {
                 continue
             }
             var reader = ServiceReader(stack: self, service: service)
+            // The reader has the only references meanwhile, so that appending does not copy.
+            (diagnostics, links) = (Diagnostics(), [])
             services.append(try reader.read())
             diagnostics = reader.stack.diagnostics
             links = reader.stack.links
+            try diagnostics.budget.checkTime(at: service.keyPlace)
         }
         for login in translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
         try checkTrafficRules(of: services, in: root)
@@ -90,7 +94,8 @@ struct StackReader {
             networks: networks.values.filter { used.contains($0.name) }.sorted { $0.name < $1.name },
             secrets: secrets.values.sorted { $0.name < $1.name }, configs: configs.values.sorted { $0.name < $1.name },
             warnings: diagnostics.warnings, logFaults: diagnostics.logFaults,
-            volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied)
+            volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied,
+            interpretedLines: diagnostics.interpretedLines)
     }
 
     static let defaultNetwork = "default"
@@ -151,16 +156,17 @@ struct StackReader {
         try loader.absolutePath(path, from: loader.folder, of: field)
     }
 
+    /// - Parameter limit: what the error says of a file that is too large to be read.
     /// - Returns: the content, and the file name as shown in messages.
-    func contents(of field: Field) throws(ComposeError) -> (name: String, bytes: [UInt8]) {
-        try contents(of: try field.nonEmptyText(), namedBy: field)
-    }
-
-    func contents(of path: String, namedBy field: Field) throws(ComposeError) -> (name: String, bytes: [UInt8]) {
+    mutating func contents(
+        of path: String, namedBy field: Field, limit: String = "a file has at most \(ComposeLimits.fileBytes) bytes"
+    ) throws(ComposeError) -> (name: String, bytes: [UInt8]) {
         let path = try absolutePath(path, of: field)
         let name = project.folder.shown(path)
         do {
             return (name, try loader.readFile(path))
+        } catch UnreadableFile.isLarger {
+            throw diagnostics.budget.refuse(field.error("names \(name), which is too large: \(limit)"))
         } catch {
             throw field.error("names \(name), which cannot be read: \(error)")
         }
@@ -239,7 +245,7 @@ extension StackReader {
                 guard data == nil else {
                     throw object.error("has more than one of file, environment and content")
                 }
-                data = try payload(field)
+                data = try payload(field, kind: kind)
             case "template_driver": isTemplate = try field.isNullOrEmpty ? false : field.choice(["golang": true])
             default: diagnostics.unsupported(field)
             }
@@ -273,9 +279,14 @@ extension StackReader {
             isTemplate: isTemplate, place: object.keyPlace)
     }
 
-    private func payload(_ field: Field) throws(ComposeError) -> [UInt8] {
+    private mutating func payload(_ field: Field, kind: PayloadKind) throws(ComposeError) -> [UInt8] {
         switch field.key {
-        case "file": return try contents(of: field).bytes
+        case "file":
+            let file = try contents(
+                of: try field.nonEmptyText(), namedBy: field,
+                limit: "a \(kind.rawValue) has at most \(kind.limitBytes) bytes")
+            try diagnostics.budget.spend(using: file, at: field.place)
+            return file.bytes
         case "content": return Array(try field.text().utf8)
         default:
             let name = try field.nonEmptyText()

@@ -96,8 +96,9 @@ enum PortNotation {
             switch field.key {
             case "published": published = try publishedPorts(field)
             case "protocol":
-                port.protocol = try field.choice(["tcp": PortProtocol.tcp, "udp": .udp, "sctp": .sctp])
-            case "mode": port.mode = try field.choice(["ingress": PublishMode.ingress, "host": .host])
+                port.protocol = try field.choice(
+                    ["tcp": PortProtocol.tcp, "udp": .udp, "sctp": .sctp], inAnyCase: true)
+            case "mode": port.mode = try field.choice(["ingress": PublishMode.ingress, "host": .host], inAnyCase: true)
             case "host_ip": port.hostAddress = try checkedAddress(try field.text(), field)
             case "name": port.name = try field.text()
             default: break
@@ -120,10 +121,30 @@ enum PortNotation {
     }
 }
 
-extension PortConfig {
-    /// Whether both claim the same port on the nodes.
-    func collides(with other: PortConfig) -> Bool {
-        publishedPort != 0 && publishedPort == other.publishedPort && `protocol` == other.protocol
-            && (hostAddress == other.hostAddress || hostAddress == nil || other.hostAddress == nil)
+/// Ports in the order of their insertion, with lookups in constant time.
+struct PortSet {
+    private struct Claim: Hashable {
+        var port: UInt16
+        var `protocol`: PortProtocol
+    }
+
+    private(set) var ports: [PortConfig] = []
+    private var known: Set<PortConfig> = []
+    /// The nodes' addresses at which each port is published; nil stands for all.
+    private var addresses: [Claim: Set<String?>] = [:]
+
+    mutating func insert(_ port: PortConfig) {
+        guard known.insert(port).inserted else { return }
+        ports.append(port)
+        addresses[Claim(port: port.publishedPort, protocol: port.protocol), default: []].insert(port.hostAddress)
+    }
+
+    func contains(_ port: PortConfig) -> Bool { known.contains(port) }
+
+    /// Whether a member claims the same port on the nodes.
+    func collides(with port: PortConfig) -> Bool {
+        guard port.publishedPort != 0, let taken = addresses[Claim(port: port.publishedPort, protocol: port.protocol)]
+        else { return false }
+        return port.hostAddress == nil || taken.contains(nil) || taken.contains(port.hostAddress)
     }
 }

@@ -58,7 +58,11 @@ extension ServiceReader {
         case "extra_hosts": spec.task.container.hosts = try extraHosts(field)
         case let key:
             guard let setting = ContainerSettings.lists.first(where: { $0.key == key }) else { return false }
-            spec.task.container[keyPath: setting.model] = try field.texts()
+            // An empty text, often from an unset variable, names nothing.
+            spec.task.container[keyPath: setting.model] = try field.texts().filter { !$0.stripped.isEmpty }
+        }
+        if field.key.hasPrefix("dns"), let fault = spec.task.container.dns.fault {
+            throw ComposeError("\(field.path): \(fault)", at: field.place)
         }
         return true
     }

@@ -8,13 +8,17 @@ extension ServiceReader {
         var known: [String: String] = [:]
         for pair in pairs { known[pair.key] = pair.value }
         var values: [String: String] = [:]
+        var interpreted: [String: InterpretedLine] = [:]
         for item in try service["env_file"]?.itemsOrSelf() ?? [] {
             let found = try variables(ofFile: item, over: values.merging(known) { $1 })
-            values.merge(found) { $1 }
+            values.merge(found.values) { $1 }
+            for name in found.values.keys { interpreted[name] = found.interpreted[name] }
+            try stack.diagnostics.budget.checkTime(at: item.place)
         }
         var lines = values.mapValues { "=" + $0 }
         for pair in pairs {
             guard !pair.key.isEmpty else { throw pair.field.error("has no name before its value") }
+            interpreted[pair.key] = nil
             if let value = pair.value ?? stack.environment(at: pair.field.place)[pair.key] {
                 lines[pair.key] = "=" + value
             } else {
@@ -24,13 +28,16 @@ extension ServiceReader {
                 lines[pair.key] = ""
             }
         }
+        if !interpreted.isEmpty {
+            stack.diagnostics.interpretedLines[spec.name] = interpreted.values.sorted { $0.variable < $1.variable }
+        }
         return lines.sorted { $0.key < $1.key }.map { $0.key + $0.value }
     }
 
     /// - Parameter known: additional variables for interpolation. The caller's take precedence.
     private mutating func variables(
         ofFile item: Field, over known: [String: String]
-    ) throws(ComposeError) -> [String: String] {
+    ) throws(ComposeError) -> (values: [String: String], interpreted: [String: InterpretedLine]) {
         var path: Field? = item
         var (isRequired, isRaw) = (true, false)
         if item.element.isMap {
@@ -42,18 +49,22 @@ extension ServiceReader {
             }
         }
         guard let path else { throw item.error("has no path") }
-        guard let file = try text(ofFile: path, isRequired: isRequired) else { return [:] }
+        guard let file = try text(ofFile: path, isRequired: isRequired) else { return ([:], [:]) }
         let outside = stack.environment(at: path.place)
         guard isRaw else {
-            return try DotEnvironment.parse(
+            return try DotEnvironment.read(
                 file.text, file: file.name, environment: outside.merging(known) { own, _ in own },
                 diagnostics: &stack.diagnostics)
         }
+        try stack.diagnostics.budget.spend(scanning: file.text, at: path.place)
         var found: [String: String] = [:]
         for variable in try EnvironmentFile.variables(in: file.text, file: file.name) {
-            if let value = variable.value ?? outside[variable.key] { found[variable.key] = value }
+            let value = variable.value ?? outside[variable.key]
+            let bytes = variable.key.utf8.count + (value?.utf8.count ?? 0)
+            try stack.diagnostics.budget.spend(values: 1, bytes: bytes, at: path.place)
+            if let value { found[variable.key] = value }
         }
-        return found
+        return (found, [:])
     }
 
     /// Merges the labels of `label_file`, then `labels`, then the stack's namespace label.
@@ -94,7 +105,7 @@ extension ServiceReader {
     ) throws(ComposeError) -> (name: String, text: String)? {
         let file: (name: String, bytes: [UInt8])
         do throws(ComposeError) {
-            file = try stack.contents(of: path)
+            file = try stack.contents(of: try path.nonEmptyText(), namedBy: path)
         } catch {
             if isRequired { try stack.miss(error) }
             return nil

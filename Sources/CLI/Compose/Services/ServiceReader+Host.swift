@@ -185,6 +185,7 @@ extension ServiceReader {
         let fault: String
         do throws(ComposeError) {
             let file = try stack.contents(of: path, namedBy: item)
+            try stack.diagnostics.budget.spend(using: file, at: item.place)
             let text = String(validating: file.bytes, as: UTF8.self) ?? ""
             if text.stripped.hasPrefix("{") {
                 spec.task.container.host.systemCalls = .profile(text)

@@ -3,15 +3,15 @@ import ClusterModel
 extension ServiceReader {
     /// The mounts of `volumes`, ordered by path.
     mutating func mounts(_ list: Field) throws(ComposeError) -> [Mount] {
-        var found: [Mount] = []
+        var found: [String: Mount] = [:]
         for item in try list.items() {
             let mount = item.element.isMap ? try longMount(item) : try shortMount(item)
-            guard !found.contains(where: { $0.target == mount.target }) else {
+            // The same mount twice is one mount.
+            if let other = found.updateValue(mount, forKey: mount.target), other != mount {
                 throw item.error("uses \(mount.target), where another mount already is")
             }
-            found.append(mount)
         }
-        return found.sorted { $0.target < $1.target }
+        return found.values.sorted { $0.target < $1.target }
     }
 
     /// `[SOURCE:]PATH[:OPTION,…]`.
@@ -56,6 +56,10 @@ extension ServiceReader {
         guard let volume = stack.volumes[key] else {
             try stack.miss(field.error("names the volume \"\(key)\", which is not declared under volumes"))
             return .volume(name: key, copiesImageContent: true)
+        }
+        // Each mount carries the volume's definition.
+        for (key, value) in [volume.definition.labels, volume.definition.options].joined() {
+            try stack.diagnostics.budget.spend(values: 1, bytes: key.utf8.count + value.utf8.count, at: field.place)
         }
         return .volume(name: volume.name, copiesImageContent: true, definition: volume.definition)
     }
@@ -140,7 +144,8 @@ extension ServiceReader {
                 throw option.error("must be a relative path inside, not \"\(mount.subpath)\"")
             }
         case ("size", .tmpfs(_, let mode)): mount.source = .tmpfs(sizeBytes: try option.bytes(), mode: mode)
-        case ("mode", .tmpfs(let size, _)): mount.source = .tmpfs(sizeBytes: size, mode: try option.fileMode())
+        case ("mode", .tmpfs(let size, _)):
+            mount.source = .tmpfs(sizeBytes: size, mode: try option.fileMode(&stack.diagnostics))
         default: stack.diagnostics.unsupported(option)
         }
     }
@@ -195,7 +200,7 @@ extension ServiceReader {
 
     /// The mounts of `tmpfs`: `PATH[:size=64M,mode=1777]`.
     mutating func temporaryMounts(_ field: Field) throws(ComposeError) -> [Mount] {
-        var mounts: [Mount] = []
+        var mounts: [String: Mount] = [:]
         for item in try field.itemsOrSelf() {
             let parts = try item.nonEmptyText().split(separator: ":", maxSplits: 1).map(String.init)
             var options = TemporaryOptions()
@@ -205,9 +210,8 @@ extension ServiceReader {
                     "\(item.path): the option \(option) is not supported and ignored", at: item.place)
             }
             let path = try target(parts.first ?? "", item)
-            mounts.removeAll { $0.target == path }
-            mounts.append(Mount(source: options.source, target: path, readOnly: options.isReadOnly))
+            mounts[path] = Mount(source: options.source, target: path, readOnly: options.isReadOnly)
         }
-        return mounts.sorted { $0.target < $1.target }
+        return mounts.values.sorted { $0.target < $1.target }
     }
 }

@@ -5,7 +5,7 @@ extension ServiceReader {
     /// The service's networks, or `default` if it names none. The service's key is an alias in each, except in the
     /// predefined networks.
     mutating func networks(_ field: Field?) throws(ComposeError) -> [NetworkUse] {
-        var uses: [NetworkUse] = []
+        var uses: [String: NetworkUse] = [:]
         var named: [(field: Field, name: String, settings: Field?)] = []
         if let field, case .map = field.element.content {
             for member in try field.members() { named.append((member, member.key, member)) }
@@ -21,9 +21,9 @@ extension ServiceReader {
                 continue
             }
             let use = try use(of: network, settings)
-            if !uses.contains(where: { $0.network == use.network }) { uses.append(use) }
+            if uses[use.network] == nil { uses[use.network] = use }
         }
-        return uses.sorted { $0.network < $1.network }
+        return uses.values.sorted { $0.network < $1.network }
     }
 
     private mutating func use(of network: NetworkPlan, _ settings: Field?) throws(ComposeError) -> NetworkUse {

@@ -3,7 +3,7 @@ import ClusterModel
 extension ServiceReader {
     /// The published ports, ordered by target.
     mutating func ports(_ list: Field) throws(ComposeError) -> [PortConfig] {
-        var found: [PortConfig] = []
+        var found = PortSet()
         for item in try list.items() {
             if item.element.isMap {
                 for field in try item.members() where !field.element.isNull && !PortNotation.keys.contains(field.key) {
@@ -11,16 +11,16 @@ extension ServiceReader {
                 }
             }
             for port in try PortNotation.ports(item) where !found.contains(port) {
-                guard !found.contains(where: { $0.collides(with: port) }) else {
+                guard !found.collides(with: port) else {
                     throw item.error("publishes \(port.publishedPort)/\(port.protocol) a second time")
                 }
-                found.append(port)
-                guard found.count <= ComposeLimits.servicePorts else {
+                found.insert(port)
+                guard found.ports.count <= ComposeLimits.servicePorts else {
                     throw item.error("exceeds the limit of \(ComposeLimits.servicePorts) ports per service")
                 }
             }
         }
-        return found.sorted { first, second in
+        return found.ports.sorted { first, second in
             (first.targetPort, first.publishedPort, first.protocol.rawValue, first.hostAddress ?? "")
                 < (second.targetPort, second.publishedPort, second.protocol.rawValue, second.hostAddress ?? "")
         }

@@ -229,7 +229,7 @@ extension ServiceReader {
     private mutating func files(
         _ list: Field, of plans: [String: PayloadPlan], kind: PayloadKind
     ) throws(ComposeError) -> [FileUse] {
-        var uses: [FileUse] = []
+        var uses: [String: FileUse] = [:]
         for item in try list.items() {
             var source: Field? = item
             if case .map = item.element.content { source = item["source"] }
@@ -243,12 +243,12 @@ extension ServiceReader {
             }
             let initial = FileUse(name: plan.name, target: kind == .secret ? key : "/" + key)
             let use = source.place == item.place && source.path == item.path ? initial : try fileUse(item, initial)
-            guard !uses.contains(where: { $0.target == use.target }) else {
+            // The same file twice is one file.
+            if let other = uses.updateValue(use, forKey: use.target), other != use {
                 throw item.error("uses \(use.target), where another file already is")
             }
-            uses.append(use)
         }
-        return uses.sorted { ($0.name, $0.target) < ($1.name, $1.target) }
+        return uses.values.sorted { ($0.name, $0.target) < ($1.name, $1.target) }
     }
 
     private mutating func fileUse(_ item: Field, _ initial: FileUse) throws(ComposeError) -> FileUse {
@@ -259,7 +259,7 @@ extension ServiceReader {
             case "target": use.target = try field.nonEmptyText()
             case "uid": use.uid = try field.integer()
             case "gid": use.gid = try field.integer()
-            case "mode": use.mode = try field.fileMode()
+            case "mode": use.mode = try field.fileMode(&stack.diagnostics)
             default: stack.diagnostics.unsupported(field)
             }
         }

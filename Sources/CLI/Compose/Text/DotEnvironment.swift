@@ -8,6 +8,7 @@ struct DotEnvironment {
     private var place: Place
     private var variables: [String: String]
     private var found: [String: String] = [:]
+    private var interpreted: [String: InterpretedLine] = [:]
     private var diagnostics: Diagnostics
 
     /// - Parameters:
@@ -18,23 +19,37 @@ struct DotEnvironment {
         _ text: String, file: String, environment: [String: String], diagnostics: inout Diagnostics,
         skipsFaults: Bool = false
     ) throws(ComposeError) -> [String: String] {
+        try read(text, file: file, environment: environment, diagnostics: &diagnostics, skipsFaults: skipsFaults).values
+    }
+
+    /// Like ``parse(_:file:environment:diagnostics:skipsFaults:)``, and also returns the lines whose value is not their
+    /// text.
+    static func read(
+        _ text: String, file: String, environment: [String: String], diagnostics: inout Diagnostics,
+        skipsFaults: Bool = false
+    ) throws(ComposeError) -> (values: [String: String], interpreted: [String: InterpretedLine]) {
+        try diagnostics.budget.spend(scanning: text, at: Place(file: file))
         var parser = DotEnvironment(file: file, text: text, environment: environment, diagnostics: diagnostics)
+        // The parser has the only reference meanwhile, so that a warning does not copy the others.
+        diagnostics = Diagnostics()
+        defer { diagnostics = parser.diagnostics }
         while !parser.rest.isEmpty {
             let line = parser.place.line
             do throws(ComposeError) {
                 try parser.line()
             } catch {
                 guard skipsFaults else { throw error }
+                try parser.diagnostics.budget.spend(values: 1, at: error.place)
                 parser.diagnostics.warn("\(error.message); the line is ignored", at: error.place)
                 if parser.place.line == line { _ = parser.restOfLine() }
             }
         }
-        diagnostics = parser.diagnostics
-        return parser.found
+        return (parser.found, parser.interpreted)
     }
 
     private init(file: String, text: String, environment: [String: String], diagnostics: Diagnostics) {
-        rest = text.replacing("\r\n", with: "\n").replacing("\r", with: "\n").unicodeScalars[...]
+        let hasReturns = text.utf8.contains(UInt8(ascii: "\r"))
+        rest = (hasReturns ? text.replacing("\r\n", with: "\n").replacing("\r", with: "\n") : text).unicodeScalars[...]
         place = Place(file: file, line: 1, column: 1)
         variables = environment
         self.diagnostics = diagnostics
@@ -79,16 +94,28 @@ struct DotEnvironment {
             name = String(name.dropFirst(6).stripped)
         }
         try EnvironmentFile.check(name, at: start)
+        try diagnostics.budget.spend(values: 1, bytes: name.utf8.count, at: start)
+        interpreted[name] = nil
         guard rest.first != nil, rest.first != "\n" else {
-            if let value = variables[name] { found[name] = value }
+            if let value = variables[name] {
+                try diagnostics.budget.spend(bytes: value.utf8.count, at: start)
+                found[name] = value
+            }
             _ = next()
             return
         }
         _ = next()
+        let literal = String(Substring(rest.prefix { $0 != "\n" }))
         let sign = place.column
         skipBlanks()
+        let isQuoted = rest.first == "'" || rest.first == "\""
         let value = try value(at: place, isAfterBlank: place.column > sign)
         found[name] = value
+        if value != literal {
+            let loses = !isQuoted && (literal.contains("$$") || Self.withoutComment(literal, false) != literal)
+            interpreted[name] = InterpretedLine(
+                variable: name, literal: literal, value: value, place: start, losesCharacters: loses)
+        }
         // The environment takes precedence over the file.
         if variables[name] == nil { variables[name] = value }
     }
@@ -97,7 +124,9 @@ struct DotEnvironment {
         switch rest.first {
         case "'":
             _ = next()
-            return try quoted(by: "'", at: start)
+            let value = try quoted(by: "'", at: start)
+            try diagnostics.budget.spend(bytes: value.utf8.count, at: start)
+            return value
         case "\"":
             _ = next()
             return try replaced(try quoted(by: "\"", at: start), at: start)
@@ -169,12 +198,8 @@ struct DotEnvironment {
     }
 
     private mutating func replaced(_ text: String, at place: Place) throws(ComposeError) -> String {
-        do throws(Interpolation.Problem) {
-            let outcome = try Interpolation(variables: variables).apply(to: text)
-            for name in outcome.unset { diagnostics.unset(name, in: nil, at: place) }
-            return outcome.text
-        } catch {
-            throw ComposeError("the value \(error.message)", at: place)
-        }
+        let outcome = try diagnostics.budget.interpolate(text, variables, subject: "the value", at: place)
+        for name in outcome.unset { diagnostics.unset(name, in: nil, at: place) }
+        return outcome.text
     }
 }

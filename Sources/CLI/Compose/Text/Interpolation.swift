@@ -3,6 +3,8 @@
 /// `$(date)`, `$1`.
 struct Interpolation {
     let variables: [String: String]
+    /// The total size of the values that one text may take from variables.
+    var limitBytes = ComposeLimits.expandedBytes
 
     struct Outcome: Hashable {
         var text = ""
@@ -13,11 +15,14 @@ struct Interpolation {
     /// An invalid expression or a missing required variable.
     struct Problem: Error, Hashable {
         var message: String
+
+        static let tooLong = Problem(message: "is too long with its variables replaced")
     }
 
     func apply(to text: String) throws(Problem) -> Outcome {
         guard text.utf8.contains(UInt8(ascii: "$")) else { return Outcome(text: text) }
-        return try expand(text.unicodeScalars[...], depth: 0)
+        var interpolation = self
+        return try interpolation.expand(text.unicodeScalars[...], depth: 0)
     }
 
     private struct Scanner {
@@ -75,7 +80,7 @@ struct Interpolation {
         }
     }
 
-    private func expand(_ source: Substring.UnicodeScalarView, depth: Int) throws(Problem) -> Outcome {
+    private mutating func expand(_ source: Substring.UnicodeScalarView, depth: Int) throws(Problem) -> Outcome {
         guard depth <= ComposeLimits.nestedVariables else {
             throw Problem(message: "has more than \(ComposeLimits.nestedVariables) variables inside each other")
         }
@@ -87,7 +92,7 @@ struct Interpolation {
                 try addVariable(&scanner, to: &word, depth: depth)
             } else {
                 if scalar.properties.isWhitespace { word.end(&outcome) }
-                word.text.append(scalar)
+                word.text.unicodeScalars.append(scalar)
             }
         }
         word.end(&outcome)
@@ -96,37 +101,37 @@ struct Interpolation {
 
     /// The text up to the next space.
     private struct Word {
-        var text = String.UnicodeScalarView()
+        var text = ""
         var hasLooseDollar = false
         /// Each unset variable without braces, with the text before it.
-        private var parts: [(text: String.UnicodeScalarView, variable: String)] = []
+        private var parts: [(text: String, variable: String)] = []
         private var unset: [(name: String, hasBraces: Bool)] = []
 
         mutating func add(_ outcome: Outcome) {
-            text.append(contentsOf: outcome.text.unicodeScalars)
+            text += outcome.text
             unset += outcome.unset.map { ($0, true) }
         }
 
         mutating func addUnset(_ name: String) {
             parts.append((text, name))
-            text = String.UnicodeScalarView()
+            text = ""
             unset.append((name, false))
         }
 
         /// Keeps a password hash such as `$2y$05$oZcj…` intact, although `$oZcj…` looks like a variable.
         mutating func end(_ outcome: inout Outcome) {
             for part in parts {
-                outcome.text.unicodeScalars.append(contentsOf: part.text)
+                outcome.text += part.text
                 if hasLooseDollar { outcome.text += "$" + part.variable }
             }
-            outcome.text.unicodeScalars.append(contentsOf: text)
+            outcome.text += text
             outcome.unset += unset.filter { $0.hasBraces || !hasLooseDollar }.map(\.name)
             self = Word()
         }
     }
 
     /// Parses the text after a dollar sign.
-    private func addVariable(_ scanner: inout Scanner, to word: inout Word, depth: Int) throws(Problem) {
+    private mutating func addVariable(_ scanner: inout Scanner, to word: inout Word, depth: Int) throws(Problem) {
         switch scanner.rest.first {
         case "$":
             scanner.rest.removeFirst()
@@ -140,19 +145,25 @@ struct Interpolation {
                 word.hasLooseDollar = true
                 word.text.append("$")
             } else if let value = variables[name] {
-                word.text.append(contentsOf: value.unicodeScalars)
+                word.text += try taken(value)
             } else {
                 word.addUnset(name)
             }
         }
     }
 
-    private func value(of name: String) -> Outcome {
-        guard let value = variables[name] else { return Outcome(unset: [name]) }
-        return Outcome(text: value)
+    private mutating func taken(_ value: String) throws(Problem) -> String {
+        limitBytes -= value.utf8.count
+        guard limitBytes >= 0 else { throw .tooLong }
+        return value
     }
 
-    private func braced(_ scanner: inout Scanner, depth: Int) throws(Problem) -> Outcome {
+    private mutating func value(of name: String) throws(Problem) -> Outcome {
+        guard let value = variables[name] else { return Outcome(unset: [name]) }
+        return Outcome(text: try taken(value))
+    }
+
+    private mutating func braced(_ scanner: inout Scanner, depth: Int) throws(Problem) -> Outcome {
         let name = scanner.name()
         guard !name.isEmpty else {
             throw Problem(message: "has a ${ without a variable's name; write $$ for a dollar sign")
@@ -163,7 +174,7 @@ struct Interpolation {
             countsEmpty = true
             sign = scanner.next()
         }
-        if sign == "}", !countsEmpty { return value(of: name) }
+        if sign == "}", !countsEmpty { return try value(of: name) }
         guard let sign, "-?+".unicodeScalars.contains(sign) else {
             throw Problem(
                 message: "has ${\(name)… with neither } nor one of :- - :? ? :+ + after the name; "
@@ -175,7 +186,7 @@ struct Interpolation {
         switch (sign, value) {
         case ("-", nil), ("+", .some): return try expand(word, depth: depth + 1)
         case ("+", nil): return Outcome()
-        case (_, let value?): return Outcome(text: value)
+        case (_, let value?): return Outcome(text: try taken(value))
         case (_, nil):
             let word = try expand(word, depth: depth + 1).text
             let reason = word.isEmpty ? "it is not set" + (countsEmpty ? " or empty" : "") : word

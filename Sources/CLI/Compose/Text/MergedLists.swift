@@ -74,10 +74,12 @@ enum MergedLists {
     private static func subnets(_ first: [Element], _ second: [Element]) -> [Element] {
         func subnet(_ item: Element) -> String? { Field(root: item)["subnet"]?.element.text }
         var result = first
+        var places = Dictionary(zip(first.map(subnet), first.indices)) { first, _ in first }
         for item in second {
-            if let index = result.firstIndex(where: { subnet($0) == subnet(item) }) {
+            if let index = places[subnet(item)] {
                 result[index] = Merging.merge(result[index], item)
             } else {
+                places[subnet(item)] = result.count
                 result.append(item)
             }
         }
@@ -88,12 +90,13 @@ enum MergedLists {
     /// its other ports.
     private static func ports(_ first: [Element], _ second: [Element]) -> [Element] {
         func read(_ item: Element) -> [PortConfig]? { try? PortNotation.ports(Field(root: item)) }
-        let later = second.compactMap(read).joined()
+        var later = PortSet()
+        for port in second.compactMap(read).joined() { later.insert(port) }
         // The reader reports the first port over the limit.
-        guard later.count <= ComposeLimits.servicePorts else { return first + second }
+        guard later.ports.count <= ComposeLimits.servicePorts else { return first + second }
         let kept = first.flatMap { item -> [Element] in
             guard let ports = read(item) else { return [item] }
-            let left = ports.filter { port in !later.contains { $0 == port || $0.collides(with: port) } }
+            let left = ports.filter { !later.contains($0) && !later.collides(with: $0) }
             return left.count == ports.count ? [item] : left.map { PortNotation.element($0, at: item.place) }
         }
         return kept + second

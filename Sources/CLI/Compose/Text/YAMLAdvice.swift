@@ -5,21 +5,35 @@ struct YAMLAdvice {
     /// - Parameter text: the whole file.
     init(_ text: String) { lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline) }
 
+    /// Finds a typo in the line where the parser stopped, or in an earlier line that made it stop there.
+    ///
+    /// - Returns: the explanation, and the position of the line's first character.
+    func mistypedLine(of problem: String, line: Int, start: Int) -> (fault: String, line: Int, column: Int)? {
+        var faults = [start, line].map { (text: Self.fault(ofLine: text($0)), line: $0) }
+        if problem.hasPrefix("mapping values are not allowed") {
+            let former = former(line)
+            faults.append((Self.missingSpace(in: text(former)), former))
+        }
+        for case (let fault?, let line) in faults { return (fault, line, text(line).prefix { $0 == " " }.count + 1) }
+        return nil
+    }
+
+    /// The last line before `line` that is not blank.
+    private func former(_ line: Int) -> Int {
+        (1..<max(line, 1)).reversed().first { !text($0).allSatisfy(\.isWhitespace) } ?? 0
+    }
+
     /// - Parameters:
     ///   - problem: the parser's message.
     ///   - line: the line where the parser stopped, counted from 1.
     ///   - column: the column, counted from 1.
     ///   - start: the first line of the construct being parsed.
     /// - Returns: nil if there is no better explanation than the parser's.
-    func explanation(of problem: String, line: Int, column: Int, start: Int?) -> String? {
-        let start = start ?? line
-        for number in [start, line] { if let fault = Self.fault(ofLine: text(number)) { return fault } }
-        let former = (1..<max(line, 1)).reversed().first { !text($0).allSatisfy(\.isWhitespace) } ?? 0
+    func explanation(of problem: String, line: Int, column: Int, start: Int) -> String? {
         switch problem {
         case _ where problem.hasPrefix("mapping values are not allowed"):
-            if let fault = Self.missingSpace(in: text(former)) { return fault }
             if Self.value(in: text(line)).contains(": ") { return "text with a colon and a space in it needs quotes" }
-            return "the line is indented further than line \(former), which has a value already"
+            return "the line is indented further than line \(former(line)), which has a value already"
         case "found undefined alias": return problem + "; text that begins with * needs quotes"
         case _ where problem.contains("expected alphabetic or numeric character"):
             let first = Self.value(in: text(line)).first ?? " "

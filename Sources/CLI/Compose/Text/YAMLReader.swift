@@ -3,14 +3,8 @@ import Yams
 /// Reads one file's YAML into elements.
 struct YAMLReader {
     let file: String
-    let interpolation: Interpolation
-    private var valuesLeft = ComposeLimits.fileValues
-    private var bytesLeft = ComposeLimits.interpolatedBytes
-
-    init(file: String, interpolation: Interpolation) {
-        self.file = file
-        self.interpolation = interpolation
-    }
+    let variables: [String: String]
+    var budget = ComposeBudget()
 
     /// Parses the file. Multiple documents are merged in order, as Compose does.
     ///
@@ -23,8 +17,7 @@ struct YAMLReader {
         var result: Element?
         var documents = 0
         do {
-            // The encoding is explicit, because Yams otherwise reads it from an environment variable.
-            let parser = try Parser(yaml: try text(bytes), encoding: .utf8)
+            let parser = try Self.parser(of: try text(bytes), file: file)
             while let root = try parser.nextRoot() {
                 documents += 1
                 guard documents <= ComposeLimits.files else {
@@ -41,6 +34,12 @@ struct YAMLReader {
             throw ComposeError("not YAML: \(error)", at: Place(file: file))
         }
         return result ?? Element(content: .null, place: Place(file: file, line: 1, column: 1))
+    }
+
+    private static func parser(of text: String, file: String) throws -> Parser {
+        try YAMLSurvey.check(text, file: file)
+        // The encoding is explicit, because Yams otherwise reads it from an environment variable.
+        return try Parser(yaml: text, encoding: .utf8)
     }
 
     private mutating func document(_ root: Node) throws(ComposeError) -> Element {
@@ -81,9 +80,18 @@ struct YAMLReader {
         case .scanner(let context, let problem, let mark, let yaml),
             .parser(let context, let problem, let mark, let yaml),
             .composer(let context, let problem, let mark, let yaml):
-            let explanation = YAMLAdvice(yaml).explanation(
-                of: problem, line: mark.line, column: mark.column, start: context?.mark.line)
-            if let explanation { return ComposeError("not YAML: \(explanation)", at: place(mark)) }
+            if problem.hasPrefix("Maximum nesting level") {
+                return ComposeError(YAMLSurvey.depthFault, at: place(mark))
+            }
+            let advice = YAMLAdvice(yaml)
+            let start = context?.mark.line ?? mark.line
+            if let (fault, line, column) = advice.mistypedLine(of: problem, line: mark.line, start: start) {
+                let place = line == mark.line ? place(mark) : Place(file: file, line: line, column: column)
+                return ComposeError("not YAML: \(fault)", at: place)
+            }
+            if let explanation = advice.explanation(of: problem, line: mark.line, column: mark.column, start: start) {
+                return ComposeError("not YAML: \(explanation)", at: place(mark))
+            }
             let during = context.map { " \($0.text) (line \($0.mark.line))" } ?? ""
             return ComposeError("not YAML: \(problem)\(during)", at: place(mark))
         case .reader(let problem, let offset, _, let yaml):
@@ -104,14 +112,8 @@ extension YAMLReader {
         _ node: Node, path: String, depth: Int, replaces: Bool
     ) throws(ComposeError) -> Element {
         let place = place(node.mark)
-        valuesLeft -= 1
-        guard valuesLeft > 0 else {
-            throw ComposeError(
-                "more than \(ComposeLimits.fileValues) values with all aliases written out", at: place)
-        }
-        guard depth <= ComposeLimits.nestingLevels else {
-            throw ComposeError("more than \(ComposeLimits.nestingLevels) levels of lists and maps", at: place)
-        }
+        try budget.spend(values: ComposeBudget.weight(ofPath: path), at: place)
+        guard depth <= ComposeLimits.nestingLevels else { throw ComposeError(YAMLSurvey.depthFault, at: place) }
         switch node {
         case .scalar(let scalar):
             let content = try content(scalar, path: path, replaces: replaces, at: place)
@@ -146,16 +148,10 @@ extension YAMLReader {
         let isPlain = scalar.style == .plain && !isText
         if isPlain, ["", "~", "null", "Null", "NULL"].contains(scalar.string) { return .null }
         guard replaces else { return .scalar(Element.Scalar(text: scalar.string, isPlain: isPlain)) }
-        let outcome: Interpolation.Outcome
-        do {
-            outcome = try interpolation.apply(to: scalar.string)
-        } catch {
-            throw ComposeError("\(path) \(error.message)", at: place)
-        }
-        bytesLeft -= outcome.text.utf8.count
-        guard bytesLeft > 0 else {
-            throw ComposeError("more than \(ComposeLimits.interpolatedBytes) bytes with variables replaced", at: place)
-        }
+        if scalar.string.utf8.contains(UInt8(ascii: "$")) { try budget.spend(scanning: scalar.string, at: place) }
+        let outcome = try budget.interpolate(scalar.string, variables, subject: path, at: place)
+        // A name without a value may take that of a variable.
+        if let value = variables[outcome.text] { try budget.spend(bytes: value.utf8.count, at: place) }
         return .scalar(
             Element.Scalar(
                 text: outcome.text, isPlain: isPlain, unset: outcome.unset,
@@ -185,12 +181,15 @@ extension YAMLReader {
             let isSetting = name.string == "x-http" && ReplacedProxy(rawValue: value.scalar?.string ?? "") != nil
             if depth == 0, name.string.hasPrefix("x-"), !isSetting { continue }
             let child = try element(value, path: inner, depth: depth + 1, replaces: replaces)
-            entries.append(Element.Entry(key: name.string, keyPlace: place(key.mark), value: child))
+            let entry = Element.Entry(key: name.string, keyPlace: place(key.mark), value: child)
+            try budget.spend(on: entry, variables)
+            entries.append(entry)
         }
         var keys = Set(entries.map(\.key))
         var sources: [Node.Mapping] = []
         for node in merged { sources += try mergeSources(node) }
         for source in sources {
+            try budget.spend(values: 1, at: place(source.mark))
             for entry in try self.entries(source, path: path, depth: depth + 1, replaces: replaces)
             where keys.insert(entry.key).inserted {
                 entries.append(entry)
@@ -239,7 +238,7 @@ extension YAMLReader {
     /// reports them.
     static func name(of file: ComposeFile, variables: [String: String]) -> String? {
         guard file.bytes.count <= ComposeLimits.fileBytes, let text = FileText.decoded(file.bytes),
-            case .mapping(let mapping)? = try? Parser(yaml: text, encoding: .utf8).nextRoot()
+            case .mapping(let mapping)? = try? parser(of: text, file: file.name).nextRoot()
         else { return nil }
         for case (.scalar(let key), .scalar(let value)) in mapping where key.string == "name" {
             return try? Interpolation(variables: variables).apply(to: value.string).text

@@ -65,18 +65,26 @@ extension Field {
         return value
     }
 
-    func fileMode() throws(ComposeError) -> UInt32 {
+    /// Warns about a decimal number that is probably meant as octal, such as `400`.
+    func fileMode(_ diagnostics: inout Diagnostics) throws(ComposeError) -> UInt32 {
         let scalar = try scalar()
         guard let value = Scalars.fileMode(scalar) else {
             throw error("must be an octal file mode such as 0440, not \"\(scalar.text)\"")
+        }
+        if let octal = UInt32(scalar.text, radix: 8), octal != value,
+            Scalars.isUsualMode(octal) || !Scalars.isUsualMode(value)
+        {
+            diagnostics.warn(
+                "\(path) \(scalar.text) is a decimal number and means the mode 0\(String(value, radix: 8)): "
+                    + "write 0\(scalar.text) for an octal one", at: place)
         }
         return value
     }
 
     /// Maps the text to one of the allowed values.
-    func choice<Value>(_ choices: KeyValuePairs<String, Value>) throws(ComposeError) -> Value {
+    func choice<Value>(_ choices: KeyValuePairs<String, Value>, inAnyCase: Bool = false) throws(ComposeError) -> Value {
         let text = try text()
-        guard let choice = choices.first(where: { $0.key == text }) else {
+        guard let choice = choices.first(where: { $0.key == (inAnyCase ? text.lowercased() : text) }) else {
             throw error("must be one of \(choices.map(\.key).joined(separator: ", ")), not \"\(text)\"")
         }
         return choice.value

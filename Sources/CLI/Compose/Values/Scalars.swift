@@ -33,6 +33,14 @@ enum Scalars {
         return mode
     }
 
+    /// Whether everybody with any access may read, and the owner has the rights of the group, and the group those of
+    /// the others. Generated files have such modes in decimal: `256` for 0400.
+    static func isUsualMode(_ mode: UInt32) -> Bool {
+        let (owner, group, others) = (mode >> 6 & 7, mode >> 3 & 7, mode & 7)
+        return owner != 0 && [owner, group, others].allSatisfy { $0 == 0 || $0 & 4 != 0 } && group & ~owner == 0
+            && others & ~group == 0
+    }
+
     /// An integer: decimal, octal with `0o`, or hexadecimal with `0x`.
     static func integer(_ text: String) -> Int64? {
         let isNegative = text.hasPrefix("-")

@@ -9,26 +9,30 @@ public enum ShellWords {
         var word: String?
         var quote: Character?
         var characters = line.makeIterator()
+        // Appends in place: a long word must not be copied for each character.
+        func add(_ text: String) {
+            if word == nil { word = text } else { word?.append(text) }
+        }
         while let character = characters.next() {
             switch (quote, character) {
             case (nil, "'"), (nil, "\""):
                 quote = character
-                word = word ?? ""
+                add("")
             case ("'", "'"), ("\"", "\""): quote = nil
             case (nil, "\\"):
                 guard let next = characters.next() else { return nil }
-                word = (word ?? "") + (next == "\n" ? "" : String(next))
+                add(next == "\n" ? "" : String(next))
             case ("\"", "\\"):
                 guard let next = characters.next() else { return nil }
                 let isEscape = "\"\\$`\n".contains(next)
-                word = (word ?? "") + (isEscape ? "" : "\\") + String(next)
+                add((isEscape ? "" : "\\") + String(next))
             // The rest of the line is a comment.
             case (nil, "#") where word == nil && hasComments:
                 while let next = characters.next(), !next.isNewline {}
             case (nil, _) where character.isWhitespace:
                 if let finished = word { words.append(finished) }
                 word = nil
-            default: word = (word ?? "") + String(character)
+            default: add(String(character))
             }
         }
         guard quote == nil else { return nil }
