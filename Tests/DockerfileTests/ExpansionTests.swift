@@ -89,7 +89,8 @@ import Testing
                     })
             }
             let (pattern, value) = (text("ab*?", 6), text("ab", 8))
-            let lengths = try ShellPattern(pattern).prefixes(of: Array(value.unicodeScalars)[...])
+            var budget = DockerfileBudget()
+            let lengths = try ShellPattern(pattern).prefixes(of: Array(value.unicodeScalars)[...], &budget)
             let expected = (0...value.count).filter { matches(Array(pattern)[...], Array(value.prefix($0))[...]) }
             #expect(lengths == expected, "seed \(seed): \(pattern) on \(value)")
         }

@@ -59,7 +59,12 @@ extension LocalImages {
         if let platform, !platform.runs(config.platform) {
             throw Failure(.notFound, "an image in it is for \(config.platform), not for \(platform)")
         }
-        guard config.diffIDs.count == paths.count, paths.count <= ImageStoreLimits.maximumLayersPerImage else {
+        guard paths.count <= ImageStoreLimits.maximumLayersPerImage else {
+            throw Failure(
+                .invalidArgument,
+                "the image has \(paths.count) layers, the limit is \(ImageStoreLimits.maximumLayersPerImage)")
+        }
+        guard config.diffIDs.count == paths.count else {
             throw Failure(
                 .invalidArgument, "manifest.json has \(paths.count) layers, \(path) \(config.diffIDs.count)")
         }

@@ -34,6 +34,10 @@ public struct IgnoreRules: Hashable, Sendable {
     }
 
     private mutating func add(_ text: String, at place: SourcePlace) throws(DockerfileError) {
+        guard text.utf8.count <= DockerfileLimits.ignorePatternBytes else {
+            throw DockerfileError(
+                "the pattern has more than the limit of \(DockerfileLimits.ignorePatternBytes) bytes", at: place)
+        }
         var pattern = text
         let isException = pattern.hasPrefix("!")
         if isException { pattern = String(pattern.dropFirst()).trimmed }

@@ -62,6 +62,8 @@ public struct GlobalScope: Hashable, Sendable {
     /// The names declared by an ARG. An undeclared name is probably misspelled.
     private(set) var declared: Set<String> = []
     let escape: Unicode.Scalar
+    /// The rest of the budget, for the stages.
+    private(set) var budget = DockerfileBudget()
 
     /// Arguments that need no ARG declaration. They are for the outbound connections of commands, and are part of
     /// neither the image nor the cache keys.
@@ -93,7 +95,7 @@ public struct GlobalScope: Hashable, Sendable {
             if let value = given[argument.name] {
                 values[argument.name] = value
             } else if let initial = argument.initial {
-                values[argument.name] = try expand(initial)
+                values[argument.name] = try spend(on: initial)
             }
         }
     }
@@ -106,7 +108,16 @@ public struct GlobalScope: Hashable, Sendable {
     }
 
     func expand(_ word: Word) throws(DockerfileError) -> String {
-        var expansion = Expansion(escape: escape) { values[$0] }
+        var scope = self
+        scope.budget = DockerfileBudget()
+        return try scope.spend(on: word)
+    }
+
+    /// Expands a word for the first time, which counts against the budget.
+    mutating func spend(on word: Word) throws(DockerfileError) -> String {
+        var expansion = Expansion(escape: escape) { [values] in values[$0] }
+        expansion.budget = budget
+        defer { budget = expansion.budget }
         do throws(Expansion.Fault) {
             return try expansion.expand(word.text).text
         } catch { throw DockerfileError("\(word.text): \(error.message)", at: word.place) }

@@ -55,6 +55,7 @@ public struct BuildPlan: Sendable {
             let found = BuildPlan.warnings(aboutImagesIn: file, scope, options, platform)
             if file.directives.failsOnWarnings, let first = found.first { throw first.asError }
             warnings = (file.warnings + found).sorted { ($0.place, $0.check) < ($1.place, $1.check) }
+            try checkBudget(options)
         } catch { throw error.named(file.name) }
     }
 
@@ -70,7 +71,13 @@ public struct BuildPlan: Sendable {
         var stages: [Stage] = []
         for instruction in file.instructions {
             if case .from(let from) = instruction.action {
-                let base = try scope.expand(from.base)
+                do throws(DockerfileError) {
+                    if let platform = from.platform { _ = try scope.spend(on: platform) }
+                } catch {
+                    // Other errors count only in the stages that are needed.
+                    if scope.budget.isExceeded { throw error }
+                }
+                let base = try scope.spend(on: from.base)
                 guard !base.isEmpty else {
                     throw DockerfileError(
                         "base name (\(from.base.text)) should not be blank: give its ARG a value before the first FROM, or "
@@ -131,7 +138,8 @@ public struct BuildPlan: Sendable {
 
     /// Finds a stage by name (the last one wins) or by number.
     static func number(of text: String, in stages: [Stage]) -> Int? {
-        if let stage = stages.last(where: { $0.name == text.lowercased() }) { return stage.number }
+        let name = text.lowercased()
+        if let stage = stages.last(where: { $0.name == name }) { return stage.number }
         return Int(text).flatMap { stages.indices.contains($0) ? $0 : nil }
     }
 
@@ -188,7 +196,8 @@ public struct BuildPlan: Sendable {
 
 extension BuildPlan.Stage.Base {
     fileprivate init(_ text: String, after stages: [BuildPlan.Stage]) {
-        if let stage = stages.last(where: { $0.name == text.lowercased() }) {
+        let name = text.lowercased()
+        if let stage = stages.last(where: { $0.name == name }) {
             self = .stage(stage.number)
         } else {
             self = text == "scratch" ? .scratch : .image(text)
@@ -299,7 +308,7 @@ extension BuildPlan {
                 do throws(DockerfileError) { try defaults.define(arguments) } catch { return found }
             case .from(let from):
                 isBeforeFirstStage = false
-                found += warnings(about: from, scope, defaults)
+                found += warnings(about: from, scope, &defaults)
             default: break
             }
         }
@@ -307,14 +316,14 @@ extension BuildPlan {
     }
 
     private static func warnings(
-        about from: FromInstruction, _ scope: GlobalScope, _ defaults: GlobalScope
+        about from: FromInstruction, _ scope: GlobalScope, _ defaults: inout GlobalScope
     ) -> [DockerfileWarning] {
         let (word, place) = (from.base.text, from.base.place)
         var found = scope.undeclared(in: from.base).map {
             DockerfileWarning("UndefinedArgInFrom", "FROM argument '\($0)' is not declared", at: place)
         }
         do throws(DockerfileError) {
-            if word.contains("$"), !isImageName(try defaults.expand(from.base)) {
+            if word.contains("$"), !isImageName(try defaults.spend(on: from.base)) {
                 let message = "Default value for ARG \(word) results in empty or invalid base image name"
                 found.append(DockerfileWarning("InvalidDefaultArgInFrom", message, at: place))
             }

@@ -17,6 +17,7 @@ public struct StageScope: Sendable {
     private let directives: ParserDirectives
     /// Warnings about undefined variables, with the position of each use.
     public private(set) var warnings: [DockerfileWarning] = []
+    var budget: DockerfileBudget
 
     static let defaultShell = ["/bin/sh", "-c"]
 
@@ -28,6 +29,7 @@ public struct StageScope: Sendable {
         shell: [String]
     ) {
         global = plan.scope
+        budget = plan.scope.budget
         directives = plan.file.directives
         network = options.network
         self.workingDirectory = workingDirectory.isEmpty ? "/" : workingDirectory
@@ -52,6 +54,8 @@ public struct StageScope: Sendable {
     ) throws(DockerfileError) -> Expansion.Result {
         let values = values
         var expansion = Expansion(escape: isHeredoc ? "\\" : global.escape, readsQuotes: !isHeredoc) { values[$0] }
+        expansion.budget = budget
+        defer { budget = expansion.budget }
         let result: Expansion.Result
         do throws(Expansion.Fault) {
             result = try expansion.expand(word.text)
@@ -107,7 +111,8 @@ public struct StageScope: Sendable {
         var step = Step(history: instruction.text, instruction: instruction)
         switch instruction.action {
         case .from: throw DockerfileError("FROM begins another stage", at: instruction.place)
-        case .arguments(let definitions): step.history = "ARG " + (try define(definitions)).joined(separator: " ")
+        case .arguments(let definitions):
+            step.history = "ARG " + (try define(definitions, at: instruction.place)).joined(separator: " ")
         case .environment(let pairs):
             // Expand all pairs before setting any, so that they see the previous values.
             let expanded = try expand(pairs)
@@ -130,6 +135,8 @@ public struct StageScope: Sendable {
             step.history = "WORKDIR \(workingDirectory)"
         default: try describe(instruction, in: &step)
         }
+        let bytes = step.history.utf8.count + workingDirectory.utf8.count + user.utf8.count
+        try budget.spend(bytes: bytes, at: instruction.place)
         return step
     }
 
@@ -153,7 +160,11 @@ public struct StageScope: Sendable {
         case .expose(let words):
             var ports: [String] = []
             for word in words {
-                for text in try expansion(of: word).words { ports += try ExposedPorts.read(text, at: word.place) }
+                for text in try expansion(of: word).words {
+                    let range = try ExposedPorts.read(text, at: word.place)
+                    try budget.spend(values: range.count, at: word.place)
+                    ports += range
+                }
             }
             step.changes = [.expose(ports)]
             step.history = "EXPOSE \(ports.joined(separator: " "))"
@@ -197,13 +208,16 @@ public struct StageScope: Sendable {
     }
 
     /// - Returns: the definitions as shown in the image history.
-    private mutating func define(_ definitions: [ArgumentDefinition]) throws(DockerfileError) -> [String] {
+    private mutating func define(_ definitions: [ArgumentDefinition], at place: SourcePlace) throws(DockerfileError)
+        -> [String]
+    {
         var texts: [String] = []
         for definition in definitions {
             var value = global.given[definition.name]
             if value == nil, let initial = definition.initial { value = try expand(initial) }
             value = value ?? global.values[definition.name]
             if let value {
+                try budget.spend(bytes: value.utf8.count, steps: arguments.count, at: place)
                 set(definition.name, value)
                 arguments.removeAll { $0 == definition.name }
                 arguments.append(definition.name)
@@ -226,6 +240,8 @@ extension StageScope {
         var work = RunStep(
             arguments: [], environment: environment, proxies: proxies, user: user, workingDirectory: workingDirectory,
             mounts: [], network: run.network ?? network, hostname: given("BUILDKIT_SANDBOX_HOSTNAME"))
+        try budget.spend(environment: work.environment, at: step.instruction.place)
+        try budget.spend(bytes: run.mounts.count * workingDirectory.utf8.count, at: step.instruction.place)
         switch run.command {
         case .words(let words): work.arguments = words
         case .shell(let line): (work.arguments, work.script) = program(line, run.heredocs)
@@ -233,11 +249,9 @@ extension StageScope {
         var agents = 0
         for option in run.mounts {
             let place = option.place
-            var scope = self
             var mount = try MountParser.mount(option, workingDirectory: workingDirectory, agents: agents) {
-                (text: String) throws(DockerfileError) -> String in try scope.replaced(text, at: place)
+                (text: String) throws(DockerfileError) -> String in try replaced(text, at: place)
             }
-            self = scope
             if case .cache(var cache) = mount.kind, let space = given("BUILDKIT_CACHE_MOUNT_NS") {
                 cache.id = "\(space)/\(cache.id)"
                 mount.kind = .cache(cache)

@@ -17,6 +17,8 @@ struct Expansion {
     private let value: (String) -> String?
     /// Undefined variable names, in order of first use.
     private(set) var undefined: [String] = []
+    private var knownUndefined: Set<String> = []
+    var budget = DockerfileBudget()
 
     private var source: [Unicode.Scalar] = []
     private var position = 0
@@ -46,13 +48,15 @@ struct Expansion {
     // MARK: Pieces
 
     private struct Pieces {
-        var text = String.UnicodeScalarView()
+        private var text = String.UnicodeScalarView()
+        private(set) var count = 0
         private var words: [String] = []
         private var word = String.UnicodeScalarView()
 
         /// - Parameter splits: whether whitespace ends a word.
         mutating func append(_ scalar: Unicode.Scalar, splits: Bool) {
             text.append(scalar)
+            count += 1
             guard splits, scalar.isBlank || scalar == "\n" else { return word.append(scalar) }
             endWord()
         }
@@ -95,7 +99,7 @@ struct Expansion {
                 position += 1
                 pieces.append(scalar, splits: true)
             }
-            guard pieces.text.count <= DockerfileLimits.expandedScalars else {
+            guard pieces.count <= DockerfileLimits.expandedScalars else {
                 throw Fault("with its variables it has more than \(DockerfileLimits.expandedScalars) characters")
             }
         }
@@ -145,11 +149,17 @@ struct Expansion {
 
     private mutating func lookUp(_ name: String) -> String? {
         let found = value(name)
-        if found == nil, !undefined.contains(name) { undefined.append(name) }
+        if found == nil, knownUndefined.insert(name).inserted { undefined.append(name) }
         return found
     }
 
     private mutating func variable() throws(Fault) -> String {
+        let text = try substitution()
+        try budget.spend(bytes: text.utf8.count, values: 1)
+        return text
+    }
+
+    private mutating func substitution() throws(Fault) -> String {
         position += 1
         guard next == "{" else {
             let name = name()
@@ -220,7 +230,8 @@ struct Expansion {
 
     // MARK: Patterns
 
-    private func checkLength(_ value: String, _ name: String) throws(Fault) {
+    private mutating func checkLength(_ value: String, _ name: String) throws(Fault) {
+        try budget.spend(bytes: value.utf8.count)
         guard value.unicodeScalars.count <= DockerfileLimits.patternValueScalars else {
             throw Fault(
                 "\(name) has more than \(DockerfileLimits.patternValueScalars) characters, too many for a pattern")
@@ -236,10 +247,10 @@ struct Expansion {
         try checkLength(value, name)
         let scalars = Array(value.unicodeScalars)
         if atStart {
-            let matches = pattern.prefixes(of: scalars[...])
+            let matches = try pattern.prefixes(of: scalars[...], &budget)
             return String(scalars.dropFirst((takesLongest ? matches.last : matches.first) ?? 0))
         }
-        let matches = pattern.reversed.prefixes(of: Array(scalars.reversed())[...])
+        let matches = try pattern.reversed.prefixes(of: Array(scalars.reversed())[...], &budget)
         return String(scalars.dropLast((takesLongest ? matches.last : matches.first) ?? 0))
     }
 
@@ -254,7 +265,8 @@ struct Expansion {
         var result = String.UnicodeScalarView()
         var rest = Array(value.unicodeScalars)[...]
         while !rest.isEmpty {
-            if let length = pattern.prefixes(of: rest).last, length > 0 {
+            if let length = try pattern.prefixes(of: rest, &budget).last, length > 0 {
+                try budget.spend(bytes: replacement.utf8.count)
                 result.append(contentsOf: replacement.unicodeScalars)
                 rest = rest.dropFirst(length)
                 if !replacesAll { break }

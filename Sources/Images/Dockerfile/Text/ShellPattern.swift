@@ -33,13 +33,16 @@ struct ShellPattern: Hashable {
     }
 
     /// The lengths of all matching prefixes, in ascending order.
-    func prefixes(of text: ArraySlice<Unicode.Scalar>) -> [Int] {
+    func prefixes(
+        of text: ArraySlice<Unicode.Scalar>, _ budget: inout DockerfileBudget
+    ) throws(Expansion.Fault) -> [Int] {
         // NFA states: the parts that may match next.
         var states = [Bool](repeating: false, count: parts.count + 1)
         states[0] = true
         skipAny(&states)
         var lengths = states[parts.count] ? [0] : []
         for (offset, scalar) in text.enumerated() {
+            try budget.spend(steps: parts.count + DockerfileLimits.stepsPerCharacter)
             var following = [Bool](repeating: false, count: parts.count + 1)
             for (index, part) in parts.enumerated() where states[index] {
                 switch part {

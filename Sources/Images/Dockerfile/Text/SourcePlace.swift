@@ -19,7 +19,10 @@ public struct DockerfileError: Error, Hashable, Sendable, CustomStringConvertibl
 
     /// - Parameter file: may be left empty for a caller to set with ``named(_:)``.
     public init(_ message: String, at place: SourcePlace, file: String = "") {
-        self.message = message
+        // The middle is left out, because the cause is often at the end.
+        let (scalars, half) = (message.unicodeScalars, DockerfileLimits.messageScalars / 2)
+        let isLong = scalars.dropFirst(2 * half).first != nil
+        self.message = isLong ? String(scalars.prefix(half)) + "…" + String(scalars.suffix(half)) : message
         self.place = place
         self.file = file
     }
