@@ -147,7 +147,7 @@ struct BuildCommand: EngineCommand {
         return .remote(context)
     }
 
-    private func input() throws -> [UInt8] { [UInt8](try FileHandle.standardInput.readToEnd() ?? Data()) }
+    private func input() throws -> [UInt8] { try InputFile.input(limit: DockerfileLimits.fileBytes) }
 
     /// Reads standard input, whose first bytes tell whether it is an archive or a plain Dockerfile.
     private func readInput(_ job: inout BuildJob) throws {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterModel
+import Compose
 import DockerSchema
 import Dockerfile
 import Foundation
@@ -76,11 +77,10 @@ struct BuildContentOptions: ParsableArguments {
             let path = fields["src"] ?? id
             let bytes: [UInt8]
             do {
-                bytes = try InputFile.bytes(path)
+                bytes = try InputFile.bytes(path, limit: ModelLimits.secretBytes)
+            } catch .isLarger(let limit) {
+                throw CommandFailure("--secret \(text): \(path) has more than \(limit) bytes")
             } catch { throw CommandFailure("--secret \(text): cannot read \(path): \(error)") }
-            guard bytes.count <= ModelLimits.secretBytes else {
-                throw CommandFailure("--secret \(text): \(path) has more than \(ModelLimits.secretBytes) bytes")
-            }
             secrets[id] = bytes
         }
         return secrets

@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import ByteStreams
+import Compose
 import DockerSchema
 import Dockerfile
 import Foundation
@@ -145,7 +146,10 @@ struct BuildJob {
         guard case .folder(let folder) = context else { return nil }
         let path = dockerfile ?? BuildJob.dockerfile(in: folder)
         do {
-            return (String(decoding: try InputFile.bytes(path), as: UTF8.self), path, path)
+            return (
+                String(decoding: try InputFile.bytes(path, limit: DockerfileLimits.fileBytes), as: UTF8.self), path,
+                path
+            )
         } catch { throw CommandFailure("cannot read \(path): \(error)") }
     }
 
@@ -159,7 +163,11 @@ struct BuildJob {
     /// Reads the Dockerfile's own `.dockerignore` file, or else the context's.
     private func ignoreRules(_ dockerfile: String?, in folder: String) throws -> IgnoreRules {
         for path in [dockerfile.map { $0 + ".dockerignore" }, "\(folder)/.dockerignore"].compactMap(\.self) {
-            guard let bytes = FileManager.default.contents(atPath: path) else { continue }
+            let bytes: [UInt8]
+            do { bytes = try InputFile.bytes(path, limit: DockerfileLimits.fileBytes) } catch {
+                guard case .isLarger = error else { continue }
+                throw CommandFailure("cannot read \(path): \(error)")
+            }
             do {
                 return try IgnoreRules(String(decoding: bytes, as: UTF8.self), file: path)
             } catch { throw CommandFailure("\(error)") }

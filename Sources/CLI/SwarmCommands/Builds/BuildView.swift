@@ -25,6 +25,9 @@ struct BuildView {
     mutating func show(_ step: Docker.BuildStep) {
         switch mode {
         case .quiet: break
+        // A command's own output passes unchanged, like a container's log.
+        case .auto where step.event == .said, .plain where step.event == .said:
+            Console.write(bytes: "#\(step.number) \(step.text)\n".utf8, toError: true)
         case .auto, .plain:
             Console.error(step.event == .warning ? "WARNING: \(step.text)" : "#\(step.number) \(step.text)")
         case .tty: showFolded(step)
@@ -58,8 +61,8 @@ struct BuildView {
     /// Truncates to the terminal's width, because a wrapped status line could not be erased.
     private static func cut(_ text: String) -> String {
         let room = max(20, (LocalTerminal.size.map { Int($0.columns) } ?? 80) - 12)
-        let line = text.prefix { !$0.isNewline }
-        return line.count > room ? line.prefix(room - 1) + "…" : String(line)
+        let line = TerminalText.line(TerminalText.withoutColors(String(text.prefix { !$0.isNewline })))
+        return line.count > room ? line.prefix(room - 1) + "…" : line
     }
 
     /// Clears the status line.

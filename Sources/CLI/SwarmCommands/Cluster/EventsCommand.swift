@@ -50,11 +50,11 @@ struct EventsCommand: EngineCommand {
         let json = try DockerJSON.decode(JSONValue.self, from: line)
         if case .string(let message)? = json["error"] { throw CommandFailure(message) }
         if let template {
-            Console.line(try template.render(EventsCommand.withFields(json)))
+            Console.data(try template.render(EventsCommand.withFields(json)))
         } else if format == "json" {
-            Console.line(String(decoding: line, as: UTF8.self))
+            Console.data(String(decoding: line, as: UTF8.self))
         } else {
-            Console.line(EventsCommand.text(try DockerJSON.decode(Docker.Event.self, answer: line)))
+            Console.row(EventsCommand.text(try DockerJSON.decode(Docker.Event.self, answer: line)))
         }
     }
 

@@ -13,7 +13,7 @@ struct InfoCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         if let format {
             let info = try await engine.get(["info"], as: JSONValue.self)
-            Console.line(format == "json" ? try DockerJSON.text(info) : try Template(format).render(info))
+            Console.data(format == "json" ? try DockerJSON.text(info) : try Template(format).render(info))
             return
         }
         let info = try await engine.get(["info"], as: Docker.Info.self)
@@ -80,7 +80,7 @@ struct VersionCommand: EngineCommand {
         client["ApiVersion"] = .string(Docker.apiVersion.description)
         if let format {
             let both = JSONValue.object(["Client": .object(client), "Server": (try? server.get()) ?? .null])
-            Console.line(format == "json" ? try DockerJSON.text(both) : try Template(format).render(both))
+            Console.data(format == "json" ? try DockerJSON.text(both) : try Template(format).render(both))
         } else {
             Console.line("Client: \(VersionCommand.client) (API \(Docker.apiVersion))")
             if case .success(let value) = server {

@@ -1,4 +1,6 @@
 import ArgumentParser
+import ClusterModel
+import Compose
 import DockerSchema
 import Foundation
 import Primitives
@@ -21,10 +23,13 @@ enum Payloads {
         _ kind: String, _ name: String, file: String, labels: [String], templateDriver: String?, _ engine: EngineClient
     ) async throws {
         let bytes: [UInt8]
+        let limit = kind == "secrets" ? ModelLimits.secretBytes : ModelLimits.configBytes
         do {
-            bytes =
-                try file == "-"
-                ? [UInt8](FileHandle.standardInput.readToEnd() ?? Data()) : InputFile.bytes(file)
+            bytes = try InputFile.bytes(orInput: file, limit: limit)
+        } catch .isLarger {
+            throw CommandFailure(
+                "\(file == "-" ? "standard input" : file) is too large: a \(kind.dropLast()) has at most \(limit) bytes"
+            )
         } catch { throw CommandFailure("cannot read \(file): \(error)") }
         var spec = Docker.PayloadSpec(
             Name: name, Labels: try FlagValue.pairs(labels), Data: DockerJSON.base64(bytes))

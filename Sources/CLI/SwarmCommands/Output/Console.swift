@@ -1,6 +1,7 @@
+import ClusterModel
 import Foundation
 
-/// The process's terminal.
+/// The process's terminal. All text passes through ``TerminalText``, except for `data` and `write(bytes:)`.
 enum Console {
     /// A struct, because optimized programs of Swift 6.3 crash when they set a task-local value that is a closure.
     struct Sink: Sendable {
@@ -21,15 +22,19 @@ enum Console {
         return Int(size.ws_col)
     }
 
-    static func line(_ text: String) { write(text + "\n", to: .standardOutput) }
-    static func error(_ text: String) { write(text + "\n", to: .standardError) }
+    static func line(_ text: String) { data(TerminalText.lines(text)) }
+    /// Prints text that must stay on one line.
+    static func row(_ text: String) { data(TerminalText.line(text)) }
+    static func error(_ text: String) { write(TerminalText.lines(text) + "\n", to: .standardError) }
+    /// Prints a line unchanged: JSON, or the result of a ``Template``.
+    static func data(_ text: String) { write(text + "\n", to: .standardOutput) }
     static func write(bytes: some Sequence<UInt8>, toError: Bool = false) {
         write(Data(bytes), to: toError ? .standardError : .standardOutput)
     }
 
     /// Replaces the terminal's current line.
     static func status(_ text: String, toError: Bool = false) {
-        write("\r\u{1b}[K" + text, to: toError ? .standardError : .standardOutput)
+        write("\r\u{1b}[K" + TerminalText.line(text), to: toError ? .standardError : .standardOutput)
     }
 
     /// Redraws the terminal with new lines. Lines that do not fit are replaced by their count.
@@ -40,12 +45,12 @@ enum Console {
             lines = lines.prefix(rows - 1) + ["… \(lines.count - rows + 1) more"]
         }
         let (home, endOfLine, rest) = ("\u{1b}[H", "\u{1b}[K\n", "\u{1b}[J")
-        write(home + lines.map { $0 + endOfLine }.joined() + rest, to: .standardOutput)
+        write(home + lines.map { TerminalText.lines($0) + endOfLine }.joined() + rest, to: .standardOutput)
     }
 
     /// Reads a line of standard input. On a terminal, prompts for it and disables echo.
     static func secret(_ prompt: String) throws -> String {
-        guard isatty(STDIN_FILENO) == 1 else { return (readLine() ?? "").trimmingCharacters(in: .whitespaces) }
+        guard isatty(STDIN_FILENO) == 1 else { return try (inputLine() ?? "").trimmingCharacters(in: .whitespaces) }
         var settings = termios()
         guard tcgetattr(STDIN_FILENO, &settings) == 0 else { throw CommandFailure("cannot use the terminal") }
         let before = settings
@@ -56,8 +61,8 @@ enum Console {
             tcsetattr(STDIN_FILENO, TCSANOW, &before)
             error("")
         }
-        write(prompt, to: .standardError)
-        return (readLine() ?? "").trimmingCharacters(in: .whitespaces)
+        write(TerminalText.lines(prompt), to: .standardError)
+        return try (inputLine() ?? "").trimmingCharacters(in: .whitespaces)
     }
 
     /// Asks for confirmation on the terminal.
@@ -67,19 +72,37 @@ enum Console {
         guard isatty(STDIN_FILENO) == 1 else {
             throw CommandFailure("cannot ask for confirmation, as standard input is not a terminal: add --yes")
         }
-        write(prompt, to: .standardError)
-        return ["y", "yes"].contains((readLine() ?? "").trimmingCharacters(in: .whitespaces).lowercased())
+        write(TerminalText.lines(prompt), to: .standardError)
+        return ["y", "yes"].contains(try (inputLine() ?? "").trimmingCharacters(in: .whitespaces).lowercased())
     }
 
     /// Asks for confirmation on standard input, which may be a pipe (`yes | …`). EOF is an error.
     static func agrees(_ prompt: String) throws -> Bool {
-        write(prompt, to: .standardError)
-        guard let answer = readLine() else {
+        write(TerminalText.lines(prompt), to: .standardError)
+        guard let answer = try inputLine() else {
             error("")
             throw CommandFailure(
                 "nothing was removed, as standard input ended without a confirmation: answer y, or add --force")
         }
         return ["y", "yes"].contains(answer.trimmingCharacters(in: .whitespaces).lowercased())
+    }
+
+    /// Reads a line of standard input, without its end; nil if the input has ended.
+    static func inputLine() throws -> String? {
+        var bytes: [UInt8] = []
+        while case let byte = getchar(), byte != 0x0a {
+            if byte == EOF {
+                if bytes.isEmpty { return nil }
+                break
+            }
+            guard bytes.count < ModelLimits.secretBytes else {
+                throw CommandFailure(
+                    "a line of standard input has more than the limit of \(ModelLimits.secretBytes) bytes")
+            }
+            bytes.append(UInt8(truncatingIfNeeded: byte))
+        }
+        if bytes.last == 0x0d { bytes.removeLast() }
+        return String(decoding: bytes, as: UTF8.self)
     }
 
     private static func write(_ text: String, to handle: FileHandle) { write(Data(text.utf8), to: handle) }

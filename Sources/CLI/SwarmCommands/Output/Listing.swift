@@ -50,11 +50,11 @@ struct Listing {
     var hasTaskNames = false
 
     func print(_ options: OutputOptions) throws {
-        for line in try lines(options, width: options.isWhole ? nil : Console.width) { Console.line(line) }
+        for line in try lines(options, width: options.isWhole ? nil : Console.width) { Console.data(line) }
     }
 
     func lines(_ options: OutputOptions, width: Int?) throws -> [String] {
-        if options.quiet { return rows.map { $0[key] ?? "" } }
+        if options.quiet { return rows.map { TerminalText.line($0[key] ?? "") } }
         guard let format = options.format, format != "table" else {
             return tableLines(width: width)
         }
@@ -64,7 +64,8 @@ struct Listing {
         let body = try rows.enumerated().map { index, row in
             var fields = row.mapValues(JSONValue.string)
             if index < labels.count { fields["Label"] = .object(labels[index].mapValues(JSONValue.string)) }
-            return try template.render(.object(fields), strict: true)
+            return try template.render(
+                .object(fields), strict: true, escape: isTable ? TerminalText.line : Template.usualEscape)
         }
         guard isTable else { return body }
         let heading = template.heading { field in
@@ -73,7 +74,7 @@ struct Listing {
         let cells = ([heading] + body).map { line in
             line.split(separator: "\t", omittingEmptySubsequences: false).map(String.init)
         }
-        return TextTable(rows: cells).lines(width: width)
+        return TextTable(rows: cells, isEscaped: true).lines(width: width)
     }
 }
 
@@ -83,9 +84,10 @@ extension Listing {
         guard let width else {
             // Scripts expect the value on the row's line. As the last column, it widens no other line.
             let all = others + columns.filter { $0.field == whole }
-            return TextTable(rows: [all.map(\.title)] + rows.map { row in all.map { row[$0.field] ?? "" } })
+            return TextTable(rows: [all.map(\.title)] + self.rows.map { row in all.map { row[$0.field] ?? "" } })
                 .lines(width: nil)
         }
+        let rows = rows.map { $0.mapValues(TerminalText.line) }
         var table = TerminalTable(columns: columns, rows: rows, needsID: needsID, hasTaskNames: hasTaskNames)
         guard let whole, !table.fits(width: width) else { return table.lines(width: width) }
         table.columns = others
@@ -108,11 +110,11 @@ enum Inspection {
 
     static func print(_ objects: [JSONValue], format: String?) throws {
         guard let format, format != "json" else {
-            Console.line(try DockerJSON.text(JSONValue.array(objects), pretty: format == nil))
+            Console.data(try DockerJSON.text(JSONValue.array(objects), pretty: format == nil))
             return
         }
         let template = try Template(format)
-        for object in objects { Console.line(try template.render(object)) }
+        for object in objects { Console.data(try template.render(object)) }
     }
 }
 

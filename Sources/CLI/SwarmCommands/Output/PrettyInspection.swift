@@ -73,7 +73,11 @@ enum PrettyInspection {
             print(payload.Spec.Name ?? payload.ID, lines)
             guard let content = payload.Spec.Data.flatMap(DockerJSON.bytes(base64:)), !content.isEmpty else { continue }
             let newline = UInt8(ascii: "\n")
-            Console.write(bytes: [newline] + content + (content.last == newline ? [] : [newline]))
+            let bytes = [newline] + content + (content.last == newline ? [] : [newline])
+            // In a pipe the content stays exact.
+            let shown =
+                Console.isTerminal ? Array(TerminalText.lines(String(decoding: bytes, as: UTF8.self)).utf8) : bytes
+            Console.write(bytes: shown)
         }
     }
 
@@ -82,7 +86,7 @@ enum PrettyInspection {
     }
 
     private static func print(_ title: String, _ lines: [(String, String)]) {
-        Console.line(title)
+        Console.row(title)
         let rows = lines.filter { !$0.1.isEmpty }.map { ["  " + $0.0, $0.1] }
         for line in TextTable(rows: rows).lines(width: nil) { Console.line(line) }
     }

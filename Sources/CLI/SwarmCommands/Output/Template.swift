@@ -38,6 +38,7 @@ struct Template: Sendable {
         var variables: [(name: String, value: JSONValue)]
         /// Whether a field that the value does not have is an error, or prints as `<no value>`.
         var isStrict: Bool
+        var escape: (String) -> String
 
         /// Gives the values to the binding's names, in order. Assigning to an unknown variable declares it.
         mutating func bind(_ binding: Binding, to values: [JSONValue]) {
@@ -59,9 +60,16 @@ struct Template: Sendable {
         nodes = try parser.parseAll()
     }
 
-    /// - Parameter strict: whether a field that the value does not have is an error, or prints as `<no value>`.
-    func render(_ value: JSONValue, strict: Bool = false) throws -> String {
-        var scope = Scope(current: value, variables: [(name: "$", value: value)], isStrict: strict)
+    /// Escapes values for a terminal. In a pipe they stay exact, because programs read them.
+    static func usualEscape(_ text: String) -> String { Console.isTerminal ? TerminalText.lines(text) : text }
+
+    /// - Parameters:
+    ///   - strict: whether a field that the value does not have is an error, or prints as `<no value>`.
+    ///   - escape: applied to each printed value, but not to the template's own text.
+    func render(
+        _ value: JSONValue, strict: Bool = false, escape: @escaping (String) -> String = Template.usualEscape
+    ) throws -> String {
+        var scope = Scope(current: value, variables: [(name: "$", value: value)], isStrict: strict, escape: escape)
         return try Template.render(nodes, &scope)
     }
 
@@ -103,7 +111,9 @@ struct Template: Sendable {
     private static func render(_ node: Node, _ scope: inout Scope) throws -> String {
         switch node {
         case .literal(let text): return text
-        case .value(let expression): return text(of: try evaluate(expression, scope))
+        case .value(let expression):
+            let text = text(of: try evaluate(expression, scope))
+            return expression.isLayout ? text : scope.escape(text)
         case .variable(let binding, let expression):
             let value = try evaluate(expression, scope)
             scope.bind(binding, to: [value])
@@ -204,6 +214,16 @@ extension JSONValue {
         case .string(let value): !value.isEmpty
         case .array(let items): !items.isEmpty
         case .object(let members): !members.isEmpty
+        }
+    }
+}
+
+extension Template.Expression {
+    /// Whether the control characters of the result are the template's own.
+    fileprivate var isLayout: Bool {
+        switch self {
+        case .constant, .function("println"), .call("println", []): true
+        default: false
         }
     }
 }

@@ -5,9 +5,12 @@ struct TextTable {
     var important: Set<Int> = []
     /// Spaces between two columns.
     var gap = 3
+    /// Whether the cells come from a template, whose own line breaks and colors stay.
+    var isEscaped = false
 
     /// - Parameter width: the line width. The widest columns are truncated to fit; nil truncates nothing.
     func lines(width: Int?) -> [String] {
+        let rows = isEscaped ? rows : rows.map { $0.map(TerminalText.line) }
         var widths: [Int] = []
         for row in rows {
             for (index, cell) in row.enumerated() {

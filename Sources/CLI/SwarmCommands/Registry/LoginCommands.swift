@@ -62,7 +62,7 @@ struct LoginCommand: EngineCommand {
             return try account(username, password)
         }
         if passwordStdin {
-            var text = String(decoding: FileHandle.standardInput.readDataToEndOfFile(), as: UTF8.self)
+            var text = String(decoding: try InputFile.input(limit: ModelLimits.secretBytes), as: UTF8.self)
             // Strip the trailing newlines of `echo` and editors.
             while text.last?.isNewline == true { text.removeLast() }
             return try account(username, text)

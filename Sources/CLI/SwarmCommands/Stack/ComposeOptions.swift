@@ -75,7 +75,7 @@ struct ComposeOptions: ParsableArguments {
             var loader = ComposeLoader(
                 stack: nil, environment: ProcessInfo.processInfo.environment,
                 folder: Self.folder(of: composeFile.first),
-                readFile: { try InputFile.bytes($0) })
+                readFile: { try InputFile.bytes($0, limit: ComposeLoader.fileBytes) })
             loader.profiles = profile
             if dotEnv.isEmpty {
                 try loader.addEnvironment(beside: composeFile.first ?? "")
@@ -104,8 +104,7 @@ struct ComposeOptions: ParsableArguments {
 
     private static func bytes(of file: String) throws -> [UInt8] {
         do {
-            if file == "-" { return [UInt8](try FileHandle.standardInput.readToEnd() ?? Data()) }
-            return try InputFile.bytes(file)
+            return try InputFile.bytes(orInput: file, limit: ComposeLoader.fileBytes)
         } catch {
             throw CommandFailure("cannot read \(file): \(error)")
         }

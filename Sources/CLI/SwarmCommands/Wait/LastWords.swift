@@ -16,7 +16,8 @@ extension EngineClient {
         {
             for frame in frames.add(piece.readableBytesView) { bytes += frame.bytes }
         }
-        return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(count).map(String.init)
+        return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(count)
+            .map { TerminalText.withoutColors(String($0)) }
     }
 
     /// Appends the log of the task that caused a failure, because the exit code alone rarely explains it.

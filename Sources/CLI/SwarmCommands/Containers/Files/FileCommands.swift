@@ -26,7 +26,7 @@ struct DiffCommand: EngineCommand {
             ]
         }
         guard let format else {
-            for row in rows { Console.line("\(row["Type"] ?? "") \(row["Path"] ?? "")") }
+            for row in rows { Console.row("\(row["Type"] ?? "") \(row["Path"] ?? "")") }
             return
         }
         var output = try OutputOptions.parse([])

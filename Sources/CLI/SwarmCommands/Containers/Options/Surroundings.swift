@@ -17,7 +17,7 @@ struct Surroundings: Sendable {
             contents: { path in
                 let bytes: [UInt8]
                 do {
-                    bytes = try InputFile.bytes(path)
+                    bytes = try InputFile.bytes(path, limit: ComposeLoader.fileBytes)
                 } catch { throw CommandFailure("cannot read \(path): \(error)") }
                 guard let text = FileText.decoded(bytes) else {
                     throw CommandFailure("cannot read \(path): it is not UTF-8 text")

@@ -17,6 +17,7 @@ extension StackDeployment {
             try await awaitConcurrentJobs()
             try await look()
         }
+        warnOfEnvFiles()
     }
 
     /// Waits until the stack has no x-pre-deploy job, even with `--detach`.

@@ -1,0 +1,60 @@
+import Compose
+import DockerSchema
+import Primitives
+import Synchronization
+import Testing
+
+@testable import SwarmCommands
+
+@Suite struct TerminalTextTests {
+    private static let text = "a\u{1b}[31m\u{7}\u{9b}\u{202e}\r\nb\tü"
+    private static let line = #"a\x1b[31m\x07\u009b\u202e\r\nb\tü"#
+
+    @Test(arguments: UInt64(0)..<20) func noControlCharacterRemains(seed: UInt64) {
+        var random = SeededRandom(seed: seed)
+        let scalars = (0..<50).map { _ in Unicode.Scalar(UInt8.random(in: 0...255, using: &random)) }
+        let line = TerminalText.line(String(String.UnicodeScalarView(scalars)))
+        #expect(line.unicodeScalars.allSatisfy { $0.properties.generalCategory != .control })
+        #expect(TerminalText.line(line) == line)
+    }
+
+    @Test func tablesKeepARowOnOneLine() throws {
+        let listing = Listing(columns: [("NAME", "Name")], rows: [["Name": Self.text]])
+        for format in [nil, "table {{.Name}}"] {
+            for width in [nil, 200] {
+                #expect(try listing.lines(.with(format: format), width: width) == ["NAME", Self.line])
+            }
+        }
+        #expect(try Template("{{.}}").render(.string(Self.text), escape: { $0 }) == Self.text)
+    }
+
+    @Test func messagesKeepOnlyTheirLayout() {
+        let output = Mutex("")
+        Console.$sink.withValue(Console.Sink { text in output.withLock { $0 += text } }) {
+            Console.line("a\u{1b}\nb")
+            Console.error("c\u{7}")
+            Console.row("d\ne")
+        }
+        #expect(output.withLock { $0 } == "a\\x1b\nb\nc\\x07\nd\\ne\n")
+    }
+
+    @Test func colorsOfQuotedOutputAreDropped() {
+        #expect(TerminalText.withoutColors("\u{1b}[1;31mred\u{1b}[0m") == "red")
+    }
+
+    @Test func endlessInputEndsAtTheLimit() {
+        #expect(throws: UnreadableFile.isLarger(thanBytes: 100)) { try InputFile.bytes("/dev/zero", limit: 100) }
+    }
+
+    @Test func envFileLinesAreNamedUntilTheirValueRuns() throws {
+        let loader = ComposeLoader(stack: "s", environment: [:], folder: "/") { _ in Array("A=pa$$word\nB='b'\n".utf8) }
+        let file = ComposeFile(name: "c.yml", bytes: Array("services: {a: {image: a, env_file: e}}".utf8))
+        let lines = try loader.load([file]).interpretedLines
+        func warnings(_ running: [String]) -> String {
+            EnvFileNotice.warnings(lines, running: ["s_a": running]).joined()
+        }
+        #expect(warnings([]).contains(": A (e:1);") && !warnings([]).contains("word"))
+        #expect(warnings(["A=pa$$word", "B='b'"]).contains("A (e:1), B (e:2)"))
+        #expect(warnings(["A=pa$word", "B=b"]).isEmpty)
+    }
+}
