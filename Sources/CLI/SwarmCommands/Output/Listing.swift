@@ -61,11 +61,12 @@ struct Listing {
         if format == "json" { return try rows.map { try DockerJSON.text($0) } }
         let isTable = format.hasPrefix("table ")
         let template = try Template(isTable ? String(format.dropFirst(6)) : format)
-        let body = try rows.enumerated().map { index, row in
+        let body: [String] = try rows.enumerated().map { index, row in
             var fields = row.mapValues(JSONValue.string)
             if index < labels.count { fields["Label"] = .object(labels[index].mapValues(JSONValue.string)) }
-            return try template.render(
-                .object(fields), strict: true, escape: isTable ? TerminalText.line : Template.usualEscape)
+            return try template.render(.object(fields), strict: true) { (text: String) -> String in
+                isTable ? TerminalText.line(text) : Template.usualEscape(text)
+            }
         }
         guard isTable else { return body }
         let heading = template.heading { field in
