@@ -6,6 +6,8 @@ import HummingbirdCore
 import Primitives
 
 extension ClusterModel.Network: ObjectKind {
+    private static let defaults: JSONValue = ["IPAM": ["Options": nil]]
+
     static func list(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let filters = try Filters(
             exchange.query, allowed: ["id", "name", "label", "driver", "scope", "type", "dangling"])
@@ -22,22 +24,23 @@ extension ClusterModel.Network: ObjectKind {
                 && (isDangling == nil || isDangling == !entry.isUsed)
         }
         return try Reply.json(
-            found.map { entry in
+            try found.map { entry in
                 var network = entry.network
                 // Only `inspect` lists the containers.
                 network.Containers = [:]
-                return network
+                return try JSONValue(encoding: network).completed(with: defaults)
             })
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let scope = exchange.query["scope"].flatMap { $0.isEmpty ? nil : $0 }
         if scope == nil || scope == "local", let local = try await api.localNetwork(name) {
-            return try Reply.json(try await api.withTasks(local))
+            return try Reply.json(try await api.withTasks(local), defaults: defaults)
         }
         guard scope == nil || scope == "swarm" else { throw Failure(.notFound, "network \(name) not found") }
         return try Reply.json(
-            try await api.overlay(name, isAsked: scope == "swarm", isVerbose: exchange.query.flag("verbose")))
+            try await api.overlay(name, isAsked: scope == "swarm", isVerbose: exchange.query.flag("verbose")),
+            defaults: defaults)
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
@@ -165,7 +168,8 @@ extension EngineAPI {
                 continue
             }
         }
-        return try Reply.json(Docker.NetworksPruned(NetworksDeleted: removed.isEmpty ? nil : removed))
+        return try Reply.json(
+            Docker.NetworksPruned(NetworksDeleted: removed.isEmpty ? nil : removed), defaults: ["NetworksDeleted": nil])
     }
 
     // MARK: Containers

@@ -18,7 +18,8 @@ enum ExecRoute: SubjectRoute {
 
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         switch self {
-        case .inspect(let id): return try Reply.json(Docker.Exec(try await api.containers.exec(id)))
+        case .inspect(let id):
+            return try Reply.json(Docker.Exec(try await api.containers.exec(id)), defaults: ["ExitCode": nil])
         case .resize(let id):
             let size = try exchange.query.terminalSize()
             try await api.containers.resizeExec(id, columns: size.columns, rows: size.rows)

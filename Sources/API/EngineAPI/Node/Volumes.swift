@@ -15,8 +15,7 @@ extension VolumeRecord: ObjectKind {
                 && filters.allowsExact("driver", volume.definition.driverName)
                 && (isDangling == nil || isDangling == (volume.users == 0))
         }
-        let warnings = found.warnings.isEmpty ? nil : found.warnings
-        return try Reply.json(Docker.VolumeList(Volumes: list.map { Docker.Volume($0) }, Warnings: warnings))
+        return try Reply.json(Docker.VolumeList(Volumes: list.map { Docker.Volume($0) }, Warnings: found.warnings))
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
@@ -153,7 +152,7 @@ extension Docker.Volume {
         self.init(
             Name: volume.name, Driver: definition.driverName, Mountpoint: volume.mountpoint,
             CreatedAt: volume.created?.rfc3339, Labels: definition.labels, Scope: volume.scope,
-            Options: definition.options.isEmpty ? nil : definition.options)
+            Options: definition.options)
         Status = volume.status
     }
 }

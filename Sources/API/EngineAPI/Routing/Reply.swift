@@ -10,6 +10,12 @@ enum Reply {
         json(ByteBuffer(bytes: try line(value)), status: status)
     }
 
+    /// Adds the members of `defaults` that the value omits. Docker sends them even when they are empty, and clients
+    /// read them without checking that they exist.
+    static func json(_ value: some Encodable, defaults: JSONValue) throws -> Response {
+        try json(try JSONValue(encoding: value).completed(with: defaults))
+    }
+
     /// A response with already encoded JSON.
     static func json(text: [UInt8]) -> Response {
         json(ByteBuffer(bytes: text + [UInt8(ascii: "\n")]))
