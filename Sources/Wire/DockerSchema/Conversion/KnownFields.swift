@@ -111,7 +111,8 @@ extension KnownField {
         ])
 
     private static let driver = setting("Name Options")
-    private static let amounts = group("NanoCPUs MemoryBytes GenericResources", ["Pids": added(api: 41)])
+    private static let amounts = group(
+        "NanoCPUs MemoryBytes", ["Pids": added(api: 41), "GenericResources": added(api: 24, release: 2)])
 
     private static let resources = group(
         "",
