@@ -267,12 +267,13 @@ extension StackReader {
         if !isVersioned {
             objectLabels[StackLabels.content] = version
         } else {
-            name += "-" + version
-            guard name.utf8.count <= ModelLimits.objectNameCharacters else {
-                throw ComposeError(
-                    "\(object.path): the name \(name) is longer than \(ModelLimits.objectNameCharacters) characters",
-                    at: object.keyPlace)
+            // A name that leaves no room for the version is cut, and stays unique by a digest of the whole.
+            let room = ModelLimits.objectNameCharacters - version.count - 1
+            if name.count > room {
+                let digest = ContentVersion.of(Array(name.utf8))
+                name = name.prefix(room - digest.count - 1) + "-" + digest
             }
+            name += "-" + version
         }
         return PayloadPlan(
             name: name, source: .created(labels: objectLabels, data: data, isVersioned: isVersioned),
