@@ -97,8 +97,6 @@ public enum OrchestrationLimits {
     /// Response times are compared only with this many requests on both sides, and only if they differ by this much.
     static let canaryRequests: UInt64 = 20
     static let canaryMilliseconds = 50.0
-    /// A canary without any answer does not pass if its share amounts to this many requests.
-    static let canaryMissingAnswers = 5.0
     /// How long a trial waits for the old tasks of a service that has slept.
     static let canaryWakeTime = Duration.seconds(120)
     /// How often the figures in the status of a canary's update are rewritten.

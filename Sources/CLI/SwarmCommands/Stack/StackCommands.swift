@@ -103,6 +103,8 @@ struct StackConfig: ParsableCommand {
               swarmctl stack config -c compose.yml --strict > /dev/null   # check a file
             """)
 
+    /// Accepted so that scripts can pass the same options to every command.
+    @OptionGroup(visibility: .hidden) var connection: ConnectionOptions
     @OptionGroup var files: ComposeOptions
 
     func run() throws {

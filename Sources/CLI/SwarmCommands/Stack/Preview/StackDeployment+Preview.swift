@@ -6,6 +6,7 @@ import DockerSchema
 extension StackDeployment {
     mutating func preview(prunes: Bool) async throws -> StackPreview {
         try await look()
+        warnOfEnvFiles()
         if prunes { try checkPruning() }
         let images = try await expectImages()
         try await resolveImages(awaited: Set(images.keys))
