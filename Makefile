@@ -114,6 +114,9 @@ test-one: ## Run the tests whose names match T. They start the programs of the l
 .PHONY: test-all
 test-all: client-deps storage-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks.
 	@Tests/scripts/test.sh all
+	@Tests/scripts/inside.sh Tests/matrix/matrix.py $(RELEASE) --all --shrink
+	@Tests/scripts/inside.sh Tests/matrix/matrix.py $(RELEASE) --seed 2 --release
+	@Tests/oracle/oracle.py $(RELEASE)
 	@Tests/scripts/inside.sh deploy/demo.sh $(RELEASE)
 	@Tests/scripts/inside.sh Tests/dashboard/screenshots.sh $(RELEASE) .build/screenshots
 	@Tests/scripts/package.sh
@@ -122,6 +125,14 @@ test-all: client-deps storage-deps bench-deps build ## Run all tests: also more 
 	@Tests/scripts/shop.sh $(RELEASE)
 	@Tests/scripts/benchmarks.sh $(RELEASE)
 	@ROUNDS=1 RUNS=2 Tests/scripts/runtimes.sh
+
+.PHONY: test-matrix
+test-matrix: test-deps build ## Take every setting of a service through every operation. MATRIX=--help lists the options.
+	@Tests/scripts/inside.sh Tests/matrix/matrix.py $(RELEASE) $(MATRIX)
+
+.PHONY: test-oracle
+test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker's daemon, and compare the answers.
+	@Tests/oracle/oracle.py $(RELEASE)
 
 .PHONY: screenshots
 screenshots: client-deps build ## Make the manual's pictures of the dashboard again: six minutes.

@@ -10,6 +10,12 @@ keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 target=$PWD/.build/docker-clients
 work=$target.new
 
+# The matrix also uses the CLI 29, which only conda-forge has.
+if [ ! -e .build/docker-29 ] && command -v micromamba >/dev/null; then
+    micromamba create --yes --quiet --prefix "$PWD/.build/docker-29" --override-channels --channel conda-forge docker-cli=29.5.2 ||
+        rm -rf .build/docker-29
+fi
+
 [ ! -d "$target" ] || exit 0
 [ -f $keyring ] || {
     echo "docker-clients.sh: $keyring is missing: apt-get install debian-archive-keyring" >&2

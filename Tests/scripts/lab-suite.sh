@@ -10,8 +10,9 @@ bundle=${PROGRAMS:-.build/test}/lab.xctest
 mkdir -p $work
 start=$SECONDS
 # Run the bundle directly, because `swift test` would block the other suites.
-timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "$bundle" --testing-library swift-testing --no-parallel \
-    --xunit-output "$work/$suite.xml" --filter "LabTests\.$suite/" >"$work/$suite.log" 2>&1
+command=("$bundle" --testing-library swift-testing --no-parallel --xunit-output "$work/$suite.xml" --filter "LabTests\.$suite/")
+[ "$suite" != Matrix ] || command=(Tests/matrix/matrix.py "${bundle%/*}" --xunit "$work/$suite.xml")
+timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "${command[@]}" >"$work/$suite.log" 2>&1
 status=$?
 echo "$((SECONDS - start)) $status" >"$work/$suite.result"
 exit $status

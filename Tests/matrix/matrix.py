@@ -1,0 +1,131 @@
+#!/usr/bin/python3
+"""Takes services with many settings through everything that happens to a service, in a lab. Needs root.
+
+After each operation four things must hold: it ended as it said, each setting has its effect, nothing else has changed,
+and no request was lost where the manual promises that. See docs/testing.md.
+"""
+
+import argparse
+import os
+import re
+import sys
+from pathlib import Path
+from xml.sax.saxutils import quoteattr
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "benchmarks"))
+
+import baseline
+import coverage
+import runner
+from operations import Operation, operations
+from plan import Case, all_pairs, unavailable
+from runner import Result
+from setting import Mode
+from settings import SETTINGS
+from testbed import testbed
+
+# The number of services that share a lab.
+SERVICES_AT_ONCE = 8
+MAXIMUM_SHRUNK_FAILURES = 3
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("programs", type=os.path.abspath, help="the folder with swarmd, swarmctl and container-init")
+    parser.add_argument("--seed", type=int, default=1, help="chooses the combinations")
+    parser.add_argument("--all", action="store_true", help="all pairs of settings, instead of one service of each mode")
+    parser.add_argument("--case", action="append", type=Case.parse, metavar="MODE:SETTING,…", help="this service only")
+    parser.add_argument("--only", metavar="PATTERN", help="the operations that match, and those that they need")
+    parser.add_argument("--shrink", action="store_true", help="find the settings that a failure needs")
+    parser.add_argument("--release", action="store_true", help="also run the last release, or BASELINE, and compare")
+    parser.add_argument("--xunit", type=Path, metavar="FILE", help="write the results there too")
+    return parser.parse_args()
+
+
+def say(line: str) -> None:
+    print(line, flush=True)
+
+
+def chosen_operations(programs: str, pattern: str | None) -> list[Operation]:
+    available = [operation for operation in operations(programs) if not operation.obstacle]
+    needed = {
+        step.name
+        for operation in available
+        if re.search(pattern or "", operation.name)
+        for step in runner.needed_for(operation.name, available)
+    }
+    if not needed:
+        sys.exit(f"matrix.py: no operation matches {pattern}: {', '.join(operation.name for operation in available)}")
+    return [operation for operation in available if operation.name in needed]
+
+
+def run(programs: str, cases: list[Case], options: argparse.Namespace, shrinks: bool) -> list[Result]:
+    steps = chosen_operations(programs, options.only)
+    results: list[Result] = []
+    for start in range(0, len(cases), SERVICES_AT_ONCE):
+        with testbed(programs) as cluster:
+            found = runner.run(cluster, cases[start : start + SERVICES_AT_ONCE], steps, say)
+            first_failures = {result.case: result for result in reversed(found) if result.fault}
+            for failure in list(first_failures.values())[: MAXIMUM_SHRUNK_FAILURES if shrinks else 0]:
+                say(f"shrunk: --case {runner.shrink(cluster, failure, steps)} --only '^{failure.operation}$'")
+        results += found
+    return results
+
+
+def compare_with_release(results: list[Result], cases: list[Case], options: argparse.Namespace) -> None:
+    """Tells regressions from faults that the release has too. Both fail the run."""
+    release = baseline.find_release()
+    if release is None:
+        return
+    say(f"The same with {release.release}:")
+    old = run(release.programs, cases, options, shrinks=False)
+    passed_then = {(result.case, result.operation) for result in old if not result.fault}
+    passed_now = {(result.case, result.operation) for result in results if not result.fault}
+    for case, operation in sorted(passed_then - passed_now, key=str):
+        say(f"regression: {operation} of {case}")
+    say(
+        f"{release.release} passes {len(passed_then)} of {len(old)} that it reached; "
+        f"{len(passed_then - passed_now)} of these do not pass today"
+    )
+
+
+def write_xunit(path: Path, outcomes: list[tuple[str, str | None]]) -> None:
+    cases = "".join(
+        f"<testcase name={quoteattr(name)}>{f'<failure message={quoteattr(fault)}/>' if fault else ''}</testcase>\n"
+        for name, fault in outcomes
+    )
+    path.write_text(f"<testsuite name='matrix'>\n{cases}</testsuite>\n")
+
+
+def main() -> None:
+    options = arguments()
+    os.environ["SWARM_CHECK_INVARIANTS"] = "1"
+    for name in unavailable():
+        say(f"skipped: the setting {name} needs {SETTINGS[name].requires[0]}")
+    for operation in operations(options.programs):
+        if operation.obstacle:
+            say(f"skipped: {operation.name}: {operation.obstacle}")
+    cases = options.case or all_pairs(options.seed)
+    if not options.case and not options.all:
+        cases = cases[: len(Mode)]
+    if invalid := [str(case) for case in cases if not case.is_valid]:
+        sys.exit(f"matrix.py: the table does not allow {invalid[0]}")
+    say(
+        f"{len(cases)} services with {len({name for case in cases for name in case.names})} of {len(SETTINGS)} settings"
+    )
+    results = run(options.programs, cases, options, options.shrink)
+    if options.release:
+        compare_with_release(results, cases, options)
+    outcomes = [("every field has a row", "; ".join(coverage.problems()) or None)] + [
+        (f"--case {result.case} --only '^{result.operation}$'", result.fault) for result in results
+    ]
+    failures = [(name, fault) for name, fault in outcomes if fault]
+    for name, fault in failures:
+        say(f"✘ {fault}\n    {name}")
+    if options.xunit:
+        write_xunit(options.xunit, outcomes)
+    say(f"matrix: {len(outcomes) - len(failures)} passed, {len(failures)} failed")
+    sys.exit(bool(failures))
+
+
+main()

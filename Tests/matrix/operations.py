@@ -1,0 +1,364 @@
+"""The columns of the matrix: what happens to a service."""
+
+import os
+import shutil
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum, auto
+from pathlib import Path
+
+import baseline
+from cluster import PYTHON
+from effects import expect
+from service import Service, flattened
+from setting import SCALABLE, Fault, Mode, Trait
+from testbed import Testbed, eventually, run
+
+BUILD = baseline.ROOT / ".build"
+# The worker that is drained, and the one that is lost.
+DRAINED, LOST = "n2", "n3"
+DOCKER_PY = """
+import docker, sys
+service = docker.from_env().services.get(sys.argv[1])
+variables = service.attrs["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
+service.update(env=[entry for entry in variables if not entry.startswith("VERSION=")] + [sys.argv[2]])
+"""
+
+
+class Tasks(Enum):
+    """What an operation does to the tasks that ran before it."""
+
+    KEPT = auto()
+    REPLACED = auto()
+    # Those on other nodes than the drained or lost one are kept.
+    MOVED = auto()
+    ANY = auto()
+
+
+class Requests(Enum):
+    """The condition under which the manual promises that no request is lost."""
+
+    ALWAYS = auto()
+    # Another task serves meanwhile, or the new one starts first. The front door holds requests instead.
+    IN_UPDATE = auto()
+    # A task on another node serves meanwhile.
+    IN_DRAIN = auto()
+    NEVER = auto()
+
+
+@dataclass(frozen=True)
+class Operation:
+    name: str
+    tasks: Tasks
+    requests: Requests
+    # Runs for each service, concurrently, and sets what is expected of it. Commands that wait check their result.
+    act: Callable[[Service], object] = lambda service: None
+    # Runs once, after `act`.
+    act_on_cluster: Callable[[Testbed], object] = lambda cluster: None
+    applies: Callable[[Service], bool] = lambda service: True
+    # The operation that has to precede this one.
+    after: str | None = None
+    # Why it cannot run on this machine.
+    obstacle: str | None = None
+
+
+def next_version(service: Service) -> str:
+    service.version = str(int(service.version) + 1)
+    return f"VERSION={service.version}"
+
+
+def create(service: Service) -> None:
+    service.deploy()
+    service.check_tasks()
+    if not service.case.is_all_in_file:
+        environment = service.inspect()["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
+        environment.remove(f"VERSION={service.version}")
+        environment.append(next_version(service))
+        service.post(*(row.spec for row in service.rows), environment=environment)
+
+
+def change(service: Service, must_succeed: bool = True) -> int:
+    """Applies the expected version and order, by the file if it has all settings. Returns the exit code."""
+    if service.case.is_all_in_file:
+        return service.deploy(must_succeed=must_succeed)
+    order = [] if service.mode.is_job else ["--update-order", service.order]
+    return service.cluster.swarmctl(
+        "service", "update", "--env-add", f"VERSION={service.version}", *order, service.name, must_succeed=must_succeed
+    ).returncode
+
+
+def update(order: str) -> Callable[[Service], None]:
+    def act(service: Service) -> None:
+        next_version(service)
+        service.order = order
+        change(service)
+        service.check_tasks()
+
+    return act
+
+
+def roll_back(service: Service) -> None:
+    service.cluster.swarmctl("service", "rollback", service.name)
+    service.check_tasks()
+
+
+def fail_update(service: Service) -> None:
+    good, service.version = service.version, "broken"
+    code = change(service, must_succeed=False)
+    service.version = good
+    if code == 0:
+        raise Fault("the command reports success for a version that exits at once")
+    if service.mode.is_job:
+        change(service)
+        return
+
+    def has_ended() -> None:
+        if service.update_state() not in ("paused", "rollback_completed"):
+            raise Fault(f"the failed update is {service.update_state()}: {service.describe_tasks()}")
+
+    eventually(has_ended)
+    is_automatic = bool({"automatic-rollback", "canary"} & set(service.case.names))
+    expect("the failed update's state", service.update_state(), "rollback_completed" if is_automatic else "paused")
+    if not is_automatic:
+        roll_back(service)
+
+
+def update_without_room(service: Service) -> None:
+    service.cluster.swarmctl("service", "update", "--detach", "--generic-resource-add", "absent=1", service.name)
+
+    def explains() -> None:
+        if not any("insufficient resources" in task["Status"].get("Err", "") for task in service.all_tasks()):
+            raise Fault(f"no task says that resources are missing: {service.describe_tasks()}")
+
+    eventually(explains)
+    roll_back(service)
+
+
+def scale(service: Service, replicas: int, *options: str) -> None:
+    service.replicas = replicas
+    service.cluster.swarmctl("service", "scale", *options, f"{service.name}={replicas}")
+    if not options:
+        service.check_tasks()
+
+
+def usual_replicas(service: Service) -> int:
+    return 1 if service.mode is Mode.SINGLE else 2
+
+
+def scale_up(service: Service) -> None:
+    """Goes beyond the nodes' capacity if there is one, so that a replica waits."""
+    if service.has(Trait.ONE_PER_NODE):
+        scale(service, len(service.eligible_nodes()) + 1, "--detach")
+    else:
+        scale(service, service.replicas + 1)
+
+
+def update_while_replica_waits(service: Service) -> None:
+    service.cluster.swarmctl("service", "update", "--detach", "--env-add", next_version(service), service.name)
+
+
+def scale_down(service: Service) -> None:
+    scale(service, usual_replicas(service))
+
+
+def deploy_again(service: Service) -> None:
+    if service.case.is_all_in_file:
+        service.deploy("--detach")
+    else:
+        service.post()
+
+
+def remove_settings(service: Service) -> None:
+    service.undone = (service.rows, service.version, service.kept)
+    service.rows, service.kept = [], None
+    next_version(service)
+    service.deploy()
+    service.check_tasks()
+
+
+def restore_settings(service: Service) -> None:
+    service.rows, service.version, kept = service.undone
+    roll_back(service)
+    # Chosen ports and virtual IPs were given up.
+    endpoint = flattened({"Endpoint": service.inspect().get("Endpoint")})
+    service.kept = {path: value for path, value in kept.items() if path.startswith(".Spec")} | endpoint
+
+
+def crash(service: Service) -> None:
+    task = min(service.tasks(), key=lambda task: task["ID"])
+    service.cluster.swarmctl("kill", task["Status"]["ContainerStatus"]["ContainerID"], node=service.node(task))
+
+    def has_ended() -> None:
+        if any(other["ID"] == task["ID"] for other in service.tasks()):
+            raise Fault("a killed task still counts as running")
+
+    eventually(has_ended)
+
+
+def expect_waiting(node: str, is_lost: bool) -> Callable[[Service], None]:
+    def act(service: Service) -> None:
+        has_only_copy = service.has(Trait.LOCAL_VOLUME) and service.mode is Mode.SINGLE
+        waits = service.has(Trait.STICKY) or is_lost and (has_only_copy or service.has(Trait.OUTLASTS_LOSS))
+        if waits and not service.mode.is_job:
+            service.waiting = sum(service.node(task) == node for task in service.tasks())
+
+    return act
+
+
+def expect_none_waiting(service: Service) -> None:
+    service.waiting = 0
+
+
+def drain(cluster: Testbed) -> None:
+    cluster.drained = {DRAINED}
+    cluster.swarmctl("node", "update", "--availability", "drain", DRAINED)
+
+
+def activate(cluster: Testbed) -> None:
+    cluster.drained = set()
+    cluster.swarmctl("node", "update", "--availability", "active", DRAINED)
+
+
+def lose_node(cluster: Testbed) -> None:
+    cluster.lost = {LOST}
+    cluster.control("partition", LOST)
+    cluster.wait_for_nodes()
+
+
+def return_node(cluster: Testbed) -> None:
+    cluster.lost = set()
+    cluster.control("heal")
+    cluster.wait_for_nodes()
+
+
+def client(name: str, program: Path | str | None, remedy: str, *words: str, **environment: str) -> Operation:
+    """A change of one variable by another client. `words` may have {service} and {variable}."""
+
+    def act(service: Service) -> None:
+        values = {"{service}": service.name, "{variable}": next_version(service)}
+        socket = service.cluster.socket()
+        run(
+            str(program),
+            *(values.get(word, word) for word in words),
+            DOCKER_HOST=socket,
+            SWARM_HOST=socket,
+            DOCKER_CONFIG=str(service.cluster.work / "docker"),
+            **environment,
+        )
+
+    obstacle = None if program and os.path.exists(program) else f"the client is missing: {remedy}"
+    return Operation(f"change by {name}", Tasks.REPLACED, Requests.IN_UPDATE, act, obstacle=obstacle)
+
+
+def clients(programs: str) -> list[Operation]:
+    words = ("service", "update", "--detach", "--env-add", "{variable}", "{service}")
+    releases = [
+        client(
+            f"swarmctl of {commit}",
+            baseline.unpack(commit) / "swarmctl" if exists else None,
+            f"it is in {baseline.RELEASED}",
+            *words,
+        )
+        for commit in ("5b6f965", "7753f6d1", "c20d232a")
+        for exists in [(baseline.RELEASED / commit).exists()]
+    ]
+    return [
+        client("swarmctl", Path(programs, "swarmctl"), "make build", *words),
+        *releases,
+        client("docker", shutil.which("docker") or BUILD / "docker-clients/usr/bin/docker", "make test-deps", *words),
+        client("docker 29", BUILD / "docker-29/bin/docker", "make test-deps, with micromamba", *words),
+        client(
+            "docker-py",
+            PYTHON,
+            "make test-deps",
+            "-c",
+            DOCKER_PY,
+            "{service}",
+            "{variable}",
+            PYTHONPATH=str(BUILD / "docker-py"),
+        ),
+    ]
+
+
+def is_service(service: Service) -> bool:
+    return not service.mode.is_job
+
+
+def is_scalable(service: Service) -> bool:
+    return service.mode in SCALABLE
+
+
+def can_grow(service: Service) -> bool:
+    return (is_scalable(service) or service.mode is Mode.REPLICATED_JOB) and not service.has(Trait.ONE_TASK)
+
+
+def can_start_first(service: Service) -> bool:
+    return is_service(service) and not service.has(Trait.ONE_TASK)
+
+
+def operations(programs: str) -> list[Operation]:
+    """All operations, in the order in which they run."""
+
+    def same_file(name: str) -> Operation:
+        return Operation(name, Tasks.KEPT, Requests.ALWAYS, deploy_again)
+
+    return [
+        Operation("create", Tasks.ANY, Requests.NEVER, create),
+        same_file("same file"),
+        Operation("update stop-first", Tasks.REPLACED, Requests.IN_UPDATE, update("stop-first")),
+        Operation("failed update stop-first", Tasks.ANY, Requests.IN_UPDATE, fail_update),
+        Operation("restart of swarmd", Tasks.KEPT, Requests.ALWAYS, act_on_cluster=Testbed.restart_daemons),
+        Operation("crash", Tasks.ANY, Requests.NEVER, crash, applies=is_service),
+        Operation("no room", Tasks.KEPT, Requests.ALWAYS, update_without_room, applies=is_service),
+        Operation(
+            "update start-first", Tasks.REPLACED, Requests.IN_UPDATE, update("start-first"), applies=can_start_first
+        ),
+        Operation(
+            "failed update start-first",
+            Tasks.ANY,
+            Requests.IN_UPDATE,
+            fail_update,
+            applies=can_start_first,
+            after="update start-first",
+        ),
+        Operation("scale up", Tasks.KEPT, Requests.ALWAYS, scale_up, applies=can_grow),
+        Operation(
+            "update while a replica waits",
+            Tasks.REPLACED,
+            Requests.IN_UPDATE,
+            update_while_replica_waits,
+            applies=lambda service: can_grow(service) and service.has(Trait.ONE_PER_NODE),
+            after="scale up",
+        ),
+        Operation("scale down", Tasks.ANY, Requests.ALWAYS, scale_down, applies=can_grow, after="scale up"),
+        Operation("scale to 0", Tasks.ANY, Requests.NEVER, lambda service: scale(service, 0), applies=is_scalable),
+        Operation("scale from 0", Tasks.ANY, Requests.NEVER, scale_down, applies=is_scalable, after="scale to 0"),
+        Operation("drain", Tasks.MOVED, Requests.IN_DRAIN, expect_waiting(DRAINED, is_lost=False), drain),
+        Operation("end of drain", Tasks.KEPT, Requests.IN_DRAIN, expect_none_waiting, activate, after="drain"),
+        Operation("lost node", Tasks.MOVED, Requests.NEVER, expect_waiting(LOST, is_lost=True), lose_node),
+        Operation("return of node", Tasks.KEPT, Requests.NEVER, expect_none_waiting, return_node, after="lost node"),
+        *(
+            step
+            for operation in clients(programs)
+            for step in (
+                operation,
+                Operation(
+                    f"same file after {operation.name}",
+                    Tasks.KEPT,
+                    Requests.ALWAYS,
+                    deploy_again,
+                    after=operation.name,
+                    obstacle=operation.obstacle,
+                ),
+            )
+        ),
+        Operation("removal of all settings", Tasks.ANY, Requests.NEVER, remove_settings, applies=is_service),
+        Operation(
+            "rollback to all settings",
+            Tasks.ANY,
+            Requests.NEVER,
+            restore_settings,
+            applies=is_service,
+            after="removal of all settings",
+        ),
+    ]

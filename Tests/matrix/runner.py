@@ -1,0 +1,182 @@
+"""Takes several services through the operations together, and judges each after each operation."""
+
+import itertools
+import time
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+from effects import expect
+from operations import DRAINED, LOST, Operation, Requests, Tasks, activate, return_node
+from plan import Case
+from service import Service
+from setting import Fault, Trait
+from testbed import MANAGER, Testbed, eventually
+from traffic import Traffic
+
+# Services' numbers are part of their ports and subnets.
+NUMBERS = itertools.cycle(range(100, 250))
+# A service is given up after so many failures, since one fault often fails all later operations.
+MAXIMUM_FAILURES = 3
+MAXIMUM_SHRINK_ROUNDS = 12
+SHRINK_PARTS = 4
+
+
+@dataclass(frozen=True)
+class Result:
+    case: Case
+    operation: str
+    fault: str | None
+
+
+class Step:
+    """One operation on one service."""
+
+    def __init__(self, service: Service, operation: Operation):
+        self.service, self.operation = service, operation
+        self.before = dict(service.known_tasks)
+        self.fault: str | None = None
+        self.traffic: list[Traffic] = []
+
+    def attempt(self, action: Callable[[], object]) -> None:
+        try:
+            if self.fault is None:
+                action()
+        except Fault as fault:
+            self.fault = str(fault)
+
+    def begin(self) -> None:
+        service, address = self.service, self.service.cluster.address(MANAGER)
+        if self.before and self.operation.requests is not Requests.NEVER:
+            if service.has(Trait.PUBLISHED) and not service.has(Trait.LOCAL_PORTS):
+                self.traffic.append(Traffic("published port", address, 23000 + service.number, service.host))
+            if service.has(Trait.ROUTED):
+                self.traffic.append(Traffic("front door", address, 80, service.host))
+        self.operation.act(service)
+
+    def judge(self) -> None:
+        eventually(self.service.check_settled)
+        self.check_requests()
+        self.service.check_unchanged()
+        self.check_old_tasks()
+        self.service.check_effects(checks_stopped=self.operation.tasks is Tasks.REPLACED)
+
+    def check_old_tasks(self) -> None:
+        service, kind = self.service, self.operation.tasks
+        now = {task["ID"] for task in service.tasks()}
+        away = service.cluster.drained | service.cluster.lost if kind is Tasks.MOVED else set()
+        # Scaling runs a job again.
+        is_rerun = service.mode.is_job and self.operation.name.startswith("scale")
+        if kind is Tasks.REPLACED or is_rerun:
+            expect("old tasks that still run", now & set(self.before), set())
+        elif kind is not Tasks.ANY and {id for id, task in self.before.items() if service.node(task) not in away} - now:
+            raise Fault(f"tasks were replaced without a reason: {service.describe_tasks()}")
+
+    def is_promised(self, way: str) -> bool:
+        service, requests = self.service, self.operation.requests
+        if requests is Requests.IN_DRAIN:
+            return any(service.node(task) != DRAINED for task in self.before.values())
+        if requests is Requests.IN_UPDATE:
+            # A canary's errors reach its clients.
+            if "canary" in service.case.names and self.operation.name.startswith("failed"):
+                return False
+            # A node that has room for only one task stops the old one first.
+            starts_first = service.order == "start-first" and not service.has(Trait.ONE_PER_NODE)
+            has_spare = len(self.before) > 1 and not service.has(Trait.ALL_AT_ONCE)
+            return way == "front door" or starts_first or has_spare
+        return requests is Requests.ALWAYS
+
+    def check_requests(self) -> None:
+        for traffic, failures in [(traffic, traffic.end()) for traffic in self.traffic]:
+            if failures and self.is_promised(traffic.way):
+                raise Fault(
+                    f"{len(failures)} of {len(traffic.answers)} requests to the {traffic.way} failed: {failures[0]}"
+                )
+
+
+def concurrently(actions: Iterable[Callable[[], object]]) -> None:
+    with ThreadPoolExecutor(max_workers=32) as pool:
+        for future in [pool.submit(action) for action in actions]:
+            future.result()
+
+
+def run(
+    cluster: Testbed, cases: list[Case], operations: list[Operation], report: Callable[[str], None]
+) -> list[Result]:
+    """A service that fails an operation continues only if its tasks are as expected."""
+    services = everyone = [Service(cluster, case, next(NUMBERS)) for case in cases]
+    results = []
+    for operation in operations:
+        began = time.monotonic()
+        steps = [Step(service, operation) for service in services if operation.applies(service)]
+        concurrently(lambda step=step: step.attempt(step.begin) for step in steps)
+        operation.act_on_cluster(cluster)
+        concurrently(lambda step=step: step.attempt(step.judge) for step in steps)
+        expect(f"the bystander's tasks after {operation.name}", cluster.bystanders(), cluster.bystander)
+        report(f"{operation.name}: {len(steps)} services, {time.monotonic() - began:.0f} s")
+        for step in steps:
+            for traffic in step.traffic:
+                traffic.end()
+            results.append(Result(step.service.case, operation.name, step.fault))
+            if step.fault:
+                report(f"  FAILED {step.service.name}, {step.service.mode.value}: {step.fault}")
+                if not can_continue(step.service):
+                    services = [service for service in services if service is not step.service]
+    clean_up(cluster, everyone)
+    return results
+
+
+def can_continue(service: Service) -> bool:
+    service.failures += 1
+    if service.failures == MAXIMUM_FAILURES:
+        return False
+    try:
+        service.check_settled()
+        service.known_tasks = {task["ID"]: task for task in service.tasks()}
+    except Fault:
+        return False
+    return True
+
+
+def clean_up(cluster: Testbed, services: list[Service]) -> None:
+    if LOST in cluster.lost:
+        return_node(cluster)
+    if DRAINED in cluster.drained:
+        activate(cluster)
+    # A stack whose creation was refused does not exist.
+    concurrently(
+        lambda service=service: cluster.swarmctl("stack", "rm", service.stack, must_succeed=False)
+        for service in services
+    )
+
+
+def needed_for(name: str, operations: list[Operation]) -> list[Operation]:
+    """Returns an operation with those that have to precede it."""
+    by_name = {operation.name: operation for operation in operations}
+    chain = [by_name[name]]
+    while chain[0].after:
+        chain.insert(0, by_name[chain[0].after])
+    return chain if name == "create" else [by_name["create"], *chain]
+
+
+def shrink(cluster: Testbed, failure: Result, operations: list[Operation]) -> Case:
+    """Removes parts of the settings as long as the operation still fails. The candidates of a round run together."""
+    case, parts = failure.case, SHRINK_PARTS
+    operations = needed_for(failure.operation, operations)
+    for _ in range(MAXIMUM_SHRINK_ROUNDS):
+        parts = min(parts, len(case.names))
+        chunks = [set(case.names[index::parts]) for index in range(parts)]
+        subsets = [set(), *chunks, *(set(case.names) - chunk for chunk in chunks)]
+        candidates = [other for other in dict.fromkeys(Case.of(case.mode, names) for names in subsets) if other != case]
+        failing = [
+            result.case
+            for result in run(cluster, candidates, operations, lambda _: None)
+            if result.fault and result.operation == failure.operation
+        ]
+        if failing:
+            case, parts = min(failing, key=lambda other: len(other.names)), SHRINK_PARTS
+        if not case.names or not failing and parts >= min(len(case.names), 2 * SHRINK_PARTS):
+            break
+        if not failing:
+            parts *= 2
+    return case
