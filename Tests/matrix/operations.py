@@ -127,8 +127,8 @@ def update_without_room(service: Service) -> None:
     service.cluster.swarmctl("service", "update", "--detach", "--generic-resource-add", "absent=1", service.name)
 
     def explains() -> None:
-        if not any("insufficient resources" in task["Status"].get("Err", "") for task in service.all_tasks()):
-            raise Fault(f"no task says that resources are missing: {service.describe_tasks()}")
+        if not any("absent" in task["Status"].get("Err", "") for task in service.all_tasks()):
+            raise Fault(f"no task names the missing resource: {service.describe_tasks()}")
 
     eventually(explains)
     roll_back(service)
