@@ -284,6 +284,11 @@ def is_service(service: Service) -> bool:
     return not service.mode.is_job
 
 
+def can_wait_for_room(service: Service) -> bool:
+    """A successor with a fixed address waits for that address first, and names no resource: docs/roadmap.md."""
+    return is_service(service) and "address" not in service.case.names
+
+
 def is_scalable(service: Service) -> bool:
     return service.mode in SCALABLE
 
@@ -309,7 +314,7 @@ def operations(programs: str) -> list[Operation]:
         Operation("failed update stop-first", Tasks.ANY, Requests.IN_UPDATE, fail_update),
         Operation("restart of swarmd", Tasks.KEPT, Requests.ALWAYS, act_on_cluster=Testbed.restart_daemons),
         Operation("crash", Tasks.ANY, Requests.NEVER, crash, applies=is_service),
-        Operation("no room", Tasks.KEPT, Requests.ALWAYS, update_without_room, applies=is_service),
+        Operation("no room", Tasks.KEPT, Requests.ALWAYS, update_without_room, applies=can_wait_for_room),
         Operation(
             "update start-first", Tasks.REPLACED, Requests.IN_UPDATE, update("start-first"), applies=can_start_first
         ),
