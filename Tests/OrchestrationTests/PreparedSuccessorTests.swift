@@ -98,6 +98,7 @@ import Testing
 
     @Test(arguments: UpdateOrder.allCases) func aReplicaWithoutANodeHoldsBackNoOthers(order: UpdateOrder) throws {
         var (world, web) = try running(replicas: 4, nodes: 2) {
+            $0.task.reservations.memoryBytes = 0
             $0.task.placement.maxReplicasPerNode = 1
             $0.update.order = order
         }
