@@ -9,6 +9,20 @@ import Testing
 
 /// Compares gzip decoding by ISA-L with that by zlib, which is called through libarchive.
 @Suite struct GzipFuzzTests {
+    /// `ADD` would otherwise take a damaged archive for a plain file.
+    @Test func `A probe reads the start of data that is cut off later`() throws {
+        var random = SeededRandom(seed: 1)
+        let plain = (0..<200_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        let cut = try compressed(plain, level: 1).prefix(100_000)
+        func start(isProbe: Bool) throws -> [UInt8]? {
+            var pieces = [ByteBuffer(bytes: cut)]
+            let bytes = try DecompressedBytes(isProbe: isProbe) { pieces.popLast() }
+            return try withExtendedLifetime(bytes) { try bytes.next().map { Array($0) } }
+        }
+        #expect(try start(isProbe: true) == Array(plain.prefix(512)))
+        #expect(throws: (any Error).self) { try start(isProbe: false) }
+    }
+
     @Test func compressedDataRoundTrips() throws {
         try Fuzzing.play(rounds: 80) { random, seed in
             var (stream, expected): ([UInt8], [UInt8]) = ([], [])

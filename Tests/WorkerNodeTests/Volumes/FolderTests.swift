@@ -31,6 +31,22 @@ import Testing
         #expect(await refusal { try await volumes.remove("..") }?.code == .notFound)
     }
 
+    @Test func `A subpath is filled only if it is an empty directory of the volume`() throws {
+        let fixture = try Fixture()
+        let data = fixture.data("data")
+        for name in ["empty", "full"] { try File.createFolders("\(data)/\(name)") }
+        try File.replace("\(data)/full/file", with: [])
+        let folders = VolumeFolders(path: "\(fixture.folder)/volumes")
+        let fillings = ["empty", "full", "full/file", "missing"].map { subpath in
+            let claim = VolumeClaim(
+                volume: "data", target: "/etc", copiesImageContent: false, isAnonymous: false, filledSubpath: subpath)
+            return VolumeFilling(claim, at: data, folders)
+        }
+        let wanted = try fillings.map { try $0.isWanted }
+        #expect(wanted == [true, false, false, false])
+        #expect(fillings.allSatisfy { $0.endMarker == nil }, "the volume must not count as unwritten")
+    }
+
     @Test func twoClaimsOnOneTargetAreReportedAsAnInconsistency() {
         let claim = VolumeClaim(volume: "data", target: "/data", copiesImageContent: false, isAnonymous: false)
         var record = ContainerVolumes(user: .container("web"), claims: [claim])
