@@ -102,14 +102,15 @@ import Testing
         #expect(placed.map(\.address) == [IPv4Address(10, 0, 1, 9), IPv4Address(10, 5, 0, 2)])
         #expect(table.heldClusterPlaces(of: Self.id(1)).map(\.address) == [IPv4Address(10, 0, 1, 9)])
         #expect(table.locals.count == 3 && table.unusedOverlays.isEmpty)
-        // Watchtower recreates a container with its reported endpoint settings. An explicit request for a MAC address
-        // is rejected.
+        // Watchtower recreates a container with its reported endpoint settings. A MAC address that the network
+        // could not have given is rejected.
         var told = try #require(table.endpoints(of: Self.id(1))["shop"])
         told.IPAMConfig = nil
         #expect(told.MacAddress?.isEmpty == false)
         try table.reserve(Self.id(2), id: "b", name: "new", Self.create("shop", ["shop": told]))
         table.remove(Self.id(2))
         told.EndpointID = nil
+        told.MacAddress = "92:d0:c6:0a:29:33"
         #expect(throws: Failure.self) {
             try table.reserve(Self.id(2), id: "b", name: "new", Self.create("shop", ["shop": told]))
         }
