@@ -20,7 +20,8 @@ import Testing
     @Test func emptyItemsNameNothing() throws {
         let container = try web("dns_search: \"\"\ndns_opt: [\"\"]\ngroup_add: [\"\"]").spec.task.container
         #expect(container.dns.search.isEmpty && container.dns.options.isEmpty && container.groups.isEmpty)
-        #expect(fault(webFile("dns_search: a..b")).hasPrefix("compose.yml:4:17: services.web.dns_search: DNS search"))
+        let found = try warnings(webFile("dns_search: a..b\ndns_opt: [use-vc]"))
+        #expect(found.count == 1 && found[0].hasPrefix("compose.yml:4: services.web.dns_search: DNS search"))
     }
 
     @Test func portsMayBeInUpperCase() throws {

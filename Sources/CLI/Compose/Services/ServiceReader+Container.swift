@@ -42,6 +42,7 @@ extension ServiceReader {
 
     /// - Returns: false for a key that is not a list or map of the container.
     mutating func readLists(_ field: Field) throws(ComposeError) -> Bool {
+        let earlierFault = spec.task.container.dns.fault
         switch field.key {
         case "environment", "env_file":
             // Both are read at once, because the files come first whatever the order of the keys.
@@ -61,8 +62,9 @@ extension ServiceReader {
             // An empty text, often from an unset variable, names nothing.
             spec.task.container[keyPath: setting.model] = try field.texts().filter { !$0.stripped.isEmpty }
         }
-        if field.key.hasPrefix("dns"), let fault = spec.task.container.dns.fault {
-            throw ComposeError("\(field.path): \(fault)", at: field.place)
+        // Not an error, because the managers accept the values that a service already has.
+        if let fault = spec.task.container.dns.fault, fault != earlierFault {
+            stack.diagnostics.warn("\(field.path): \(fault); new DNS settings with it are refused", at: field.place)
         }
         return true
     }
