@@ -137,12 +137,12 @@ import Testing
             text += "x-\(level): &a\(level) [\(items)]\n"
         }
         text += "services:\n  web:\n    image: web\n    command: *a11\n"
-        #expect(fault(text).contains("values with all aliases written out"), "\(fault(text))")
+        #expect(fault(text).contains("more than the limit of 400000 values"), "\(fault(text))")
     }
 
     @Test func nestingIsBounded() {
         let flow = "a: " + String(repeating: "[", count: 100_000)
-        #expect(fault(flow).contains("not YAML"), "\(fault(flow))")
+        #expect(fault(flow).contains("more than 100 levels"), "\(fault(flow))")
         let deep = "a: " + String(repeating: "[", count: 200) + String(repeating: "]", count: 200)
         #expect(fault(deep).hasPrefix("compose.yml:1:"), "\(fault(deep))")
         #expect(fault(deep).contains("levels of lists and maps"))
