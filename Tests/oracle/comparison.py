@@ -1,4 +1,5 @@
 """Finds the differences between Docker's answer to a request and swarmd's."""
+
 import json
 import re
 from collections.abc import Iterator, Sequence

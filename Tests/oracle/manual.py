@@ -1,4 +1,5 @@
 """Reads the tables of docs/differences.md: the intended differences, and the known faults."""
+
 import re
 import sys
 from dataclasses import dataclass

@@ -4,6 +4,7 @@
 A difference fails unless docs/differences.md lists it, and so does an entry of that page that no longer differs.
 `--all` also prints the differences that the page lists. Needs root and Debian's docker.io.
 """
+
 import argparse
 import os
 import sys

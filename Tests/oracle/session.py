@@ -1,4 +1,5 @@
 """Sends requests to one daemon, and records the answers in a form that can be compared with another daemon's."""
+
 import contextlib
 import json
 import re
@@ -107,9 +108,17 @@ class Session:
             return {self.neutral(key): self.neutral(item) for key, item in value.items()}
         return [self.neutral(item) for item in value] if isinstance(value, list) else value
 
-    def record(self, request: str, answer: Answer, case: str = "", *, view: Callable[[Any], Any] | None = None,
-               varying: Sequence[str] = (), says: str = "") -> Answer:
-        """`view` selects what is compared of a successful answer. `says` is a phrase that clients look for in errors."""
+    def record(
+        self,
+        request: str,
+        answer: Answer,
+        case: str = "",
+        *,
+        view: Callable[[Any], Any] | None = None,
+        varying: Sequence[str] = (),
+        says: str = "",
+    ) -> Answer:
+        """`view` selects what is compared of a success. `says` is a phrase that clients look for in an error."""
         title = self.neutral(f"{request}: {case}" if case else request)
         if title in self.transcript.answers:
             raise ValueError(f"two requests are called {title}")
@@ -133,8 +142,10 @@ class Session:
             raise RuntimeError(f"{request}: {answer.status} {answer.body}")
         return self.name(answer.body.get("ID") or answer.body["Id"], name)
 
-    def attempt(self, kind: str, body: Any, case: str, view: Callable[[Any], Any] | None = None, query: str = "") -> None:
-        """Tries to create an object, and removes it again. With `view`, the object is read and takes the answer's place."""
+    def attempt(
+        self, kind: str, body: Any, case: str, view: Callable[[Any], Any] | None = None, query: str = ""
+    ) -> None:
+        """Tries to create an object, and removes it again. `view` selects what is compared of the stored object."""
         request = f"POST /{kind}/create{query}"
         answer = self.send(request, body)
         if not answer.ok:
@@ -155,11 +166,15 @@ class Session:
                 return self.record(f"POST {path}/update", answer, case)
 
     def select(self, path: str, names: Callable[[Any], list[str]], *filters: str) -> None:
-        """Records which objects each filter selects. A filter is `KEY=VALUE`, or several of them with spaces between."""
+        """Records which objects each filter selects. A filter is one or more `KEY=VALUE`, separated by spaces."""
         for text in filters:
             terms: dict[str, dict[str, bool]] = {}
             for term in text.split(" "):
                 key, value = term.split("=", 1)
                 terms.setdefault(key, {})[value] = True
-            self.record(f"GET {path}", self.send(f"GET {filtered(path, terms)}"), text,
-                        view=lambda body: {"selection": " ".join(sorted(self.neutral(names(body))))})
+            self.record(
+                f"GET {path}",
+                self.send(f"GET {filtered(path, terms)}"),
+                text,
+                view=lambda body: {"selection": " ".join(sorted(self.neutral(names(body))))},
+            )

@@ -1,4 +1,5 @@
 """Starts both daemons, each in its own namespaces, and takes each through all subjects."""
+
 import contextlib
 import os
 import shutil
@@ -30,7 +31,9 @@ def require_version(docker: Daemon) -> None:
     """Later daemons answer differently even at the same version of the API."""
     found = docker.must("docker", "version", "--format", "{{.Server.APIVersion}}").strip()
     if found != VERSION:
-        raise Missing(f"dockerd has API {found}, and the differences are listed for {VERSION}: use Debian 12's docker.io")
+        raise Missing(
+            f"dockerd has API {found}, and the differences are listed for {VERSION}: use Debian 12's docker.io"
+        )
 
 
 def record_both(programs: str) -> tuple[Transcript, Transcript]:

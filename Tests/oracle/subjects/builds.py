@@ -1,4 +1,5 @@
 """Images from Dockerfiles and from archives that other programs have made."""
+
 import gzip
 import hashlib
 import io
@@ -47,10 +48,17 @@ def classic(api: Session) -> None:
 def load(api: Session) -> None:
     layer = archive({"file": b"x"})
     config: dict[str, Any] = {
-        "architecture": api.must("GET /version")["Arch"], "os": "linux", "config": {"Cmd": ["true"]},
-        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]}}
-    index = {"config.json": json.dumps(config).encode(), "manifest.json": json.dumps(
-        [{"Config": "config.json", "RepoTags": [BUILT], "Layers": ["1/layer.tar"]}]).encode()}
+        "architecture": api.must("GET /version")["Arch"],
+        "os": "linux",
+        "config": {"Cmd": ["true"]},
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]},
+    }
+    index = {
+        "config.json": json.dumps(config).encode(),
+        "manifest.json": json.dumps(
+            [{"Config": "config.json", "RepoTags": [BUILT], "Layers": ["1/layer.tar"]}]
+        ).encode(),
+    }
     linked = io.BytesIO(archive(index | {"blob.tar": layer}))
     with tarfile.open(fileobj=linked, mode="a") as tar:
         link = tarfile.TarInfo("1/layer.tar")

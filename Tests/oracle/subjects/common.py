@@ -1,4 +1,5 @@
 """Values and views that several subjects use."""
+
 import copy
 import io
 import json
@@ -39,10 +40,12 @@ def setting(changes: dict[str, Any]) -> Callable[[Any], Any]:
 
 def only(*paths: str) -> Callable[[Any], Any]:
     """A view of the fields at these dotted paths."""
+
     def find(value: Any, path: str) -> Any:
         for key in path.split("."):
             value = value.get(key) if isinstance(value, dict) else None
         return value
+
     return lambda body: changed({}, {path: find(body, path) for path in paths})
 
 
@@ -69,8 +72,8 @@ def streams(body: bytes) -> dict[str, str]:
     output = {"stdout": "", "stderr": ""}
     while body:
         stream, length = struct.unpack(">BxxxI", body[:8])
-        output["stdout" if stream == 1 else "stderr"] += body[8:8 + length].decode()
-        body = body[8 + length:]
+        output["stdout" if stream == 1 else "stderr"] += body[8 : 8 + length].decode()
+        body = body[8 + length :]
     return output
 
 

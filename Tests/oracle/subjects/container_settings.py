@@ -1,4 +1,5 @@
-"""The settings of containers: each comes back as it was sent, or is refused."""
+"""The settings of containers: good ones come back as they were sent, bad ones are refused."""
+
 from typing import Any
 
 from session import Session
@@ -6,25 +7,69 @@ from session import Session
 from .common import MIB, MISSING_IMAGE, SECOND, container, only
 
 CONFIG: dict[str, Any] = {
-    "Hostname": "box", "Domainname": "example.test", "User": "7:8", "AttachStdin": True, "AttachStdout": True,
-    "AttachStderr": True, "ExposedPorts": {"80/tcp": {}, "53/udp": {}}, "Tty": True, "OpenStdin": True, "StdinOnce": True,
-    "Env": ["B=2", "A=1", "EMPTY="], "Entrypoint": ["env"], "Volumes": {"/anonymous": {}}, "WorkingDir": "/www",
-    "Labels": {"a": "1", "empty": ""}, "StopSignal": "SIGUSR1", "StopTimeout": 7, "Shell": ["sh", "-c"],
-    "Healthcheck": {"Test": ["CMD", "true"], "Interval": SECOND, "Timeout": SECOND, "Retries": 2, "StartPeriod": SECOND},
+    "Hostname": "box",
+    "Domainname": "example.test",
+    "User": "7:8",
+    "AttachStdin": True,
+    "AttachStdout": True,
+    "AttachStderr": True,
+    "ExposedPorts": {"80/tcp": {}, "53/udp": {}},
+    "Tty": True,
+    "OpenStdin": True,
+    "StdinOnce": True,
+    "Env": ["B=2", "A=1", "EMPTY="],
+    "Entrypoint": ["env"],
+    "Volumes": {"/anonymous": {}},
+    "WorkingDir": "/www",
+    "Labels": {"a": "1", "empty": ""},
+    "StopSignal": "SIGUSR1",
+    "StopTimeout": 7,
+    "Shell": ["sh", "-c"],
+    "Healthcheck": {
+        "Test": ["CMD", "true"],
+        "Interval": SECOND,
+        "Timeout": SECOND,
+        "Retries": 2,
+        "StartPeriod": SECOND,
+    },
 }
 HOST_CONFIG: dict[str, Any] = {
-    "NetworkMode": "bridge", "Binds": ["/usr:/host:ro"], "PortBindings": {"80/tcp": [{"HostIp": "", "HostPort": "8080"}]},
-    "LogConfig": {"Type": "json-file", "Config": {"max-size": "1m"}}, "CapAdd": ["NET_ADMIN"], "CapDrop": ["CAP_CHOWN"],
-    "RestartPolicy": {"Name": "on-failure", "MaximumRetryCount": 2}, "Dns": ["127.0.0.9"], "DnsOptions": ["ndots:2"],
-    "DnsSearch": ["example.test"], "ExtraHosts": ["db:10.0.0.9"], "GroupAdd": ["9"], "IpcMode": "shareable",
-    "OomScoreAdj": 100, "PublishAllPorts": True, "ReadonlyRootfs": True, "ShmSize": 8 * MIB,
-    "SecurityOpt": ["no-new-privileges"], "Tmpfs": {"/scratch": "size=1m"}, "Sysctls": {"net.core.somaxconn": "99"},
-    "CpuShares": 512, "Memory": 64 * MIB, "MemoryReservation": 32 * MIB, "NanoCpus": SECOND // 2, "CpusetCpus": "0",
-    "PidsLimit": 50, "Ulimits": [{"Name": "nofile", "Soft": 100, "Hard": 200}], "Init": True,
+    "NetworkMode": "bridge",
+    "Binds": ["/usr:/host:ro"],
+    "PortBindings": {"80/tcp": [{"HostIp": "", "HostPort": "8080"}]},
+    "LogConfig": {"Type": "json-file", "Config": {"max-size": "1m"}},
+    "CapAdd": ["NET_ADMIN"],
+    "CapDrop": ["CAP_CHOWN"],
+    "RestartPolicy": {"Name": "on-failure", "MaximumRetryCount": 2},
+    "Dns": ["127.0.0.9"],
+    "DnsOptions": ["ndots:2"],
+    "DnsSearch": ["example.test"],
+    "ExtraHosts": ["db:10.0.0.9"],
+    "GroupAdd": ["9"],
+    "IpcMode": "shareable",
+    "OomScoreAdj": 100,
+    "PublishAllPorts": True,
+    "ReadonlyRootfs": True,
+    "ShmSize": 8 * MIB,
+    "SecurityOpt": ["no-new-privileges"],
+    "Tmpfs": {"/scratch": "size=1m"},
+    "Sysctls": {"net.core.somaxconn": "99"},
+    "CpuShares": 512,
+    "Memory": 64 * MIB,
+    "MemoryReservation": 32 * MIB,
+    "NanoCpus": SECOND // 2,
+    "CpusetCpus": "0",
+    "PidsLimit": 50,
+    "Ulimits": [{"Name": "nofile", "Soft": 100, "Hard": 200}],
+    "Init": True,
     "Devices": [{"PathOnHost": "/dev/null", "PathInContainer": "/dev/nothing", "CgroupPermissions": "rw"}],
-    "DeviceCgroupRules": ["c 1:3 r"], "MaskedPaths": ["/proc/kcore"], "ReadonlyPaths": ["/proc/sys"],
-    "Mounts": [{"Type": "tmpfs", "Target": "/memory", "TmpfsOptions": {"SizeBytes": MIB, "Mode": 0o700}},
-               {"Type": "bind", "Source": "/usr", "Target": "/bound", "BindOptions": {"Propagation": "rprivate"}}],
+    "DeviceCgroupRules": ["c 1:3 r"],
+    "MaskedPaths": ["/proc/kcore"],
+    "ReadonlyPaths": ["/proc/sys"],
+    "Mounts": [
+        {"Type": "tmpfs", "Target": "/memory", "TmpfsOptions": {"SizeBytes": MIB, "Mode": 0o700}},
+        {"Type": "bind", "Source": "/usr", "Target": "/bound", "BindOptions": {"Propagation": "rprivate"}},
+    ],
 }
 ACCEPTED: dict[str, dict[str, Any]] = {
     "every setting": CONFIG | {f"HostConfig.{name}": value for name, value in HOST_CONFIG.items()},
@@ -38,7 +83,7 @@ ACCEPTED: dict[str, dict[str, Any]] = {
     "unlimited stop timeout": {"StopTimeout": -1},
     "variable without a value": {"Env": ["A"]},
 }
-REFUSED: dict[str, dict[str, Any]] = {
+BAD: dict[str, dict[str, Any]] = {
     "no image": {"Image": None},
     "invalid image": {"Image": "UPPER"},
     "no command": {"Cmd": None},
@@ -82,9 +127,9 @@ def accepted(api: Session) -> None:
         api.attempt("containers", container(changes), case, only("Path", "Args", *paths))
 
 
-def refused(api: Session) -> None:
-    for case, changes in REFUSED.items():
-        api.attempt("containers", container(changes), case)
+def bad(api: Session) -> None:
+    for case, changes in BAD.items():
+        api.attempt("containers", container(changes), f"bad, {case}")
     api.attempt("containers", b"{", "broken JSON")
     api.attempt("containers", b"", "no body")
     api.ask("POST /containers/create", container({"Image": MISSING_IMAGE}), "missing image", says="No such image")

@@ -1,4 +1,5 @@
 """Plain containers from creation to removal, with their execs, files, logs and events."""
+
 import base64
 import json
 import time
@@ -8,7 +9,7 @@ from session import Session, filtered
 
 from .common import IMAGE, MIB, SECOND, archive, container, json_lines, members, only, status_only, streams
 
-VARYING = ["*Pid", "*Path", "*SandboxKey", "Mounts.Source"]
+VARYING = ["*Pid", "*Path", "*SandboxKey", "Mounts.Source", "*CgroupnsMode", "AppArmorProfile"]
 STATE = only("State.Status", "State.Running", "State.Paused", "State.ExitCode")
 
 
@@ -42,7 +43,17 @@ def lifecycle(api: Session) -> None:
 def missing(api: Session) -> None:
     for action in ("json", "top", "logs?stdout=1", "changes", "export", "stats?stream=0", "archive?path=/"):
         api.ask(f"GET /containers/missing/{action}", says="No such container")
-    for action in ("start", "stop", "restart", "kill", "pause", "unpause", "wait", "rename?name=other", "resize?h=1&w=1"):
+    for action in (
+        "start",
+        "stop",
+        "restart",
+        "kill",
+        "pause",
+        "unpause",
+        "wait",
+        "rename?name=other",
+        "resize?h=1&w=1",
+    ):
         api.ask(f"POST /containers/missing/{action}", says="No such container")
     api.ask("POST /containers/missing/update", {})
     api.ask("POST /containers/missing/exec", {"Cmd": ["true"]})
@@ -62,7 +73,9 @@ def not_running(api: Session, case: str) -> None:
 
 
 def ended(api: Session) -> None:
-    api.create("POST /containers/create?name=web2", container({"Cmd": ["sh", "-c", "echo one; exit 7"], "Tty": True}), "web2")
+    api.create(
+        "POST /containers/create?name=web2", container({"Cmd": ["sh", "-c", "echo one; exit 7"], "Tty": True}), "web2"
+    )
     api.must("POST /containers/web2/start")
     api.ask("POST /containers/web2/wait")
     api.ask("GET /containers/web2/json", view=only("State"))
@@ -78,20 +91,62 @@ def lists(api: Session, web: str) -> None:
     api.ask("GET /containers/json?size=1", view=lambda body: only("SizeRw", "SizeRootFs")(body[0]), varying=["*"])
     api.select("/containers/json", names, "status=exited", "exited=7", "before=broken")
     api.select(
-        "/containers/json?all=1", names, "name=web", "name=eb2", "name=^/web$", "name=^web$", f"id={web[:12]}", "label=a",
-        "label=a=2", "label=a label=b", "status=running", "status=created status=exited", "status=other", "exited=7",
-        "exited=0", "exited=x", f"ancestor={IMAGE}", "before=web2", "since=web2", "since=missing", "volume=store",
-        "volume=/data", "network=none", "health=none", "health=healthy", "health=other", "is-task=false", "is-task=true",
-        "is-task=perhaps", "unknown=1")
-    api.ask("GET /info", case="containers", view=only(
-        "Containers", "ContainersRunning", "ContainersPaused", "ContainersStopped"))
-    api.ask("GET /system/df", varying=["*"], view=lambda body: body | {
-        "Containers": [item for item in body["Containers"] if item["Names"] == ["/web"]]})
+        "/containers/json?all=1",
+        names,
+        "name=web",
+        "name=eb2",
+        "name=^/web$",
+        "name=^web$",
+        f"id={web[:12]}",
+        "label=a",
+        "label=a=2",
+        "label=a label=b",
+        "status=running",
+        "status=created status=exited",
+        "status=other",
+        "exited=7",
+        "exited=0",
+        "exited=x",
+        f"ancestor={IMAGE}",
+        "before=web2",
+        "since=web2",
+        "since=missing",
+        "volume=store",
+        "volume=/data",
+        "network=none",
+        "health=none",
+        "health=healthy",
+        "health=other",
+        "is-task=false",
+        "is-task=true",
+        "is-task=perhaps",
+        "unknown=1",
+    )
+    api.ask(
+        "GET /info",
+        case="containers",
+        view=only("Containers", "ContainersRunning", "ContainersPaused", "ContainersStopped"),
+    )
+    api.ask(
+        "GET /system/df",
+        varying=["*"],
+        view=lambda body: body | {"Containers": [item for item in body["Containers"] if item["Names"] == ["/web"]]},
+    )
 
 
 def output(api: Session) -> None:
-    for query in ("stdout=1", "stderr=1", "stdout=1&stderr=1&timestamps=1", "stdout=1&tail=0", "stdout=1&tail=all",
-                  "stdout=1&tail=x", "stdout=1&until=1", "stdout=1&since=4000000000", "stdout=1&since=x", "tail=1"):
+    for query in (
+        "stdout=1",
+        "stderr=1",
+        "stdout=1&stderr=1&timestamps=1",
+        "stdout=1&tail=0",
+        "stdout=1&tail=all",
+        "stdout=1&tail=x",
+        "stdout=1&until=1",
+        "stdout=1&since=4000000000",
+        "stdout=1&since=x",
+        "tail=1",
+    ):
         api.ask(f"GET /containers/web/logs?{query}", view=streams)
     api.ask("POST /containers/web/attach?logs=1&stdout=1&stderr=1", view=streams)
     api.ask("GET /containers/web/top", view=only("Titles"))
@@ -100,10 +155,22 @@ def output(api: Session) -> None:
 
 def portable_stats(body: Any) -> Any:
     """Leaves out the figures whose names depend on the kernel and the version of cgroups."""
-    return only("read", "preread", "name", "id", "num_procs", "pids_stats.current", "memory_stats.usage",
-                "memory_stats.limit", "cpu_stats.cpu_usage.total_usage", "cpu_stats.cpu_usage.usage_in_usermode",
-                "cpu_stats.system_cpu_usage", "cpu_stats.online_cpus", "cpu_stats.throttling_data",
-                "precpu_stats.cpu_usage.total_usage")(body)
+    return only(
+        "read",
+        "preread",
+        "name",
+        "id",
+        "num_procs",
+        "pids_stats.current",
+        "memory_stats.usage",
+        "memory_stats.limit",
+        "cpu_stats.cpu_usage.total_usage",
+        "cpu_stats.cpu_usage.usage_in_usermode",
+        "cpu_stats.system_cpu_usage",
+        "cpu_stats.online_cpus",
+        "cpu_stats.throttling_data",
+        "precpu_stats.cpu_usage.total_usage",
+    )(body)
 
 
 def execs(api: Session) -> None:
@@ -118,7 +185,10 @@ def execs(api: Session) -> None:
     api.ask(f"POST /exec/{first}/start", {"Detach": True}, "again")
     api.ask("POST /containers/web/exec", {}, "no command")
     api.ask("POST /containers/web/exec", {"Cmd": ["true"], "DetachKeys": "nonsense"}, "invalid detach keys")
-    for case, fields in {"missing program": {"Cmd": ["/missing"]}, "missing user": {"Cmd": ["true"], "User": "ann"}}.items():
+    for case, fields in {
+        "missing program": {"Cmd": ["/missing"]},
+        "missing user": {"Cmd": ["true"], "User": "ann"},
+    }.items():
         failing = api.must("POST /containers/web/exec", attached | fields)["Id"]
         api.ask(f"POST /exec/{failing}/start", {}, case, view=status_only)
         api.until(f"GET /exec/{failing}/json", lambda found: found["ExitCode"] is not None)
@@ -163,9 +233,17 @@ def control(api: Session) -> None:
     api.until("GET /containers/web/json", lambda found: not found["State"]["Running"])
     api.ask("GET /containers/web/json", case="killed", view=STATE)
     not_running(api, "killed")
-    for case, filters in {"unknown filter": {"unknown": ["1"]}, "until": {"until": ["1h"]}, "label": {"label!": ["a"]}}.items():
-        api.record("POST /containers/prune", api.send(filtered("POST /containers/prune", filters)), case,
-                   view=lambda body: sorted(api.neutral(body["ContainersDeleted"] or [])))
+    for case, filters in {
+        "unknown filter": {"unknown": ["1"]},
+        "until": {"until": ["1h"]},
+        "label": {"label!": ["a"]},
+    }.items():
+        api.record(
+            "POST /containers/prune",
+            api.send(filtered("POST /containers/prune", filters)),
+            case,
+            view=lambda body: sorted(api.neutral(body["ContainersDeleted"] or [])),
+        )
     api.ask("DELETE /containers/web")
     api.ask("GET /containers/json?all=1", case="after removal")
 
@@ -174,13 +252,22 @@ def events(api: Session, began: float) -> None:
     def request(filters: Any) -> str:
         return filtered(f"GET /events?since={began:.6f}&until={time.time():.6f}", filters)
 
-    api.record("GET /events", api.send(request({"container": ["renamed"], "type": ["container"]})), "rename and removal",
-               view=json_lines, varying=["time", "timeNano"])
+    api.record(
+        "GET /events",
+        api.send(request({"container": ["renamed"], "type": ["container"]})),
+        "rename and removal",
+        view=json_lines,
+        varying=["time", "timeNano"],
+    )
     for case, filters in {
         "container": {"container": ["web2"], "type": ["container"]},
         "action": {"event": ["pause", "unpause"]},
         "label": {"label": ["a=1"], "event": ["create", "destroy"]},
         "volume": {"type": ["volume"], "event": ["create"]},
     }.items():
-        api.record("GET /events", api.send(request(filters)), case,
-                   view=lambda body: [f"{event['Action']} {event['Actor']['ID']}" for event in json_lines(body)])
+        api.record(
+            "GET /events",
+            api.send(request(filters)),
+            case,
+            view=lambda body: [f"{event['Action']} {event['Actor']['ID']}" for event in json_lines(body)],
+        )

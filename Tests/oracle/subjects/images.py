@@ -1,4 +1,5 @@
 """Images, without a registry."""
+
 import io
 import json
 import tarfile
@@ -19,9 +20,13 @@ def tags(body: Any) -> list[str]:
 
 def saved_tags(body: bytes) -> Any:
     with tarfile.open(fileobj=io.BytesIO(body)) as tar:
-        return [{"RepoTags": image["RepoTags"],
-                 "compressed": [tar.extractfile(layer).read(2) == GZIP for layer in image["Layers"]]}
-                for image in json.loads(tar.extractfile("manifest.json").read())]
+        return [
+            {
+                "RepoTags": image["RepoTags"],
+                "compressed": [tar.extractfile(layer).read(2) == GZIP for layer in image["Layers"]],
+            }
+            for image in json.loads(tar.extractfile("manifest.json").read())
+        ]
 
 
 def import_image(api: Session) -> None:
@@ -34,7 +39,12 @@ def import_image(api: Session) -> None:
 
 
 def lifecycle(api: Session) -> None:
-    for request in ("GET /images/{}/json", "GET /images/{}/history", "POST /images/{}/tag?repo=other", "DELETE /images/{}"):
+    for request in (
+        "GET /images/{}/json",
+        "GET /images/{}/history",
+        "POST /images/{}/tag?repo=other",
+        "DELETE /images/{}",
+    ):
         api.ask(request.format(MISSING_IMAGE), says="No such image")
     api.ask("GET /images/UPPER/json")
     for query in ("repo=other&tag=2", "repo=other", "repo=UPPER", "repo=other&tag=a%20b", "repo=sha256&tag=1"):
@@ -42,11 +52,28 @@ def lifecycle(api: Session) -> None:
     api.send("DELETE /images/sha256:1")
     box = api.must(f"GET /images/{IMAGE}/json")["Id"]
     for reference in ("other", "docker.io/library/other:2", box, box[7:19]):
-        api.ask(f"GET /images/{reference}/json", view=lambda body: {"Id": body["Id"], "RepoTags": sorted(body["RepoTags"])})
+        api.ask(
+            f"GET /images/{reference}/json", view=lambda body: {"Id": body["Id"], "RepoTags": sorted(body["RepoTags"])}
+        )
     commit(api)
-    api.select("/images/json", tags, "reference=other", "reference=other:2", "reference=oth*", "reference=*:2",
-               f"reference={REGISTRY}/*", "label=a", "label=a=2", "dangling=true", "dangling=false", "dangling=perhaps",
-               f"since={IMAGE}", f"before={MADE}:1", f"before={MISSING_IMAGE}", "unknown=1")
+    api.select(
+        "/images/json",
+        tags,
+        "reference=other",
+        "reference=other:2",
+        "reference=oth*",
+        "reference=*:2",
+        f"reference={REGISTRY}/*",
+        "label=a",
+        "label=a=2",
+        "dangling=true",
+        "dangling=false",
+        "dangling=perhaps",
+        f"since={IMAGE}",
+        f"before={MADE}:1",
+        f"before={MISSING_IMAGE}",
+        "unknown=1",
+    )
     saved = api.ask("GET /images/other:2/get", view=saved_tags).body
     api.ask(f"GET /images/get?names={MADE}:1", view=saved_tags)
     api.ask(f"GET /images/{MISSING_IMAGE}/get", view=status_only)

@@ -1,4 +1,5 @@
 """Local networks and overlays."""
+
 from typing import Any
 
 from session import Session, filtered
@@ -43,7 +44,9 @@ def local(api: Session) -> None:
     for name in ("host", "none"):
         api.ask(f"GET /networks/{name}")
     api.ask("GET /networks/bridge", varying=["IPAM.Config"])
-    addresses = subnet("10.40.0.0/24", Gateway="10.40.0.1", IPRange="10.40.0.128/25", AuxiliaryAddresses={"a": "10.40.0.5"})
+    addresses = subnet(
+        "10.40.0.0/24", Gateway="10.40.0.1", IPRange="10.40.0.128/25", AuxiliaryAddresses={"a": "10.40.0.5"}
+    )
     back = api.create("POST /networks/create", {"Name": "back", "Labels": {"a": "1"}} | addresses, "back")
     api.create("POST /networks/create", {"Name": "back2"} | subnet("10.43.0.0/24"), "back2")
     creations(api, "bridge", "back")
@@ -53,14 +56,36 @@ def local(api: Session) -> None:
     for reference in ("back", "back2", back[:12], "back?scope=swarm", "missing"):
         api.ask(f"GET /networks/{reference}", says="not found")
     api.record("GET /networks", api.send(filtered("GET /networks", {"label": ["a"]})), "fields")
-    api.select("/networks", names, "name=back", "name=ck2", "name=^back$", "driver=bridge", "driver=null", "type=custom",
-               "type=builtin", "type=other", "scope=local", "scope=swarm", "label=a", "label=a=2", f"id={back[:12]}",
-               "dangling=true", "dangling=false", "dangling=perhaps", "unknown=1")
+    api.select(
+        "/networks",
+        names,
+        "name=back",
+        "name=ck2",
+        "name=^back$",
+        "driver=bridge",
+        "driver=null",
+        "type=custom",
+        "type=builtin",
+        "type=other",
+        "scope=local",
+        "scope=swarm",
+        "label=a",
+        "label=a=2",
+        f"id={back[:12]}",
+        "dangling=true",
+        "dangling=false",
+        "dangling=perhaps",
+        "unknown=1",
+    )
     endpoints(api)
     links(api)
     api.ask("DELETE /networks/bridge")
     api.ask("DELETE /networks/missing")
-    for case, filters in {"unknown filter": {"unknown": ["1"]}, "until": {"until": ["1h"]}, "label": {"label!": ["a"]}}.items():
+    for case, filters in {
+        "unknown filter": {"unknown": ["1"]},
+        "until": {"until": ["1h"]},
+        "label": {"label!": ["a"]},
+    }.items():
         api.record("POST /networks/prune", api.send(filtered("POST /networks/prune", filters)), case)
     api.ask("DELETE /networks/back")
     api.ask("GET /networks", case="after removal", view=lambda body: sorted(names(body)))
@@ -68,8 +93,10 @@ def local(api: Session) -> None:
 
 def endpoints(api: Session) -> None:
     varying = ["*MacAddress", "*SandboxKey"]
-    ports = {"ExposedPorts": {"80/tcp": {}, "81/udp": {}},
-             "HostConfig.PortBindings": {"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]}}
+    ports = {
+        "ExposedPorts": {"80/tcp": {}, "81/udp": {}},
+        "HostConfig.PortBindings": {"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]},
+    }
     spec = container({"HostConfig.NetworkMode": "back2"} | ports)
     api.create("POST /containers/create?name=member", spec, "member")
     api.must("POST /containers/member/start")
@@ -84,11 +111,25 @@ def endpoints(api: Session) -> None:
     api.ask("POST /networks/back/connect", {"Container": "missing"}, "missing container")
     api.ask("POST /networks/host/connect", member)
     api.ask("GET /containers/member/json", view=only("NetworkSettings"), varying=varying)
-    api.ask("GET /containers/json", case="member", varying=varying,
-            view=lambda body: {"Ports": sorted(body[0]["Ports"], key=lambda port: port["PrivatePort"])})
+    api.ask(
+        "GET /containers/json",
+        case="member",
+        varying=varying,
+        view=lambda body: {"Ports": sorted(body[0]["Ports"], key=lambda port: port["PrivatePort"])},
+    )
     api.ask("GET /networks/back", case="with a member", view=only("Containers"), varying=varying)
-    api.select("/containers/json", lambda body: [item["Names"][0] for item in body], "network=back", "network=bridge",
-               "publish=8080", "publish=80", "expose=81/udp", "expose=70-90", "expose=81", "publish=x")
+    api.select(
+        "/containers/json",
+        lambda body: [item["Names"][0] for item in body],
+        "network=back",
+        "network=bridge",
+        "publish=8080",
+        "publish=80",
+        "expose=81/udp",
+        "expose=70-90",
+        "expose=81",
+        "publish=x",
+    )
     api.ask("DELETE /networks/back", case="in use", says="active endpoints")
     api.ask("POST /networks/back/disconnect", member)
     api.ask("POST /networks/back/disconnect", member, "again", says="is not connected")
@@ -105,8 +146,11 @@ def links(api: Session) -> None:
     api.must("DELETE /containers/db")
     later = {"HostConfig.NetworkMode": "back2", "NetworkingConfig.EndpointsConfig.back2.Links": ["later:db"]}
     answer = api.send("POST /containers/create?name=early", container(later))
-    api.record("POST /containers/early/start", api.send("POST /containers/early/start") if answer.ok else answer,
-               "link to a later container")
+    api.record(
+        "POST /containers/early/start",
+        api.send("POST /containers/early/start") if answer.ok else answer,
+        "link to a later container",
+    )
     api.send("DELETE /containers/early?force=1")
     api.must("POST /containers/create?name=onhost", container({"HostConfig.NetworkMode": "host"}))
     api.ask("POST /networks/host/disconnect", {"Container": "onhost", "Force": True}, "stopped container")
@@ -129,7 +173,7 @@ def overlay(api: Session) -> None:
     api.attempt("containers", container(own), "MAC address in an overlay")
     api.must("POST /services/create", service("user", {"TaskTemplate.Networks": [{"Target": "mesh"}]}))
     api.ask("DELETE /networks/mesh", case="in use")
-    api.ask("POST /networks/prune", case="overlay in use")
+    api.record("POST /networks/prune", api.send(filtered("POST /networks/prune", {"label": ["a"]})), "overlay in use")
     api.must("DELETE /services/user")
     api.ask("DELETE /networks/mesh")
     api.ask("GET /networks/mesh", case="removed")

@@ -1,9 +1,16 @@
 """The only node of the swarm."""
+
+from typing import Any
+
 from session import Session
 
 from .common import only, setting
 
 VARYING = ["*TLSInfo", "*EngineVersion", "*Engine.Plugins"]
+
+
+def ids(nodes: Any) -> list[str]:
+    return [node["ID"] for node in nodes]
 
 
 def lifecycle(api: Session) -> None:
@@ -13,6 +20,8 @@ def lifecycle(api: Session) -> None:
     api.ask(f"GET {path}", varying=VARYING)
     api.record("GET /nodes/HOSTNAME", api.send(f"GET /nodes/{hostname}"), view=only("ID"))
     api.ask(f"GET /nodes/{node['ID'][:12]}", view=only("ID"))
+    # Before the updates, each of which resets the membership in Docker.
+    api.select("/nodes", ids, "membership=accepted", "membership=pending", "membership=x")
     for case, changes in {
         "labels": {"Labels": {"zone": "a", "empty": ""}},
         "pause": {"Availability": "pause"},
@@ -29,10 +38,25 @@ def lifecycle(api: Session) -> None:
         api.ask(f"GET {path}", case=case, view=only("Spec"))
     api.update(path, setting({"Name": None}), "no name")
     api.select(
-        "/nodes", lambda nodes: [item["ID"] for item in nodes], "role=manager", "role=worker", "role=manager role=worker",
-        "role=chief", "membership=accepted", "membership=pending", "membership=x", "node.label=zone", "node.label=zone=a",
-        "node.label=zone=b", "node.label=zone node.label=other", "node.label=empty=", "label=zone", "name=nothing",
-        f"name={hostname}", f"name={hostname[:1]}", f"id={node['ID'][:12]}", "id=nothing", "unknown=1")
+        "/nodes",
+        ids,
+        "role=manager",
+        "role=worker",
+        "role=manager role=worker",
+        "role=chief",
+        "node.label=zone",
+        "node.label=zone=a",
+        "node.label=zone=b",
+        "node.label=zone node.label=other",
+        "node.label=empty=",
+        "label=zone",
+        "name=nothing",
+        f"name={hostname}",
+        f"name={hostname[:1]}",
+        f"id={node['ID'][:12]}",
+        "id=nothing",
+        "unknown=1",
+    )
     api.ask(f"POST {path}/update?version=1", node["Spec"], says="out of sequence")
     api.ask(f"POST {path}/update?version=x", node["Spec"])
     api.ask("POST /nodes/missing/update?version=1", node["Spec"])

@@ -1,4 +1,5 @@
 """Secrets and configs, which have the same routes."""
+
 import base64
 
 from session import Session
@@ -42,8 +43,22 @@ def reads(api: Session, kind: str, first: str) -> None:
     for reference in ("key", "key2", "KEY", "ke", first, first[:12]):
         api.ask(f"GET /{kind}/{reference}")
     api.ask(f"GET /{kind}", view=lambda body: sorted(body, key=lambda item: item["Spec"]["Name"]))
-    api.select(f"/{kind}", spec_names, "name=key", "name=key2", "name=ey", "name=KEY", "names=key", "label=a", "label=a=1",
-               "label=a=2", "label=a label=b", f"id={first[:12]}", "name=key2 label=a", "unknown=1")
+    api.select(
+        f"/{kind}",
+        spec_names,
+        "name=key",
+        "name=key2",
+        "name=ey",
+        "name=KEY",
+        "names=key",
+        "label=a",
+        "label=a=1",
+        "label=a=2",
+        "label=a label=b",
+        f"id={first[:12]}",
+        "name=key2 label=a",
+        "unknown=1",
+    )
 
 
 def creations(api: Session, kind: str) -> None:

@@ -1,4 +1,5 @@
 """Services without tasks: reads, filters, conflicts, updates and rollbacks."""
+
 from session import Session
 
 from .common import CONTAINER, only, service, setting, spec_names
@@ -17,16 +18,40 @@ def lifecycle(api: Session) -> None:
     api.ask("GET /services/web?insertDefaults=true", view=only("Spec"))
     for reference in (web, web[:12], "WEB", "we", "missing", "web?insertDefaults=perhaps"):
         api.ask(f"GET /services/{reference}", view=only("ID"), says="not found")
-    api.ask("GET /services?status=true", view=lambda body: {item["Spec"]["Name"]: item["ServiceStatus"] for item in body})
+    api.ask(
+        "GET /services?status=true", view=lambda body: {item["Spec"]["Name"]: item["ServiceStatus"] for item in body}
+    )
     api.ask("GET /services?status=perhaps", view=spec_names)
     api.ask("GET /services?filters=nonsense")
-    api.select("/services", spec_names, "name=web", "name=web2", "name=eb", "name=WEB", "name=web2 name=other", "label=a",
-               "label=a=1", "label=a=2", "label=a=", "label=a label=b", f"id={web[:12]}", "mode=global", "mode=replicated",
-               "mode=replicated-job", "mode=other", "name=web mode=global", "runtime=container", "unknown=1")
+    api.select(
+        "/services",
+        spec_names,
+        "name=web",
+        "name=web2",
+        "name=eb",
+        "name=WEB",
+        "name=web2 name=other",
+        "label=a",
+        "label=a=1",
+        "label=a=2",
+        "label=a=",
+        "label=a label=b",
+        f"id={web[:12]}",
+        "mode=global",
+        "mode=replicated",
+        "mode=replicated-job",
+        "mode=other",
+        "name=web mode=global",
+        "runtime=container",
+        "unknown=1",
+    )
     api.attempt("services", service("web"), "name in use")
     api.attempt("services", service("WEB"), "name in use, in capitals")
-    for case, port in {"port in use": PORT, "port in use, by UDP": PORT | {"Protocol": "udp"},
-                       "port in use, on the host": PORT | {"PublishMode": "host"}}.items():
+    for case, port in {
+        "port in use": PORT,
+        "port in use, by UDP": PORT | {"Protocol": "udp"},
+        "port in use, on the host": PORT | {"PublishMode": "host"},
+    }.items():
         api.attempt("services", service("new", {"EndpointSpec.Ports": [port]}), case)
     updates(api)
     api.ask("DELETE /services/web")

@@ -1,4 +1,5 @@
 """The swarm: requests outside of one, its creation, its settings, and leaving it."""
+
 from session import Session
 
 from .common import SECOND, only, service, setting
@@ -8,8 +9,18 @@ VARYING = ["*TLSInfo", "JoinTokens"]
 
 
 def outside(api: Session) -> None:
-    for path in ("swarm", "swarm/unlockkey", "nodes", "nodes/x", "services", "services/x", "tasks", "tasks/x", "secrets",
-                 "configs"):
+    for path in (
+        "swarm",
+        "swarm/unlockkey",
+        "nodes",
+        "nodes/x",
+        "services",
+        "services/x",
+        "tasks",
+        "tasks/x",
+        "secrets",
+        "configs",
+    ):
         api.ask(f"GET /{path}", case="no swarm")
     api.ask("POST /services/create", service("early"), "no swarm")
     api.ask("POST /secrets/create", {"Name": "early", "Data": "eA=="}, "no swarm")
@@ -53,7 +64,11 @@ def settings(api: Session) -> None:
         "negative heartbeat": {"Dispatcher.HeartbeatPeriod": -SECOND},
         "certificate expiry": {"CAConfig.NodeCertExpiry": 48 * 3600 * SECOND},
         "certificate expiry of a second": {"CAConfig.NodeCertExpiry": SECOND},
-        "snapshots": {"Raft.SnapshotInterval": 5000, "Raft.KeepOldSnapshots": 2, "Raft.LogEntriesForSlowFollowers": 100},
+        "snapshots": {
+            "Raft.SnapshotInterval": 5000,
+            "Raft.KeepOldSnapshots": 2,
+            "Raft.LogEntriesForSlowFollowers": 100,
+        },
         "log driver": {"TaskDefaults.LogDriver": {"Name": "json-file", "Options": {"max-size": "1m"}}},
         "another name": {"Name": "other"},
     }.items():

@@ -1,4 +1,5 @@
 """Tasks that run, wait, complete and fail, with their containers and logs."""
+
 from typing import Any
 
 from session import Session, filtered
@@ -21,20 +22,33 @@ def settled(api: Session, name: str, *states: str) -> Any:
 def lifecycle(api: Session) -> None:
     quick = {"Mode.Replicated.Replicas": 1, "UpdateConfig": {"Monitor": SECOND}, "RollbackConfig": {"Monitor": SECOND}}
     specs = {
-        "runner": quick | {f"{CONTAINER}.Args": IDLE, "Labels": {"a": "1"}, f"{CONTAINER}.Labels": {"b": "2"},
-                           f"{CONTAINER}.Env": ["SLOT={{.Service.Name}}.{{.Task.Slot}}"]},
-        "waiter": quick | {"TaskTemplate.Placement.Constraints": ["node.labels.missing==1"]},
         "failer": quick | {f"{CONTAINER}.Args": ["sh", "-c", "exit 7"], "TaskTemplate.RestartPolicy.Condition": "none"},
+        "runner": quick
+        | {
+            f"{CONTAINER}.Args": IDLE,
+            "Labels": {"a": "1"},
+            f"{CONTAINER}.Labels": {"b": "2"},
+            f"{CONTAINER}.Env": ["SLOT={{.Service.Name}}.{{.Task.Slot}}"],
+        },
+        "waiter": quick | {"TaskTemplate.Placement.Constraints": ["node.labels.missing==1"]},
         "once": {f"{CONTAINER}.Args": ["true"], "Mode": {"ReplicatedJob": {}}},
     }
     for name, changes in specs.items():
         api.create("POST /services/create", service(name, changes), name)
+        # Docker handles events in order: once the next services have tasks, it has reacted to the failure.
+        if name == "failer":
+            settled(api, name, "failed")
     api.until(tasks_of("waiter"), lambda body: body[0]["Status"]["Err"])
-    found = {name: settled(api, name, state)[0] for name, state in {
-        "runner": "running", "waiter": "pending", "failer": "failed", "once": "complete"}.items()}
+    found = {
+        name: settled(api, name, state)[0]
+        for name, state in {"runner": "running", "waiter": "pending", "failer": "failed", "once": "complete"}.items()
+    }
     for name, task in found.items():
-        api.ask(f"GET /tasks/{api.name(task['ID'], f'{name}.1')}", varying=[*VARYING, "JobIteration.Index"],
-                view=lambda body: {key: value for key, value in body.items() if key != "Spec"})
+        api.ask(
+            f"GET /tasks/{api.name(task['ID'], f'{name}.1')}",
+            varying=[*VARYING, "JobIteration.Index"],
+            view=lambda body: {key: value for key, value in body.items() if key != "Spec"},
+        )
     reads(api, found["runner"])
     task_container(api, found["runner"])
     rollout(api)
@@ -49,17 +63,45 @@ def reads(api: Session, task: Any) -> None:
     api.ask(f"GET /containers/{task['ID']}/json", view=only("Name"))
     # Docker may still list tasks of removed services.
     api.select(
-        "/tasks", lambda body: [item["ID"] for item in body if item["ID"] in api.names],
-        "service=runner", f"service={task['ServiceID']}",
-        "service=runner service=waiter", "service=run", "service=missing", f"node={task['NodeID']}", "node=missing",
-        "desired-state=running", "desired-state=shutdown", "desired-state=accepted", "desired-state=other", "name=runner",
-        "name=runner.1", "name=run", f"id={task['ID'][:12]}", "label=a", "label=a=1", "label=b", "runtime=container",
-        "service=runner _up-to-date=true", "unknown=1")
-    api.ask("GET /services?status=true", case="with tasks",
-            view=lambda body: {item["Spec"]["Name"]: item["ServiceStatus"] for item in body})
+        "/tasks",
+        lambda body: [item["ID"] for item in body if item["ID"] in api.names],
+        "service=runner",
+        f"service={task['ServiceID']}",
+        "service=runner service=waiter",
+        "service=run",
+        "service=missing",
+        f"node={task['NodeID']}",
+        "node=missing",
+        "desired-state=running",
+        "desired-state=shutdown",
+        "desired-state=accepted",
+        "desired-state=other",
+        "name=runner",
+        "name=runner.1",
+        "name=run",
+        f"id={task['ID'][:12]}",
+        "label=a",
+        "label=a=1",
+        "label=b",
+        "runtime=container",
+        "service=runner _up-to-date=true",
+        "unknown=1",
+    )
+    api.ask(
+        "GET /services?status=true",
+        case="with tasks",
+        view=lambda body: {item["Spec"]["Name"]: item["ServiceStatus"] for item in body},
+    )
     api.ask("GET /services/once", view=only("JobStatus"), varying=["JobStatus.JobIteration.Index"])
     api.until("GET /services/runner/logs?stdout=1&stderr=1", lambda body: all(streams(body).values()))
-    for query in ("stdout=1", "stderr=1&timestamps=1", "stdout=1&details=1", "stdout=1&tail=0", "stdout=1&tail=x", "tail=1"):
+    for query in (
+        "stdout=1",
+        "stderr=1&timestamps=1",
+        "stdout=1&details=1",
+        "stdout=1&tail=0",
+        "stdout=1&tail=x",
+        "tail=1",
+    ):
         api.ask(f"GET /services/runner/logs?{query}", view=streams)
     api.ask(f"GET /tasks/{task['ID']}/logs?stdout=1", view=streams)
     api.ask("GET /services/missing/logs?stdout=1")
@@ -68,10 +110,19 @@ def reads(api: Session, task: Any) -> None:
 
 def task_container(api: Session, task: Any) -> None:
     identifier = api.name(task["Status"]["ContainerStatus"]["ContainerID"], "runner's container")
-    api.ask(f"GET /containers/{identifier}/json", view=only(
-        "Name", "Config.Labels", "Config.Env", "Config.Cmd", "Config.Image", "Config.Hostname", "State.Status"))
-    api.select("/containers/json", lambda body: [item["Names"][0] for item in body], "is-task=true", "label=b=2",
-               "label=com.docker.swarm.service.name=runner")
+    api.ask(
+        f"GET /containers/{identifier}/json",
+        view=only(
+            "Name", "Config.Labels", "Config.Env", "Config.Cmd", "Config.Image", "Config.Hostname", "State.Status"
+        ),
+    )
+    api.select(
+        "/containers/json",
+        lambda body: [item["Names"][0] for item in body],
+        "is-task=true",
+        "label=b=2",
+        "label=com.docker.swarm.service.name=runner",
+    )
 
 
 def rollout(api: Session) -> None:

@@ -1,4 +1,5 @@
 """Local volumes."""
+
 from typing import Any
 
 from session import Session, filtered
@@ -30,11 +31,29 @@ def lifecycle(api: Session) -> None:
         api.attempt("volumes", body, case, only("Name", "Driver", "Options", "Scope"))
     api.ask("GET /volumes/data", varying=VARYING)
     api.ask("GET /volumes/dat", says="no such volume")
-    api.ask("GET /volumes", varying=VARYING,
-            view=lambda body: body | {"Volumes": sorted(body["Volumes"], key=lambda volume: volume["Name"])})
+    api.ask(
+        "GET /volumes",
+        varying=VARYING,
+        view=lambda body: body | {"Volumes": sorted(body["Volumes"], key=lambda volume: volume["Name"])},
+    )
     api.must("POST /containers/create?name=user", container({"HostConfig.Binds": ["data:/data"]}))
-    api.select("/volumes", names, "name=data", "name=ta2", "name=^data$", "label=a", "label=a=1", "label=a=2",
-               "label=a label=b", "driver=local", "driver=loc", "dangling=true", "dangling=0", "dangling=perhaps", "unknown=1")
+    api.select(
+        "/volumes",
+        names,
+        "name=data",
+        "name=ta2",
+        "name=^data$",
+        "label=a",
+        "label=a=1",
+        "label=a=2",
+        "label=a label=b",
+        "driver=local",
+        "driver=loc",
+        "dangling=true",
+        "dangling=0",
+        "dangling=perhaps",
+        "unknown=1",
+    )
     api.ask("DELETE /volumes/data", case="in use", says="in use")
     api.ask("DELETE /volumes/data?force=1", case="in use")
     api.ask("DELETE /volumes/missing")
