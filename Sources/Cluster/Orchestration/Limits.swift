@@ -38,6 +38,8 @@ public enum OrchestrationLimits {
     static let shortageInterval = Duration.seconds(30)
     /// How long an update waits for a new task to be placed before that counts as a failure.
     public static let placementTimeout = Duration.seconds(120)
+    /// Nodes that may reject a slot's new task before an update fails, while no node has accepted the new version.
+    static let toleratedRejections = 2
     /// Timeout and polling interval for a service that waits for its dependencies in a stack rollback.
     static let rollbackOrderTimeout = Duration.seconds(600)
     static let rollbackOrderInterval = Duration.milliseconds(500)
@@ -95,8 +97,6 @@ public enum OrchestrationLimits {
     /// Response times are compared only with this many requests on both sides, and only if they differ by this much.
     static let canaryRequests: UInt64 = 20
     static let canaryMilliseconds = 50.0
-    /// A canary without any answer does not pass if its share amounts to this many requests.
-    static let canaryMissingAnswers = 5.0
     /// How long a trial waits for the old tasks of a service that has slept.
     static let canaryWakeTime = Duration.seconds(120)
     /// How often the figures in the status of a canary's update are rewritten.
