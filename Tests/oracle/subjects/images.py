@@ -47,9 +47,9 @@ def lifecycle(api: Session) -> None:
     ):
         api.ask(request.format(MISSING_IMAGE), says="No such image")
     api.ask("GET /images/UPPER/json")
-    for query in ("repo=other&tag=2", "repo=other", "repo=UPPER", "repo=other&tag=a%20b", "repo=sha256&tag=1"):
+    for query in ("repo=other&tag=2", "repo=other", "repo=UPPER", "repo=other&tag=a%20b", "repo=sha256&tag=x"):
         api.ask(f"POST /images/{IMAGE}/tag?{query}")
-    api.send("DELETE /images/sha256:1")
+    api.send("DELETE /images/sha256:x")
     box = api.must(f"GET /images/{IMAGE}/json")["Id"]
     for reference in ("other", "docker.io/library/other:2", box, box[7:19]):
         api.ask(

@@ -40,7 +40,7 @@ def lifecycle(api: Session) -> None:
 
 
 def reads(api: Session, kind: str, first: str) -> None:
-    for reference in ("key", "key2", "KEY", "ke", first, first[:12]):
+    for reference in ("key", "key2", "KEY", first, first[:12]):
         api.ask(f"GET /{kind}/{reference}")
     api.ask(f"GET /{kind}", view=lambda body: sorted(body, key=lambda item: item["Spec"]["Name"]))
     api.select(

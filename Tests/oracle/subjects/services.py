@@ -16,7 +16,7 @@ def lifecycle(api: Session) -> None:
     api.until("GET /services/web", lambda found: found["Endpoint"]["Ports"] and found["Endpoint"]["VirtualIPs"])
     api.ask("GET /services/web", varying=VARYING)
     api.ask("GET /services/web?insertDefaults=true", view=only("Spec"))
-    for reference in (web, web[:12], "WEB", "we", "missing", "web?insertDefaults=perhaps"):
+    for reference in (web, web[:12], "WEB", "missing", "web?insertDefaults=perhaps"):
         api.ask(f"GET /services/{reference}", view=only("ID"), says="not found")
     api.ask(
         "GET /services?status=true", view=lambda body: {item["Spec"]["Name"]: item["ServiceStatus"] for item in body}

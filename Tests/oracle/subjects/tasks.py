@@ -68,7 +68,7 @@ def reads(api: Session, task: Any) -> None:
         "service=runner",
         f"service={task['ServiceID']}",
         "service=runner service=waiter",
-        "service=run",
+        "service=runne",
         "service=missing",
         f"node={task['NodeID']}",
         "node=missing",
