@@ -124,15 +124,21 @@ public struct Agent: Sendable {
         }
         monitorHealth(of: record, now: now)
         var status = record.status
+        var ports: [UInt16] = []
         if status.state < .running {
-            // Started, but the daemon exited before recording it. The program has had time to listen since.
-            status = startedStatus(id, container, wallClock)
+            // Started, but the daemon exited before recording it. The wait for published ports has a limit, and counts as
+            // over; that for the routes' ports has none.
+            if health[id] == nil, readiness[id] == nil {
+                ports = Set(record.task.httpPorts(in: record.status.container).values).sorted()
+            }
+            status = startedStatus(id, container, awaiting: ports, wallClock)
         } else {
             status.container = container
             if let health = health[id] { status.container?.health = health.state }
             status = judged(status, of: id)
         }
-        return move(id, to: .running, status) + reconcile(id, now: now, wallClock: wallClock)
+        return move(id, to: .running, status) + (ports.isEmpty ? [] : [.awaitListener(id, ports)])
+            + reconcile(id, now: now, wallClock: wallClock)
     }
 
     /// A session with a manager began: reports the status of every task.
