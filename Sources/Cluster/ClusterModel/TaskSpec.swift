@@ -35,13 +35,20 @@ public struct TaskSpec: Hashable, Sendable {
     }
 
     /// Whether tasks of the two specs are interchangeable. Ignores registry credentials, which do not affect what runs,
-    /// and volume labels, because a volume keeps the labels it was created with.
+    /// volume labels, because a volume keeps the labels it was created with, and the order of variables and mounts,
+    /// which Docker's CLI changes in its updates.
     public func makesSameTask(as other: TaskSpec) -> Bool { self == other || running == other.running }
 
     private var running: TaskSpec {
         var result = self
         result.container.registryAuth = nil
         for position in container.mounts.indices { result.container.mounts[position].removeVolumeLabels() }
+        // The sort is stable, so the last of two values of a variable still wins.
+        result.container.environment.sort {
+            $0.utf8.prefix { $0 != UInt8(ascii: "=") }.lexicographicallyPrecedes(
+                $1.utf8.prefix { $0 != UInt8(ascii: "=") })
+        }
+        result.container.mounts.sort { $0.target < $1.target }
         return result
     }
 
