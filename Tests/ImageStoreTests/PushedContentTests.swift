@@ -66,6 +66,9 @@ struct PushedContentTests {
                 }
                 #expect(failure?.code == .dataLoss)
             }
+            // The file goes with the blob's last reference, which the pool's thread may release after it has answered.
+            let deadline = ContinuousClock.now + .seconds(30)
+            while try files() > 0, .now < deadline { try await Task.sleep(for: .milliseconds(5)) }
             #expect(try files() == 0)
             #expect(try await store.reserve(ContentDigest(hashing: [1])) == nil)
         }
