@@ -10,7 +10,7 @@ enum PermanentFailure {
         if !tasks.contains(where: { $0.isWanted && $0.isRunningAndReady }),
             let error = tasks.lazy.filter(isFaultOfSpec).compactMap(\.Status.Err).first
         {
-            return error
+            return TerminalText.line(error)
         }
         let policy = service.Spec.TaskTemplate?.RestartPolicy ?? Docker.RestartPolicy()
         let slots = Dictionary(grouping: tasks.filter(\.hasEnded), by: ServiceProgress.placeKey)
@@ -56,6 +56,7 @@ enum PermanentFailure {
                 > limit
         else { return nil }
         return
-            "\(TaskListing.place(last)): \(last.Status.Err ?? last.Status.State); its restarts are used up (at most \(limit))"
+            "\(TaskListing.place(last)): \(TerminalText.line(last.Status.Err ?? last.Status.State)); "
+            + "its restarts are used up (at most \(limit))"
     }
 }

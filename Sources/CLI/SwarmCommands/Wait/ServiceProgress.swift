@@ -237,7 +237,7 @@ struct ServiceProgress: Hashable {
 
     private static func problem(of task: Docker.Task, _ service: Docker.Service) -> String {
         let place = task.Slot.map { String($0) } ?? task.NodeID ?? "?"
-        return "\(service.Spec.Name ?? "").\(place): \(task.Status.Err ?? "")"
+        return "\(service.Spec.Name ?? "").\(place): \(TerminalText.line(task.Status.Err ?? ""))"
     }
 
     private static func problems(
@@ -307,7 +307,9 @@ extension ServiceProgress {
         summary = "\(complete)/\(goal) complete" + (running.isEmpty ? "" : ", \(running.count) running")
         problems = unfinished.sorted { $0.key < $1.key }.compactMap { place, tasks in
             let failed = tasks.filter { $0.Status.Err?.isEmpty == false }
-            return failed.max { $0.CreatedAt < $1.CreatedAt }.map { "\(place): \($0.Status.Err ?? "")" }
+            return failed.max { $0.CreatedAt < $1.CreatedAt }.map {
+                "\(place): \(TerminalText.line($0.Status.Err ?? ""))"
+            }
         }
         outcome = "\(complete) complete"
         verdict = complete >= goal ? .converged : .working
