@@ -11,7 +11,8 @@ mkdir -p $work
 start=$SECONDS
 # Run the bundle directly, because `swift test` would block the other suites.
 command=("$bundle" --testing-library swift-testing --no-parallel --xunit-output "$work/$suite.xml" --filter "LabTests\.$suite/")
-[ "$suite" != Matrix ] || command=(Tests/matrix/matrix.py "${bundle%/*}" --xunit "$work/$suite.xml")
+# The matrix starts hundreds of tasks, which must not delay the daemons of the other suites.
+[ "$suite" != Matrix ] || command=(nice Tests/matrix/matrix.py "${bundle%/*}" --xunit "$work/$suite.xml")
 timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "${command[@]}" >"$work/$suite.log" 2>&1
 status=$?
 echo "$((SECONDS - start)) $status" >"$work/$suite.result"
