@@ -7,8 +7,8 @@ public enum DockerfileLimits {
     static let nestedVariables = 16
     /// Maximum length of an instruction after variable expansion.
     static let expandedScalars = 4 << 20
-    /// What a whole file may expand to; see ``DockerfileBudget``. A step compares one character with one part of a
-    /// pattern.
+    /// Maximum size of a whole expanded file; see ``DockerfileBudget``. A step compares one character with one part of
+    /// a pattern.
     static let expandedBytes = 32 << 20
     static let expandedValues = 500_000
     static let patternSteps = 200_000_000
