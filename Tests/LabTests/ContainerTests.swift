@@ -165,7 +165,7 @@ import Testing
             let answer = try swarmctl.run(["exec", name + "-x", "wget", "-q", "-O", "-", "http://db/"])
             #expect(answer.status == 0, "\(answer)")
             try lab.waitUntil("its published port answers") { try !page(port).isEmpty }
-            #expect(try lab.exec("n1", ["swarmctl", "network", "check"]).status == 0)
+            try lab.waitUntilNetworkMatches(on: "n1")
         }
         try swarmctl("restart", "first-x")
         let again = try swarmctl.run(["exec", "first-x", "wget", "-q", "-O", "-", "http://db/"])

@@ -26,7 +26,7 @@ import Testing
         try checks.create(
             "web", ["--publish", "8080:80", "--init", "box:1", "sh", "-c", NetworkChecks.server])
         try checks.portAnswersEverywhere(8080)
-        for node in lab.nodes { #expect(try lab.exec(node, ["swarmctl", "network", "check"]).status == 0) }
+        for node in lab.nodes { try lab.waitUntilNetworkMatches(on: node) }
         // Exec through the manager into another node's container.
         try checks.create("far", ["--constraint", "node.hostname==n2", "box:1", "sleep", "1000"])
         #expect(try lab.on("n1", "exec", "far.1", "echo", "here") == "here")
@@ -122,8 +122,7 @@ import Testing
             try lab.exec("n1", ["curl", "-sS", "-m", "2", "http://[fd00:20::77]/"]).status == 0
         }
         try lab.waitUntil("the port answers") { try lab.answers(8095, at: lab.address(of: "n1")) }
-        let check = try lab.exec("n1", ["swarmctl", "network", "check"])
-        #expect(check.status == 0, "\(check)")
+        try lab.waitUntilNetworkMatches(on: "n1")
         try lab.on("n1", "rm", "--force", "web", "other")
         try lab.on("n1", "network", "rm", "six", "apart")
     }

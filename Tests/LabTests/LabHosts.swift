@@ -15,6 +15,17 @@ extension Lab {
         try waitUntil("swarmd of \(node) answers") { try exec(node, ["swarmctl", "node", "ls"]).status == 0 }
     }
 
+    /// A check during a change, or while a busy node is slow to answer, may find differences that pass.
+    func waitUntilNetworkMatches(on node: String, sourceLocation: SourceLocation = #_sourceLocation) throws {
+        try waitUntil(
+            "the check of \(node) finds no difference",
+            {
+                let check = try exec(node, ["swarmctl", "network", "check"])
+                if check.status != 0 { throw LabError(check.output + check.errors) }
+                return true
+            }, sourceLocation: sourceLocation)
+    }
+
     /// The leader according to the first of the nodes that knows one.
     func leader(among nodes: [String], seconds: Double = 15) throws -> String {
         try leader(seenFrom: nodes, seconds: seconds) { _ in true }

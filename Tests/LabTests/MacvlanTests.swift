@@ -64,10 +64,7 @@ import Testing
         for node in lab.nodes {
             for _ in 0..<8 { #expect(try lab.answers(8094, at: lab.address(of: node)), "port 8094 of \(node)") }
         }
-        for node in lab.nodes {
-            let check = try lab.exec(node, ["swarmctl", "network", "check"])
-            #expect(check.status == 0, "\(check)")
-        }
+        for node in lab.nodes { try lab.waitUntilNetworkMatches(on: node) }
 
         try lab.exec("n2", Lab.inside(client, ["ip", "link", "delete", "eth0"])).succeed()
         try lab.waitUntil("the interface is there again, and the repair is told", seconds: 20) {
@@ -79,7 +76,7 @@ import Testing
         // A restarted daemon leaves the interfaces unchanged.
         try lab.lab("kill", "n2")
         try lab.lab("start", "n2")
-        try lab.waitUntil("the worker is back") { try lab.exec("n2", ["swarmctl", "network", "check"]).status == 0 }
+        try lab.waitUntilNetworkMatches(on: "n2")
         for address in addresses { #expect(try lab.answers(80, at: address)) }
         try lab.on("n2", "network", "disconnect", "lan", "asks")
         let links = try lab.exec("n2", Lab.inside(client, ["ip", "-brief", "link"]))

@@ -5,6 +5,8 @@ enum NetworkLimits {
     /// How long a task waits for the managers' view of its networks.
     static let viewSeconds = 8
     static let viewPollMilliseconds = 20
+    /// How long a check that has found differences waits for changes under way, before it compares again.
+    static let settleMilliseconds = 250
     /// How long a new container waits until the containers of an earlier run are taken over.
     static let restoreSeconds = 30
     /// Interval of the periodic comparison of the kernel's state with the desired state.

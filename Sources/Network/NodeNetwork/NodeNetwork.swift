@@ -261,8 +261,15 @@ public actor NodeNetwork {
         if let leaving, (try? await threads.process.counters()) != nil { leaving.kernel.relaysFollowed(leaving.round) }
     }
 
-    /// Compares the kernel's state with the desired state, and queries the network process.
+    /// Compares the kernel's state with the desired state, and queries the network process. The kernel follows this
+    /// node's own changes a moment later, so only a second comparison's differences count.
     public func check() async throws -> NetworkFindings {
+        if let findings = try? await compare(), findings.differences.isEmpty { return findings }
+        try await Task.sleep(for: .milliseconds(NetworkLimits.settleMilliseconds))
+        return try await compare()
+    }
+
+    private func compare() async throws -> NetworkFindings {
         let threads = try started()
         guard isNeeded else { return NetworkFindings() }
         let ((state, ports), namespaces, services, named) = (desired(), namespaces, services, Set(resolvers.keys))
