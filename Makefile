@@ -112,19 +112,8 @@ test-one: ## Run the tests whose names match T. They start the programs of the l
 	@Tests/scripts/test-one.sh '$(value T)'
 
 .PHONY: test-all
-test-all: client-deps storage-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks.
-	@Tests/scripts/test.sh all
-	@Tests/scripts/inside.sh Tests/matrix/matrix.py $(RELEASE) --all --shrink
-	@Tests/scripts/inside.sh Tests/matrix/matrix.py $(RELEASE) --seed 2 --release
-	@Tests/oracle/oracle.py $(RELEASE)
-	@Tests/scripts/inside.sh deploy/demo.sh $(RELEASE)
-	@Tests/scripts/inside.sh Tests/dashboard/screenshots.sh $(RELEASE) .build/screenshots
-	@Tests/scripts/package.sh
-	@Tests/scripts/storage.sh
-	@Tests/scripts/clone.sh
-	@Tests/scripts/shop.sh $(RELEASE)
-	@Tests/scripts/benchmarks.sh $(RELEASE)
-	@ROUNDS=1 RUNS=2 Tests/scripts/runtimes.sh
+test-all: client-deps storage-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks; or only STEPS.
+	@Tests/scripts/test-all.sh $(STEPS)
 
 .PHONY: test-matrix
 test-matrix: test-deps build ## Take every setting of a service through every operation. MATRIX=--help lists the options.

@@ -1,14 +1,19 @@
 #!/bin/bash
-# clone.sh: follows a new user's steps. Clones the project by its URL, builds it, installs it below another PREFIX, then
-# starts a cluster and a stack from a separate directory. Needs root; the daemon and the installed files vanish with its
-# namespaces.
+# clone.sh [PROGRAMS]: follows a new user's steps. Clones the project by its URL, builds it, installs it below another
+# PREFIX, then starts a cluster and a stack from a separate directory. With PROGRAMS it takes these instead of building:
+# CI builds a clone for each change. Needs root; the daemon and the installed files vanish with its namespaces.
 set -eu
 if [ "${1:-}" != inside ]; then
     cd "$(dirname "$0")/../.."
     work=$(mktemp -d)
     trap 'rm -rf "$work"' EXIT
     git clone --quiet "file://$PWD" "$work/source"
-    make --no-print-directory -C "$work/source" build >"$work/build.log" 2>&1 || { tail -n 20 "$work/build.log"; exit 1; }
+    if [ $# = 0 ]; then
+        make --no-print-directory -C "$work/source" build >"$work/build.log" 2>&1 || { tail -n 20 "$work/build.log"; exit 1; }
+    else
+        mkdir -p "$work/source/.build/release"
+        cp "$1"/{swarmd,swarmctl,container-init} "$work/source/.build/release/"
+    fi
     "$work/source/Tests/scripts/inside.sh" "$work/source/Tests/scripts/clone.sh" inside "$work"
     echo "a stack runs with what make install has installed from a clone"
     exit
@@ -31,7 +36,8 @@ ip link set eth0 up
 ip link set other up
 ip route add default via 192.0.2.254
 
-make --no-print-directory -C "$work/source" install PREFIX="$work/prefix" >"$work/install.log" 2>&1 || { tail -n 20 "$work/install.log"; exit 1; }
+# As after `make build && sudo make install`: root's PATH has no Swift.
+PATH=/usr/sbin:/usr/bin:/sbin:/bin make --no-print-directory -C "$work/source" install PREFIX="$work/prefix" >"$work/install.log" 2>&1 || { tail -n 20 "$work/install.log"; exit 1; }
 export PATH=$work/prefix/bin:$PATH
 cd "$work/stack"
 swarmd >"$work/swarmd.log" 2>&1 &
