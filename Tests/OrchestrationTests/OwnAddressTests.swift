@@ -152,4 +152,79 @@ import Testing
         #expect(fault(database, at: free) == "")
         #expect(fault(at: free) { $0.name = "other" } == "Address already in use: 10.1.0.5 in network back")
     }
+
+    /// Creates a service with the static address, whose task serves.
+    private mutating func serving() throws -> (Service, ClusterTask, Node) {
+        let database = try service("db", at: address)
+        try settle()
+        try world.playAgents()
+        let task = try #require(world.active(database).first)
+        return (database, task, try #require(task.nodeID.flatMap { world.tables.nodes[$0] }))
+    }
+
+    @Test mutating func aDrainHandsAStaticAddressOverWithoutWaiting() throws {
+        let (database, old, node) = try serving()
+        try world.update(node) { $0.spec.availability = .drain }
+        try settle()
+        #expect(try world.stored(old).desiredState == .shutdown)
+        for _ in 0..<3 {
+            try world.playAgents()
+            try settle()
+        }
+        let new = try #require(world.active(database).first)
+        #expect(new.status.isServing && new.nodeID != node.id && addresses(database) == [address])
+    }
+
+    @Test mutating func aRebalanceHandsAStaticAddressOver() throws {
+        let (database, old, node) = try serving()
+        try world.task(of: try world.service("noisy"), on: node.id, .running)
+        try world.update(database) { $0.labels[Affinity.without.label] = "noisy" }
+        var moving = try world.stored(database)
+        world.wait(.seconds(60))
+        moving.rebalance = Rebalance(startedAt: world.now, message: "")
+        try world.apply([.update(.service(moving), bySpec: false)])
+        try world.settle(.rebalance, .allocation, .scheduling)
+        #expect(try world.stored(old).desiredState == .shutdown)
+    }
+
+    @Test mutating func aSuccessorWithAStaticAddressNamesTheMissingResource() throws {
+        let (database, old, _) = try serving()
+        try world.update(database) { $0.task.reservations.memoryBytes = 64 << 30 }
+        try settle()
+        #expect(
+            world.active(database).first { $0.id != old.id }?.status.error
+                == "no suitable node (insufficient resources on 2 nodes: 64 GiB of memory asked, at most 8 GiB free); "
+                + "the old task runs on")
+        #expect(try world.stored(old).isActive)
+        #expect(try world.run(.updates).wakeAt == world.now + OrchestrationLimits.addressHandoverInterval)
+        try world.node("large", memoryMiB: 128 << 10)
+        try settle()
+        #expect(try !world.stored(old).isActive)
+    }
+
+    /// Creates a cluster whose service has the static address and a volume on the first node.
+    private func withVolume() throws -> (TransferWorld, Service) {
+        var test = try TransferWorld()
+        let spec = NetworkSpec(name: "back", subnet: IPv4Network("10.1.0.0/29"))
+        try test.apply([.create(.network(Network(id: back, spec: spec)))])
+        let database = try test.deploy { $0.task.networks = [NetworkAttachmentSpec(network: back, address: address)] }
+        try #require(test.places(database) == [0])
+        return (test, database)
+    }
+
+    @Test(arguments: [true, false]) func aTaskWithAStaticAddressFollowsItsVolume(isDrain: Bool) throws {
+        var (test, database) = try withVolume()
+        if isDrain { try test.set(0, .drain) } else { try test.move(from: 0, to: 1) }
+        try test.play(for: 15)
+        #expect(test.places(database) == [1] && test.originals() == [1] && test.created == ["n1/data"])
+    }
+
+    @Test func aTaskWithAStaticAddressRunsOnIfOnlyNodesWithoutItsVolumeHaveRoom() throws {
+        var (test, database) = try withVolume()
+        let old = try #require(test.world.active(database).first)
+        try test.update(database) { $0.task.placement.constraints = [Constraint(key: .hostname, .notEqual("n1"))] }
+        try test.play(for: 15)
+        #expect(try test.world.stored(old).isActive)
+        #expect(test.world.active(database).contains { $0.status.error.hasPrefix("its volumes are on node n1, which") })
+    }
 }

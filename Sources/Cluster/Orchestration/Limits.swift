@@ -38,6 +38,8 @@ public enum OrchestrationLimits {
     static let shortageInterval = Duration.seconds(30)
     /// How long an update waits for a new task to be placed before that counts as a failure.
     public static let placementTimeout = Duration.seconds(120)
+    /// How often a successor that needs its predecessor's address is checked for room. The scheduler does not see it.
+    static let addressHandoverInterval = Duration.seconds(5)
     /// Nodes that may reject a slot's new task before an update fails, while no node has accepted the new version.
     static let toleratedRejections = 2
     /// Timeout and polling interval for a service that waits for its dependencies in a stack rollback.

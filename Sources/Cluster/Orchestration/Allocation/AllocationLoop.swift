@@ -209,8 +209,9 @@ public struct AllocationLoop: ControlLoop {
                 batch.add(.update(task))
             } catch {
                 task = tables.tasks[task.id] ?? task
-                guard task.status.error != error.message else { continue }
-                task.status.error = error.message
+                let text = tables.explanation(of: error, for: task, now: now)
+                if PlacementExplanation.isSame(task.status.error, text) { continue }
+                task.status.error = text
                 batch.add(.update(task))
             }
         }

@@ -81,10 +81,10 @@ struct Departures {
         for other in others where other.status.isServing && isSuccessor(other, of: task) {
             end = min(end, other.status.timestamp.past(at: now) + service.spec.update.monitor)
         }
-        for other in others where other.awaitsPredecessor && !other.isUnassigned {
-            if other.status.state == .ready, other.earliestStart(at: now) <= now { return false }
+        for other in others where other.awaitsPredecessor {
+            if other.earliestStart(at: now) <= now, tables.canTakeOver(other, from: [task], now: now) { return false }
             // Allow time for an image pull.
-            if !other.status.state.isTerminal { end = since + OrchestrationLimits.moveTimeout }
+            if !other.isUnassigned, !other.status.state.isTerminal { end = since + OrchestrationLimits.moveTimeout }
         }
         if end <= now { return false }
         if others.isEmpty {
@@ -94,6 +94,9 @@ struct Departures {
                 of: task, service, on: node,
                 desired: service.spec.update.order == .startFirst ? .running : .preparing, now: now, random: &random)
             batch.add(.update(task), .create(.task(successor)))
+        }
+        if others.contains(where: { tables.awaitsAddress($0, of: [task]) }) {
+            end = min(end, now + OrchestrationLimits.addressHandoverInterval)
         }
         waiting[slot] = since
         wakeAt = min(end, wakeAt ?? end)

@@ -79,7 +79,7 @@ struct RebalancePass {
         var proven = task.status.timestamp.past(at: now)
         if !task.status.state.isTerminal {
             guard task.status.isServing else {
-                if task.awaitsPredecessor, task.status.state == .ready { stop(former) }
+                if task.awaitsPredecessor, tables.canTakeOver(task, from: former, now: now) { stop(former) }
                 wake(at: patience(with: task))
                 return false
             }

@@ -230,10 +230,15 @@ struct SchedulingRound {
         return PlacementExplanation(refusals: refusals)
     }
 
-    func hasPlace(for task: ClusterTask) -> Bool {
-        loads.indices.contains { index in
+    /// Why the task would wait if it were scheduled now; nil if it would get a node.
+    func lackOfRoom(for task: ClusterTask) -> String? {
+        if task.nodeID == nil, let index = tables.home(of: task).flatMap({ indexes[$0] }) {
+            return tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index))
+        }
+        let hasPlace = loads.indices.contains { index in
             (task.nodeID == nil || task.nodeID == loads[index].node.id) && obstacle(to: task, index) == nil
         }
+        return hasPlace ? nil : explanation(for: task)
     }
 
     /// Why this task finds no node.

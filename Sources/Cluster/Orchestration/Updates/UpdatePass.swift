@@ -135,9 +135,14 @@ struct UpdatePass {
             #if MUTANT_STOPPED_UNREADY
                 let ready = slot.current
             #else
-                let ready = slot.current.filter { $0.status.state == .ready || isAddressLeft(to: $0, in: slot) }
+                let ready = slot.current.filter { tables.canTakeOver($0, from: slot.outdated, now: now) }
             #endif
-            guard let task = ready.first else { continue }
+            guard let task = ready.first else {
+                if slot.current.contains(where: { tables.awaitsAddress($0, of: slot.outdated) }) {
+                    progress.wake(at: now + OrchestrationLimits.addressHandoverInterval)
+                }
+                continue
+            }
             let earliest = task.earliestStart(at: now)
             if earliest > now {
                 progress.wake(at: earliest)
@@ -155,18 +160,6 @@ struct UpdatePass {
             }
             for task in slot.outdated { batch.add(.update(task.dropped)) }
         }
-    }
-
-    /// Whether a new task lacks only an address that the old one holds: the service's static address, or a network's
-    /// last free one.
-    private func isAddressLeft(to task: ClusterTask, in slot: UpdateProgress.Slot) -> Bool {
-        guard task.status.state == .new, !task.status.error.isEmpty, service.hasChosenPorts else { return false }
-        let wanted = task.spec.networks.map(\.network).filter { PredefinedNetwork($0) == nil }
-        let left = Set(slot.outdated.flatMap { $0.networks.map(\.network) })
-        guard !left.isEmpty, wanted.allSatisfy({ left.contains($0) && tables.networks[$0]?.isRemoved == false }) else {
-            return false
-        }
-        return SchedulingRound(tables, for: [task], now: now).hasPlace(for: task)
     }
 
     /// Stops outdated tasks whose successor has passed monitoring, or has failed if failures are tolerated. If other

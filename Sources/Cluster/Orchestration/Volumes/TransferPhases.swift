@@ -196,7 +196,11 @@ extension TransferPass {
         var seen: Set<VolumeTransfer.Slot> = []
         for task in leaving where seen.insert(.init(of: task)).inserted {
             let successors = active.filter { TaskSlot(of: $0) == TaskSlot(of: task) && $0.nodeID != source.id }
-            if successors.contains(where: { $0.nodeID == target && $0.status.state >= .ready }) { continue }
+            let isRelieved = successors.contains {
+                $0.isUnassigned
+                    ? tables.canTakeOver($0, from: [task], now: now) : $0.nodeID == target && $0.status.state >= .ready
+            }
+            if isRelieved { continue }
             isPrepared = false
             guard successors.isEmpty, let service = tables.services[task.serviceID] else { continue }
             let successor = TaskFactory.successor(
