@@ -208,4 +208,21 @@ import Testing
         try door.pass(seconds: 100, ServiceTraffic(name: "web", open: open))
         #expect(door.images.contains("v1") == (open > 0))
     }
+
+    @Test(arguments: [0, 1] as [UInt64]) func aServiceWithACanaryAndAVolumeCanBeScaledDown(replicas: UInt64) throws {
+        var door = try DoorWorld(replicas: 2, [CanaryRule.label: "10%"])
+        var service = door.web
+        service.spec.task.container.mounts = [TransferWorld.mount("data")]
+        var spec = service.spec
+        spec.mode = .replicated(replicas)
+        try ServiceValidation.validate(spec, existing: service, in: door.world.tables)
+        // A rollback brings both back.
+        (service.spec, service.previousSpec) = (door.web.spec, spec)
+        try ServiceValidation.validate(spec, existing: service, in: door.world.tables)
+        #expect(door.refusal { $0 = spec }.contains("both would write to its volume") == (replicas == 1))
+        try door.update { $0.mode = spec.mode }
+        try door.update { $0 = spec }
+        #expect(door.images == (replicas == 1 ? ["v1"] : []))
+        #expect(try door.service.isUpdatePaused == (replicas == 1))
+    }
 }

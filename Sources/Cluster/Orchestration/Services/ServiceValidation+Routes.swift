@@ -53,12 +53,24 @@ extension ServiceValidation {
             throw refuse("a canary runs beside the old task, so the service cannot publish a port in host mode")
         }
         let hasVolume = spec.task.container.mounts.contains { $0.folderName != nil }
-        if spec.volumeTie == .firm || spec.mode == .global && spec.handsOnVolumes && hasVolume {
+        let isTied = spec.isSticky || spec.volumeTie == .firm && !isOnlyScaled(spec, existing)
+        if isTied || spec.mode == .global && spec.handsOnVolumes && hasVolume {
             throw refuse(
                 "a canary runs beside the old task, and both would write to its volume: "
                     + "remove the canary, or set the label \(SlotHomes.label)=false if tasks can start with an empty volume"
             )
         }
+    }
+
+    /// Whether only its replica count ties a service with a canary to its volume: it has no task, or has had both before.
+    /// Users and the autoscaler can then scale it freely, and an update with a single task pauses before its trial.
+    private static func isOnlyScaled(_ spec: ServiceSpec, _ existing: Service?) -> Bool {
+        spec.mode == .replicated(0)
+            || [existing?.spec, existing?.previousSpec].contains { former in
+                guard var former, former.canary != nil else { return false }
+                former.mode = spec.mode
+                return former.volumeTie == .firm
+            }
     }
 
     static func needsRoute(_ label: String) -> Failure {

@@ -33,7 +33,7 @@ extension UpdatePass {
             else {
                 return goOn("no canary, because no old task serves")
             }
-            if tables.handsOnVolumes(service) {
+            if tables.handsOnVolumes(service) || service.spec.volumeTie == .firm {
                 // Pause, since the user counts on a canary. Repeating the update resumes it without one.
                 return write(
                     .paused,
