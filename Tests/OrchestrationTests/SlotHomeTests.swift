@@ -145,4 +145,42 @@ import Testing
         #expect(fault([SlotHomes.label: "true"], .replicated(1_001)).contains("at most 1000 replicas"))
         #expect(fault([SlotHomes.label: "true", Rebalance.label: "10m"]).contains("contradict each other"))
     }
+
+    /// Rolls back to `x-sticky` and one replica per node, after the slots have run without them on these nodes.
+    ///
+    /// - Parameter hasVolumes: whether the slots have left volumes on the first two nodes.
+    /// - Returns: the slots' nodes afterwards.
+    private func placesAfterRollback(from places: [Int], hasVolumes: Bool = true) throws -> [Int?] {
+        var test = try TransferWorld()
+        let plain = ServiceSpec(name: "db", task: TaskSpec(container: ContainerSpec(image: "v2")), mode: .replicated(2))
+        let db = Service(id: ServiceID(value: 1_000), spec: plain)
+        try test.apply([.create(.service(db))])
+        for (index, place) in places.enumerated() {
+            try test.world.task(of: db, slot: UInt64(index + 1), on: test.ids[place], .running) {
+                $0.status.container = ContainerStatus(containerID: "c\(index)")
+            }
+            let volume = NodeVolume(name: "data", usedAt: test.world.now, usedBy: "db.\(index + 1)")
+            if hasVolumes { try test.report(index) { $0["data"] = volume } }
+        }
+        var spec = plain
+        spec.labels = [SlotHomes.label: "true"]
+        spec.task.container.image = "v1"
+        spec.task.container.mounts = hasVolumes ? [TransferWorld.mount("data")] : []
+        spec.task.placement.maxReplicasPerNode = 1
+        test.world.wait(.seconds(1))
+        let restored = ServiceUpdates.returned(try test.world.stored(db), to: spec, now: test.world.now)
+        try test.apply([.update(.service(restored), bySpec: true)])
+        try test.play(for: 20)
+        #expect(try test.world.stored(db).update?.state == .rollbackCompleted && test.created == [])
+        return test.places(db)
+    }
+
+    @Test(arguments: [[0, 0], [1, 1], [2, 0], [1, 2], [1, 0]])
+    func aRollbackReturnsEachReplicaToItsOwnVolume(places: [Int]) throws {
+        #expect(try placesAfterRollback(from: places) == [0, 1])
+    }
+
+    @Test func replicasWithoutDataDoNotWaitForEachOthersNode() throws {
+        #expect(Set(try placesAfterRollback(from: [0, 0], hasVolumes: false).compactMap { $0 }).count == 2)
+    }
 }

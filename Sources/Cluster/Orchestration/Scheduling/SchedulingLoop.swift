@@ -241,6 +241,14 @@ struct SchedulingRound {
         return hasPlace ? nil : explanation(for: task)
     }
 
+    /// Whether the node would take the task once these other tasks on it have ended.
+    func fits(_ task: ClusterTask, on node: NodeID, without others: [ClusterTask]) -> Bool {
+        guard let index = indexes[node] else { return false }
+        var round = self
+        round.loads[index] = loads[index].without(others)
+        return round.obstacle(to: task, index) == nil
+    }
+
     /// Why this task finds no node.
     private func explanation(for task: ClusterTask) -> String {
         let refusals = loads.indices.compactMap { index in

@@ -42,6 +42,7 @@ struct UpdatePass {
             return
         }
         if let failed = progress.failures.first, isTooMuch(progress.failures.count), stop(because: failed) { return }
+        if vacateHomes(&random) { return }
         relievePredecessors()
         finishTransitions(toleratingFailures: true)
         startBatch(&random)

@@ -39,20 +39,33 @@ extension ClusterTables {
         let spec = service.spec
         if spec.isSticky {
             // Use the home that `ReplicasLoop` is about to record.
-            let home = lastContainer(in: TaskSlot(of: task))?.nodeID ?? services[task.serviceID]?.homes[task.slot]
-            if let home = home.flatMap({ nodes[$0] }) {
+            let last = lastContainer(in: TaskSlot(of: task))
+            if let home = (last?.nodeID ?? service.homes[task.slot]).flatMap({ nodes[$0] }) {
                 // The volumes may have moved, or the last container may have been prepared for a move that failed.
                 let hasVolumes = volumeNames(of: task, on: home).compactMap(home.volumes.named)
                     .contains { isOwn($0, of: home.id) }
-                if hasVolumes { return home.id }
+                // If the last container did not mount them, they may be another slot's.
+                let names = task.spec.container.mounts.compactMap(\.folderName)
+                if hasVolumes, names.isEmpty || last?.mounts(anyOf: names) != false { return home.id }
                 if let place = placeOfVolumes(of: task, among: users ?? VolumeUsers(self)) { return place }
                 // Another service may have been the last to use them. Their names suffice if no other slot has these.
-                let names = task.spec.container.mounts.compactMap(\.folderName)
                 let isAlone = spec.mode == .replicated(1) || names.allSatisfy { $0.contains(".Task.Slot") }
-                return (isAlone ? placeOfVolumes(of: task, among: nil) : nil) ?? home.id
+                if isAlone, let place = placeOfVolumes(of: task, among: nil) { return place }
+                // A container without mounts has left no data that is worth waiting for without end.
+                let isBare = last?.spec.container.mounts.isEmpty == true && home.description?.volumes != nil
+                return isBare && isBarred(task, from: home) ? nil : home.id
             }
         }
         return placeOfVolumes(of: task, among: spec.mode == .replicated(1) ? nil : users ?? VolumeUsers(self))
+    }
+
+    /// Whether the task's own placement keeps it from the node: by constraints, platforms, or the limit of replicas.
+    private func isBarred(_ task: ClusterTask, from node: Node) -> Bool {
+        guard node.satisfies(task.spec.placement) else { return true }
+        let limit = task.spec.placement.maxReplicasPerNode
+        if limit == 0 { return false }
+        let others = tasks(on: node.id).filter { $0.serviceID == task.serviceID && $0.slot != task.slot && $0.isActive }
+        return Set(others.map(\.slot)).count >= limit
     }
 
     /// Why the task cannot be assigned to its home yet; nil if it can.
@@ -137,6 +150,7 @@ extension ClusterTables {
             } else if place.isFormer {
                 place.count = names.count { formerNames.contains($0) }
             }
+            place.isInUse = place.isFormer && (place.isOwn || names.contains(where: formerNames.contains))
             let isOfSlot = place.isFormer || place.isOwn
             guard place.count > 0, users == nil || isOfSlot else { return }
             place.isFit = node.satisfies(task.spec.placement)
@@ -180,7 +194,9 @@ private struct VolumePlace: Comparable {
     let node: NodeID
     /// Constraints and platform let the task run there.
     var isFit = false
-    /// The slot's last container ran there.
+    /// The slot's last container had the volumes there.
+    var isInUse = false
+    /// The slot's last container ran there, possibly without the volumes.
     var isFormer = false
     /// The slot was the last to use the volumes, possibly as part of a service that was removed since.
     var isOwn = false
@@ -189,13 +205,18 @@ private struct VolumePlace: Comparable {
 
     static func < (a: Self, b: Self) -> Bool {
         if a.isFit != b.isFit { return b.isFit }
-        if a.isFormer != b.isFormer { return b.isFormer }
+        if a.isInUse != b.isInUse { return b.isInUse }
         if a.isOwn != b.isOwn { return b.isOwn }
+        if a.isFormer != b.isFormer { return b.isFormer }
         return (a.count, a.usedAt, b.node) < (b.count, b.usedAt, a.node)
     }
 }
 
 extension ClusterTask {
+    fileprivate func mounts(anyOf names: [String]) -> Bool {
+        spec.container.mounts.contains { $0.folderName.map(names.contains) ?? false }
+    }
+
     fileprivate func expanded(_ names: [String], on node: Node) -> [String] {
         let place = NodeNames(node.id, node.description)
         return names.map { expanded($0, on: place) }
