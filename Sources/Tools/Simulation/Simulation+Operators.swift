@@ -158,6 +158,7 @@ extension Simulation {
         if number % 3 == 1 { spec.hasStableNames = true }
         spec.update = updateConfig([.pause, .continue, .rollback])
         spec.rollback = updateConfig([.pause, .continue])
+        if options.limitsReplicas, spec.mode != .global { spec.task.placement.maxReplicasPerNode = 1 }
         if options.volumePercent > 0, chance.percent(options.volumePercent) { giveVolume(to: &spec, tables) }
         return Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
     }
@@ -253,10 +254,15 @@ extension Simulation {
         case .global: wanted = workers(tables).count
         case .replicatedJob, .globalJob: return problem(ofJob: service, tables)
         }
-        let good = active.count { $0.status.isServing && $0.spec.container.image == "good" }
-        if active.count != wanted || good != wanted {
+        // Replicas beyond the nodes' limit wait, and must not keep the others from being updated.
+        let limit = Int(service.spec.task.placement.maxReplicasPerNode)
+        let room = limit == 0 ? wanted : min(wanted, limit * workers(tables).count)
+        let updated = active.filter { $0.spec.container.image == "good" }
+        let good = updated.count(where: \.status.isServing)
+        if active.count != wanted || updated.count != wanted || good != room {
             let states = active.map { "\($0.slot):\($0.status.state):\($0.spec.container.image):\($0.status.error)" }
-            return "\(service.spec.name) has \(good) good ones of \(active.count) tasks, \(wanted) are wanted "
+            return
+                "\(service.spec.name) has \(good) good ones of \(active.count) tasks, \(room) of \(wanted) are wanted "
                 + "(\(states.joined(separator: " "))), update \(service.update.map { "\($0.state)" } ?? "none")"
         }
         if let task = active.first(where: { !isContainerRunning(of: $0) }) {

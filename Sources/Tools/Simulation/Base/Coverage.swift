@@ -38,7 +38,8 @@ public enum Interest: Int, CaseIterable, Sendable {
     case addressesChecked, virtualIPGiven, stableNameGiven, addressReused, vniReused, portReused, removedNetworkHeld
     case slotsChecked, nodeLost, nodeDrained, drainedTaskRelieved, servingTaskRelieved, nodeRemoved,
         removedNodeTurnedAway, serviceScaled, serviceUpdated, serviceRebalanced, serviceRemoved
-    case updateCompleted, rollbackCompleted, jobSlotDone, servingTaskStopped, volumeFoundAgain
+    case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
+        volumeFoundAgain
     case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
     case clusterConverged, servicesConverged
 }

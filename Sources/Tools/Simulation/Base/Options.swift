@@ -90,6 +90,8 @@ public struct SimulationOptions: Sendable {
     public let volumeOperations: Int
     /// Losses of a worker that are long enough for a standby copy to take over, per minute.
     public let agentOutages: Int
+    /// Whether replicated services have a limit of replicas per node, so that some replicas wait for a node.
+    public let limitsReplicas: Bool
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -98,6 +100,7 @@ public struct SimulationOptions: Sendable {
         // Runs about volumes need several workers, and minutes for a takeover. They are chosen by the seed itself, so
         // that all other runs draw the same options.
         let isOfVolumes = seed % 12 == 10
+        limitsReplicas = seed % 12 == 5
         managers = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5][chance.pick(0...9)]
         let changesMembership = chance.percent(50)
         joiners = changesMembership ? chance.pick(1...3) : 0
@@ -105,7 +108,7 @@ public struct SimulationOptions: Sendable {
         clients = chance.pick(2...6)
         keys = chance.pick(1...4)
         faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : 1)
-        workers = isOfVolumes ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
+        workers = isOfVolumes || limitsReplicas ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3)
         operations = chance.pick(5...60)
         heartbeatSeconds = chance.pick(1...4)

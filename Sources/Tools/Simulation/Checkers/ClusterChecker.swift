@@ -80,7 +80,7 @@ struct ClusterChecker {
                 touchesAddresses = touchesAddresses || old.ports != new.ports || old.virtualIPs != new.virtualIPs
                 if old.virtualIPs.isEmpty, !new.virtualIPs.isEmpty { coverage.note(.virtualIPGiven) }
                 if old.virtualIPs != new.virtualIPs { try checkNames(old, new, tables, coverage) }
-                note(old.update?.state, new.update?.state, coverage)
+                note(old, new, tables, coverage)
                 try handovers.checkPorts(old, new, nodes, tables)
             case (_, .network), (.network, _): touchesAddresses = true
             default: break
@@ -92,10 +92,17 @@ struct ClusterChecker {
         }
     }
 
-    private func note(_ old: UpdateState?, _ new: UpdateState?, _ coverage: CoverageCounter) {
-        guard old != new else { return }
-        switch new {
-        case .completed?: coverage.note(.updateCompleted)
+    private func note(_ old: Service, _ new: Service, _ tables: ClusterTables, _ coverage: CoverageCounter) {
+        guard old.update?.state != new.update?.state else { return }
+        switch new.update?.state {
+        case .completed?:
+            coverage.note(.updateCompleted)
+            let active = tables.tasks(of: new.id).filter { $0.desiredState <= .running }
+            if new.spec.task.placement.maxReplicasPerNode > 0, active.contains(where: \.status.isServing),
+                active.contains(where: { $0.status.state == .pending })
+            {
+                coverage.note(.updatedBesideWaitingReplica)
+            }
         case .rollbackCompleted?: coverage.note(.rollbackCompleted)
         default: break
         }

@@ -75,13 +75,14 @@ struct HandoverChecker {
         coverage.note(.servingTaskRelieved)
     }
 
-    /// Whether the service uses start-first, is not tied to a volume, and has no update in progress.
+    /// Whether the service uses start-first, may use any node, and has no update in progress.
     private func isAtRest(_ service: Service, _ tables: ClusterTables) -> Bool {
         switch service.update?.state {
         case .updating, .paused, .rollbackStarted, .rollbackPaused: return false
         case .completed, .rollbackCompleted, nil: break
         }
         return service.spec.update.order == .startFirst && service.spec.volumeTie != .firm
+            && service.spec.task.placement.maxReplicasPerNode == 0
             && NodeHistory.isLongAgo(service.meta.version, tables)
     }
 
