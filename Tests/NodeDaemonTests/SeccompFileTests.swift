@@ -1,3 +1,4 @@
+import ClusterModel
 import ContainerRuntime
 import Primitives
 import Testing
@@ -19,5 +20,17 @@ import WorkerNode
         let rule = #"{"names":["reboot"],"action":"SCMP_ACT_ALLOW""#
         let expected = try profile(applies ? rule + "}" : "")
         #expect(try profile("\(rule),\(condition)}") == expected)
+    }
+
+    @Test(arguments: [
+        (#""SCMP_ACT_ERRNO""#, false), (#""SCMP_ACT_ALLOW""#, true),
+        (#""SCMP_ACT_ERRNO","syscalls":[{"names":["reboot"],"action":"SCMP_ACT_LOG"}]"#, true),
+        (#""SCMP_ACT_ERRNO","syscalls":[{"action":"SCMP_ACT_LOG","includes":{"arches":["s390"]}}]"#, false),
+    ])
+    func aServiceIsRefusedANewProfileThatNoNodeSupports(text: String, isRefused: Bool) throws {
+        var spec = ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: "v1")))
+        spec.task.container.host.systemCalls = .profile(#"{"defaultAction":\#(text)}"#)
+        #expect(((try? spec.checkSeccompProfile(replacing: nil)) == nil) == isRefused)
+        try spec.checkSeccompProfile(replacing: spec)
     }
 }

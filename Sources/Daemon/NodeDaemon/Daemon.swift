@@ -83,6 +83,7 @@ public actor Daemon {
                 let existing = tables.service(named: spec.name)
                 try ServiceValidation.validate(spec, existing: existing, in: tables)
                 try ServiceValidation.checkRepositories(spec, existing, tables, zones: SystemTimeZones.rules)
+                try spec.checkSeccompProfile(replacing: existing?.spec)
                 return existing.map(tables.warningsOfUnheardNodes(updating:)) ?? []
             })
         let buildKit = BuildKitServer(

@@ -1,3 +1,4 @@
+public import ClusterModel
 public import ContainerRuntime
 import DockerSchema
 import Glibc
@@ -38,6 +39,10 @@ extension SeccompProfile {
     /// - Parameter capabilities: the container's, with the `CAP_` prefix; rules can depend on them.
     /// - Throws: ``Failure`` naming the invalid or unsupported part of the profile.
     public init(json text: String, capabilities: Set<String>) throws(Failure) {
+        try self.init(json: text) { $0.applies(to: capabilities) }
+    }
+
+    fileprivate init(json text: String, where applies: (SeccompFile.Rule) -> Bool) throws(Failure) {
         let file: SeccompFile
         do throws(Failure) {
             file = try DockerJSON.decode(SeccompFile.self, from: text.utf8)
@@ -51,13 +56,24 @@ extension SeccompProfile {
                     + "supported: list what is allowed, and let SCMP_ACT_ERRNO with 1 be the default")
         }
         var rules: [Rule] = []
-        for rule in file.syscalls ?? [] where try rule.applies(to: capabilities) { rules.append(try Rule(rule)) }
+        for rule in file.syscalls ?? [] where applies(rule) { rules.append(try Rule(rule)) }
         self.init(rules: rules)
     }
 }
 
+extension ServiceSpec {
+    /// Refuses a new seccomp profile that every node would refuse. Rules with conditions are left to the nodes.
+    public func checkSeccompProfile(replacing former: ServiceSpec?) throws(Failure) {
+        let calls = task.container.host.systemCalls
+        guard case .profile(let text) = calls, calls != former?.task.container.host.systemCalls else { return }
+        do throws(Failure) {
+            _ = try SeccompProfile(json: text) { $0.includes == nil && $0.excludes == nil }
+        } catch { throw Failure(.invalidArgument, "service \"\(name)\": \(error.message)") }
+    }
+}
+
 extension SeccompFile.Rule {
-    fileprivate func applies(to capabilities: Set<String>) throws(Failure) -> Bool {
+    fileprivate func applies(to capabilities: Set<String>) -> Bool {
         // All `includes` conditions must hold, and no `excludes` condition may.
         if let wanted = includes?.caps, !capabilities.isSuperset(of: wanted) { return false }
         if let unwanted = excludes?.caps, !capabilities.isDisjoint(with: unwanted) { return false }
