@@ -299,4 +299,29 @@ import Testing
         #expect(world.active(web).map(\.spec.container.image) == ["v2"])
         #expect(world.active(web).map(\.desiredState) == [.ready])
     }
+
+    @Test(arguments: [UpdateOrder.stopFirst, .startFirst], [1, 5])
+    func aGlobalUpdatePausesForRejectingNodesAfterTheOthersAreUpdated(order: UpdateOrder, rejecting: Int) throws {
+        var world = try World(nodes: 5)
+        let web = try world.service(mode: .global) { $0.update.order = order }
+        for _ in 0..<3 { try step(&world) }
+        try world.update(web) { $0.task.container.image = "v2" }
+        var tried: Set<NodeID> = []
+        for _ in 0..<60 {
+            try settle(&world)
+            for node in world.nodeIDs.prefix(rejecting) {
+                for task in world.tables.tasks(on: node)
+                where task.spec.container.image == "v2" && task.status.state == .assigned {
+                    try world.observe(task, .rejected, error: "disk full")
+                    tried.insert(node)
+                }
+            }
+            try world.playAgents()
+            world.wait(.seconds(1))
+        }
+        let update = try #require(try world.stored(web).update)
+        #expect(update.state == .paused && update.message.contains("node n1: disk full"))
+        #expect(serving(world, web).sorted() == (0..<5).map { $0 < rejecting ? "v1" : "v2" })
+        #expect(tried.count == min(rejecting, OrchestrationLimits.toleratedRejections + 1))
+    }
 }

@@ -45,3 +45,24 @@ extension ClusterTables {
         return "node \(node.hostname): \(task.status.error)"
     }
 }
+
+extension UpdatePass {
+    /// Whether a global service's other nodes are updated before the update pauses for those that reject the new task.
+    ///
+    /// Until a node has accepted the version, only a few may reject it, and their old tasks must still serve.
+    var isPausePostponed: Bool {
+        let failures = progress.failures
+        guard service.spec.mode == .global, service.isRollingBack || service.updateConfig.failureAction == .pause,
+            failures.allSatisfy(\.isRejected)
+        else { return false }
+        let others = progress.slots.filter { $0.failure == nil }
+        guard others.contains(where: { !$0.outdated.isEmpty }) else { return false }
+        return others.contains { $0.current.contains { $0.status.state >= .ready && !$0.hasFailed } }
+            || failures.count <= OrchestrationLimits.toleratedRejections && failures.allSatisfy(\.isOutdatedServing)
+    }
+}
+
+extension UpdateProgress.Slot {
+    /// Whether the slot's latest failure is a node's rejection of the task.
+    var isRejected: Bool { failure?.task.status.state == .rejected }
+}

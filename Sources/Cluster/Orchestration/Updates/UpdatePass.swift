@@ -41,10 +41,16 @@ struct UpdatePass {
             trial = current
             return
         }
-        if let failed = progress.failures.first, isTooMuch(progress.failures.count), stop(because: failed) { return }
+        let failures = progress.failures
+        // A rejection may be the node's fault, so another failure says more about the version.
+        if let failed = failures.first(where: { !$0.isRejected }) ?? failures.first, isTooMuch(failures.count),
+            !isPausePostponed, stop(because: failed)
+        {
+            return
+        }
         if vacateHomes(&random) { return }
         relievePredecessors()
-        finishTransitions(toleratingFailures: true)
+        finishTransitions(toleratingFailures: true, keepingFailed: isTooMuch(failures.count))
         startBatch(&random)
         completeIfDone()
     }
@@ -165,10 +171,13 @@ struct UpdatePass {
 
     /// Stops outdated tasks whose successor has passed monitoring, or has failed if failures are tolerated. If other
     /// slots are waiting, the old task frees its resources as soon as the successor serves.
-    private mutating func finishTransitions(toleratingFailures: Bool) {
+    ///
+    /// - Parameter keepingFailed: leaves failed slots alone, because the update will pause for them.
+    private mutating func finishTransitions(toleratingFailures: Bool, keepingFailed: Bool = false) {
         let isRoomWanted = toleratingFailures && progress.slots.contains(where: \.isUntouched)
         for slot in progress.slots
         where !slot.outdated.isEmpty && !slot.current.isEmpty && !slot.isBeingPrepared && !slot.isGivenBack {
+            if keepingFailed, slot.failure != nil { continue }
             let isProven =
                 toleratingFailures
                 ? slot.settledAt != nil || (isRoomWanted && endOfTurn(slot).map { $0 <= now } ?? false)
