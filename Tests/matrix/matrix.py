@@ -6,9 +6,12 @@ and no request was lost where the manual promises that. See docs/testing.md.
 """
 
 import argparse
+import itertools
+import math
 import os
 import re
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from xml.sax.saxutils import quoteattr
 
@@ -17,6 +20,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "benchmarks"))
 import baseline
 import coverage
 import runner
+from baseline import Side
 from operations import Operation, operations
 from plan import Case, all_pairs, unavailable
 from runner import Result
@@ -24,8 +28,9 @@ from setting import Mode
 from settings import SETTINGS
 from testbed import testbed
 
-# The number of services that share a lab.
-SERVICES_AT_ONCE = 8
+SERVICES_PER_LAB = 9
+# One lab computes while the other waits. More would make the tasks miss their probes' timeouts on two cores.
+LABS_AT_ONCE = 2
 MAXIMUM_SHRUNK_FAILURES = 3
 
 
@@ -33,7 +38,7 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", type=os.path.abspath, help="the folder with swarmd, swarmctl and container-init")
     parser.add_argument("--seed", type=int, default=1, help="chooses the combinations")
-    parser.add_argument("--all", action="store_true", help="all pairs of settings, instead of one service of each mode")
+    parser.add_argument("--all", action="store_true", help="all pairs of settings, and the slow operations too")
     parser.add_argument("--case", action="append", type=Case.parse, metavar="MODE:SETTING,…", help="this service only")
     parser.add_argument("--only", metavar="PATTERN", help="the operations that match, and those that they need")
     parser.add_argument("--shrink", action="store_true", help="find the settings that a failure needs")
@@ -43,42 +48,52 @@ def arguments() -> argparse.Namespace:
 
 
 def say(line: str) -> None:
-    print(line, flush=True)
+    # One write, since labs report concurrently.
+    print(f"{line}\n", end="", flush=True)
 
 
-def chosen_operations(programs: str, pattern: str | None) -> list[Operation]:
+def chosen_operations(programs: str, options: argparse.Namespace) -> list[Operation]:
     available = [operation for operation in operations(programs) if not operation.obstacle]
     needed = {
         step.name
         for operation in available
-        if re.search(pattern or "", operation.name)
+        if (re.search(options.only, operation.name) if options.only else options.all or not operation.is_slow)
         for step in runner.needed_for(operation.name, available)
     }
     if not needed:
-        sys.exit(f"matrix.py: no operation matches {pattern}: {', '.join(operation.name for operation in available)}")
+        names = ", ".join(operation.name for operation in available)
+        sys.exit(f"matrix.py: no operation matches {options.only}: {names}")
     return [operation for operation in available if operation.name in needed]
 
 
-def run(programs: str, cases: list[Case], options: argparse.Namespace, shrinks: bool) -> list[Result]:
-    steps = chosen_operations(programs, options.only)
-    results: list[Result] = []
-    for start in range(0, len(cases), SERVICES_AT_ONCE):
-        with testbed(programs) as cluster:
-            found = runner.run(cluster, cases[start : start + SERVICES_AT_ONCE], steps, say)
-            first_failures = {result.case: result for result in reversed(found) if result.fault}
-            for failure in list(first_failures.values())[: MAXIMUM_SHRUNK_FAILURES if shrinks else 0]:
-                say(f"shrunk: --case {runner.shrink(cluster, failure, steps)} --only '^{failure.operation}$'")
-        results += found
+def run_lab(number: int, side: Side, cases: list[Case], options: argparse.Namespace) -> list[Result]:
+    def report(line: str) -> None:
+        say(f"{side.label(f'lab {number}')}: {line}")
+
+    steps = chosen_operations(side.programs, options)
+    with testbed(side.programs, number) as cluster:
+        results = runner.run(cluster, cases, steps, report)
+        first_failures = {result.case: result for result in reversed(results) if result.fault}
+        shrinks = options.shrink and not side.release
+        for failure in list(first_failures.values())[: MAXIMUM_SHRUNK_FAILURES if shrinks else 0]:
+            report(f"shrunk: --case {runner.shrink(cluster, failure, steps)} --only '^{failure.operation}$'")
     return results
 
 
-def compare_with_release(results: list[Result], cases: list[Case], options: argparse.Namespace) -> None:
+def run(sides: list[Side], cases: list[Case], options: argparse.Namespace) -> dict[Side, list[Result]]:
+    """Divides the cases evenly among labs, for each side."""
+    count = math.ceil(len(cases) / SERVICES_PER_LAB)
+    shares = [cases[len(cases) * index // count : len(cases) * (index + 1) // count] for index in range(count)]
+    with ThreadPoolExecutor(LABS_AT_ONCE) as pool:
+        labs = [
+            (side, pool.submit(run_lab, number, side, share, options))
+            for number, (side, share) in enumerate(itertools.product(sides, shares), 1)
+        ]
+    return {side: [result for owner, lab in labs if owner == side for result in lab.result()] for side in sides}
+
+
+def compare_with_release(results: list[Result], old: list[Result], release: Side) -> None:
     """Tells regressions from faults that the release has too. Both fail the run."""
-    release = baseline.find_release()
-    if release is None:
-        return
-    say(f"The same with {release.release}:")
-    old = run(release.programs, cases, options, shrinks=False)
     passed_then = {(result.case, result.operation) for result in old if not result.fault}
     passed_now = {(result.case, result.operation) for result in results if not result.fault}
     for case, operation in sorted(passed_then - passed_now, key=str):
@@ -113,9 +128,11 @@ def main() -> None:
     say(
         f"{len(cases)} services with {len({name for case in cases for name in case.names})} of {len(SETTINGS)} settings"
     )
-    results = run(options.programs, cases, options, options.shrink)
-    if options.release:
-        compare_with_release(results, cases, options)
+    today, release = Side(options.programs), baseline.find_release() if options.release else None
+    found = run([today, release] if release else [today], cases, options)
+    results = found[today]
+    if release:
+        compare_with_release(results, found[release], release)
     outcomes = [("every field has a row", "; ".join(coverage.problems()) or None)] + [
         (f"--case {result.case} --only '^{result.operation}$'", result.fault) for result in results
     ]

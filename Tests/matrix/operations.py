@@ -1,5 +1,6 @@
 """The columns of the matrix: what happens to a service."""
 
+import contextlib
 import os
 import shutil
 from collections.abc import Callable
@@ -10,9 +11,10 @@ from pathlib import Path
 import baseline
 from cluster import PYTHON
 from effects import expect
-from service import Service, flattened
-from setting import SCALABLE, Fault, Mode, Trait
-from testbed import Testbed, eventually, run
+from service import SETTLE_SECONDS, Service, flattened
+from setting import SCALABLE, Fault, Mode, Setting, Trait
+from testbed import FULL, Testbed, eventually, run
+from traffic import IdleClient
 
 BUILD = baseline.ROOT / ".build"
 # The worker that is drained, and the one that is lost.
@@ -43,6 +45,8 @@ class Requests(Enum):
     IN_UPDATE = auto()
     # A task on another node serves meanwhile.
     IN_DRAIN = auto()
+    # The tasks on the node whose swarmd is away are tied to its volumes, or there are none.
+    IN_OUTAGE = auto()
     NEVER = auto()
 
 
@@ -60,6 +64,10 @@ class Operation:
     after: str | None = None
     # Why it cannot run on this machine.
     obstacle: str | None = None
+    # A condition of the cluster that lasts until all services are judged.
+    during: Callable[[Testbed], contextlib.AbstractContextManager[None]] = lambda cluster: contextlib.nullcontext()
+    # Runs only with --all, or if --only names it.
+    is_slow: bool = False
 
 
 def next_version(service: Service) -> str:
@@ -87,14 +95,36 @@ def change(service: Service, must_succeed: bool = True) -> int:
     ).returncode
 
 
+def change_version(service: Service) -> None:
+    next_version(service)
+    change(service)
+    service.check_tasks()
+
+
 def update(order: str) -> Callable[[Service], None]:
     def act(service: Service) -> None:
-        next_version(service)
-        service.order = order
-        change(service)
-        service.check_tasks()
+        nodes = service.nodes_with_tasks() if service.has(Trait.PUBLISHED) else []
+        clients = {node: IdleClient(service.cluster.address(node), service.published_port) for node in nodes}
+        try:
+            for node, idle in clients.items():
+                expect(f"the published port of {node}", idle.open(), service.version)
+            service.order = order
+            change_version(service)
+            eventually(service.check_settled)
+        finally:
+            for idle in clients.values():
+                idle.close()
+        eventually(lambda: check_reused_ports(service, clients), SETTLE_SECONDS)
 
     return act
+
+
+def check_reused_ports(service: Service, clients: dict[str, IdleClient]) -> None:
+    """A connection to an ended task does not affect the next one from the same port."""
+    for node, idle in clients.items():
+        is_refused = service.has(Trait.LOCAL_PORTS) and node not in service.nodes_with_tasks()
+        wanted = "<refused>" if is_refused else service.version
+        expect(f"the published port of {node}, from the port of an old task's client", idle.reconnect(), wanted)
 
 
 def roll_back(service: Service) -> None:
@@ -168,12 +198,34 @@ def deploy_again(service: Service) -> None:
         service.post()
 
 
-def remove_settings(service: Service) -> None:
+def deploy_other_mode(service: Service) -> None:
+    """A service cannot change its mode, so the file's other changes must not be made either."""
+    file = service.file()
+    app = file["services"]["app"]
+    app["deploy"].pop("replicas", None)
+    app["deploy"]["mode"] = "replicated" if service.mode is Mode.GLOBAL else "global"
+    file["services"]["added"] = {"image": "box:1", "init": True, "command": ["sleep", "1000000"]}
+    code = service.deploy("--detach", must_succeed=False, file=file)
+    found = service.cluster.get("/services", filters={"label": [f"com.docker.stack.namespace={service.stack}"]})
+    expect("the exit code of a deployment with another mode", code, 1)
+    expect("the services after a refused deployment", [other["Spec"]["Name"] for other in found], [service.name])
+
+
+def deploy_rows(service: Service, rows: list[Setting]) -> None:
     service.undone = (service.rows, service.version, service.kept)
-    service.rows, service.kept = [], None
+    service.rows, service.kept = rows, None
     next_version(service)
     service.deploy()
     service.check_tasks()
+
+
+def remove_settings(service: Service) -> None:
+    deploy_rows(service, [])
+
+
+def change_values(service: Service) -> None:
+    """The deployment also removes the settings that a file cannot express."""
+    deploy_rows(service, [row.with_second_value() for row in service.rows if not row.spec])
 
 
 def restore_settings(service: Service) -> None:
@@ -197,10 +249,12 @@ def crash(service: Service) -> None:
 
 def expect_waiting(node: str, is_lost: bool) -> Callable[[Service], None]:
     def act(service: Service) -> None:
-        has_only_copy = service.has(Trait.LOCAL_VOLUME) and service.mode is Mode.SINGLE
-        waits = service.has(Trait.STICKY) or is_lost and (has_only_copy or service.has(Trait.OUTLASTS_LOSS))
+        waits = service.has(Trait.STICKY) or is_lost and (service.is_tied_to_volume or service.has(Trait.OUTLASTS_LOSS))
         if waits and not service.mode.is_job:
-            service.waiting = sum(service.node(task) == node for task in service.tasks())
+            tasks = {task["ID"]: task for task in service.tasks() if service.node(task) == node}
+            service.waiting = len(tasks)
+            if is_lost and (service.is_tied_to_volume or "disconnect" in service.case.names):
+                service.stranded = tasks
 
     return act
 
@@ -228,6 +282,19 @@ def lose_node(cluster: Testbed) -> None:
 def return_node(cluster: Testbed) -> None:
     cluster.lost = set()
     cluster.control("heal")
+    cluster.wait_for_nodes()
+
+
+def stop_daemon(cluster: Testbed) -> None:
+    """Waits until the managers call the node down. Its containers and its network keep running."""
+    cluster.lost, cluster.is_daemon_away = {LOST}, True
+    cluster.control("kill", LOST)
+    cluster.wait_for_nodes()
+
+
+def return_daemon(cluster: Testbed) -> None:
+    cluster.lost, cluster.is_daemon_away = set(), False
+    cluster.start_daemon(LOST)
     cluster.wait_for_nodes()
 
 
@@ -301,6 +368,11 @@ def can_start_first(service: Service) -> bool:
     return is_service(service) and not service.has(Trait.ONE_TASK)
 
 
+def can_avoid_full_disk(service: Service) -> bool:
+    has_room = not service.has(Trait.ONE_PER_NODE) or len({*service.eligible_nodes()} - {FULL}) >= service.replicas
+    return is_scalable(service) and not service.is_tied_to_volume and has_room
+
+
 def operations(programs: str) -> list[Operation]:
     """All operations, in the order in which they run."""
 
@@ -310,6 +382,7 @@ def operations(programs: str) -> list[Operation]:
     return [
         Operation("create", Tasks.ANY, Requests.NEVER, create),
         same_file("same file"),
+        Operation("refused file", Tasks.KEPT, Requests.ALWAYS, deploy_other_mode),
         Operation("update stop-first", Tasks.REPLACED, Requests.IN_UPDATE, update("stop-first")),
         Operation("failed update stop-first", Tasks.ANY, Requests.IN_UPDATE, fail_update),
         Operation("restart of swarmd", Tasks.KEPT, Requests.ALWAYS, act_on_cluster=Testbed.restart_daemons),
@@ -342,6 +415,25 @@ def operations(programs: str) -> list[Operation]:
         Operation("end of drain", Tasks.KEPT, Requests.IN_DRAIN, expect_none_waiting, activate, after="drain"),
         Operation("lost node", Tasks.MOVED, Requests.NEVER, expect_waiting(LOST, is_lost=True), lose_node),
         Operation("return of node", Tasks.KEPT, Requests.NEVER, expect_none_waiting, return_node, after="lost node"),
+        # The drain has moved volumes to the node whose swarmd stops.
+        Operation(
+            "outage of swarmd",
+            Tasks.MOVED,
+            Requests.IN_OUTAGE,
+            expect_waiting(LOST, is_lost=True),
+            stop_daemon,
+            after="end of drain",
+            is_slow=True,
+        ),
+        Operation(
+            "end of outage",
+            Tasks.KEPT,
+            Requests.IN_OUTAGE,
+            expect_none_waiting,
+            return_daemon,
+            after="outage of swarmd",
+            is_slow=True,
+        ),
         *(
             step
             for operation in clients(programs)
@@ -357,6 +449,15 @@ def operations(programs: str) -> list[Operation]:
                 ),
             )
         ),
+        Operation(
+            "full disk",
+            Tasks.REPLACED,
+            Requests.IN_UPDATE,
+            change_version,
+            applies=can_avoid_full_disk,
+            during=Testbed.full_disk,
+            is_slow=True,
+        ),
         Operation("removal of all settings", Tasks.ANY, Requests.NEVER, remove_settings, applies=is_service),
         Operation(
             "rollback to all settings",
@@ -365,5 +466,15 @@ def operations(programs: str) -> list[Operation]:
             restore_settings,
             applies=is_service,
             after="removal of all settings",
+        ),
+        Operation("second values", Tasks.REPLACED, Requests.NEVER, change_values),
+        Operation(
+            "rollback to first values",
+            Tasks.REPLACED,
+            Requests.NEVER,
+            restore_settings,
+            applies=is_service,
+            after="second values",
+            is_slow=True,
         ),
     ]

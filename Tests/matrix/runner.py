@@ -1,22 +1,20 @@
 """Takes several services through the operations together, and judges each after each operation."""
 
-import itertools
+import functools
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from effects import expect
-from operations import DRAINED, LOST, Operation, Requests, Tasks, activate, return_node
+from operations import DRAINED, LOST, Operation, Requests, Tasks, activate, return_daemon, return_node
 from plan import Case
 from service import Service
 from setting import Fault, Trait
 from testbed import MANAGER, Testbed, eventually
-from traffic import Traffic
+from traffic import Traffic, ask, ask_by_name
 
-# Services' numbers are part of their ports and subnets.
-NUMBERS = itertools.cycle(range(100, 250))
-# A service is given up after so many failures, since one fault often fails all later operations.
+# A service is given up after so many failures in a row, since one fault often fails all later operations.
 MAXIMUM_FAILURES = 3
 MAXIMUM_SHRINK_ROUNDS = 12
 SHRINK_PARTS = 4
@@ -34,7 +32,8 @@ class Step:
 
     def __init__(self, service: Service, operation: Operation):
         self.service, self.operation = service, operation
-        self.before = dict(service.known_tasks)
+        self.before = service.known_tasks | service.stranded
+        service.stranded = {}
         self.fault: str | None = None
         self.traffic: list[Traffic] = []
 
@@ -45,13 +44,18 @@ class Step:
         except Fault as fault:
             self.fault = str(fault)
 
+    def send(self, way: str, request: Callable[..., str], *arguments: object) -> None:
+        self.traffic.append(Traffic(way, functools.partial(request, *arguments)))
+
     def begin(self) -> None:
         service, address = self.service, self.service.cluster.address(MANAGER)
         if self.before and self.operation.requests is not Requests.NEVER:
             if service.has(Trait.PUBLISHED) and not service.has(Trait.LOCAL_PORTS):
-                self.traffic.append(Traffic("published port", address, 23000 + service.number, service.host))
+                self.send("published port", ask, address, service.published_port)
             if service.has(Trait.ROUTED):
-                self.traffic.append(Traffic("front door", address, 80, service.host))
+                self.send("front door", ask, address, 80, service.host)
+            if is_called_by_name(service):
+                self.send("name", ask_by_name, str(service.cluster.caller), service.name, service.target_port)
         self.operation.act(service)
 
     def judge(self) -> None:
@@ -76,6 +80,9 @@ class Step:
         service, requests = self.service, self.operation.requests
         if requests is Requests.IN_DRAIN:
             return any(service.node(task) != DRAINED for task in self.before.values())
+        if requests is Requests.IN_OUTAGE:
+            stays = service.is_tied_to_volume and "disconnect" not in service.case.names
+            return stays or all(service.node(task) != LOST for task in self.before.values())
         if requests is Requests.IN_UPDATE:
             # A canary's errors reach its clients.
             if "canary" in service.case.names and self.operation.name.startswith("failed"):
@@ -94,6 +101,10 @@ class Step:
                 )
 
 
+def is_called_by_name(service: Service) -> bool:
+    return service.has(Trait.AWAITED) and not service.has(Trait.NAMELESS)
+
+
 def concurrently(actions: Iterable[Callable[[], object]]) -> None:
     with ThreadPoolExecutor(max_workers=32) as pool:
         for future in [pool.submit(action) for action in actions]:
@@ -104,30 +115,33 @@ def run(
     cluster: Testbed, cases: list[Case], operations: list[Operation], report: Callable[[str], None]
 ) -> list[Result]:
     """A service that fails an operation continues only if its tasks are as expected."""
-    services = everyone = [Service(cluster, case, next(NUMBERS)) for case in cases]
+    services = everyone = [Service(cluster, case, next(cluster.numbers)) for case in cases]
     results = []
     for operation in operations:
         began = time.monotonic()
         steps = [Step(service, operation) for service in services if operation.applies(service)]
-        concurrently(lambda step=step: step.attempt(step.begin) for step in steps)
-        operation.act_on_cluster(cluster)
-        concurrently(lambda step=step: step.attempt(step.judge) for step in steps)
+        with operation.during(cluster):
+            concurrently(lambda step=step: step.attempt(step.begin) for step in steps)
+            operation.act_on_cluster(cluster)
+            concurrently(lambda step=step: step.attempt(step.judge) for step in steps)
         expect(f"the bystander's tasks after {operation.name}", cluster.bystanders(), cluster.bystander)
         report(f"{operation.name}: {len(steps)} services, {time.monotonic() - began:.0f} s")
         for step in steps:
             for traffic in step.traffic:
                 traffic.end()
             results.append(Result(step.service.case, operation.name, step.fault))
+            step.service.failures = step.service.failures + 1 if step.fault else 0
             if step.fault:
                 report(f"  FAILED {step.service.name}, {step.service.mode.value}: {step.fault}")
                 if not can_continue(step.service):
                     services = [service for service in services if service is not step.service]
+        if operation.name == "create" and (called := list(filter(is_called_by_name, services))):
+            cluster.start_caller([network for service in called for network in service.networks()])
     clean_up(cluster, everyone)
     return results
 
 
 def can_continue(service: Service) -> bool:
-    service.failures += 1
     if service.failures == MAXIMUM_FAILURES:
         return False
     try:
@@ -139,10 +153,13 @@ def can_continue(service: Service) -> bool:
 
 
 def clean_up(cluster: Testbed, services: list[Service]) -> None:
+    if cluster.is_daemon_away:
+        return_daemon(cluster)
     if LOST in cluster.lost:
         return_node(cluster)
     if DRAINED in cluster.drained:
         activate(cluster)
+    cluster.swarmctl("service", "rm", "caller", must_succeed=False)
     # A stack whose creation was refused does not exist.
     concurrently(
         lambda service=service: cluster.swarmctl("stack", "rm", service.stack, must_succeed=False)

@@ -46,12 +46,14 @@ class Service:
         self.cluster, self.case, self.number, self.mode = cluster, case, number, case.mode
         self.rows = [SETTINGS[name] for name in case.names]
         self.stack, self.name, self.host = f"m{number}", f"m{number}_app", f"m{number}.test"
-        self.target_port = 22000 + number
+        self.target_port, self.published_port = 22000 + number, 23000 + number
         # The expected values of what operations change.
         self.version, self.order = "1", "stop-first"
         self.replicas = 1 if case.mode is Mode.SINGLE else 2
         # Tasks that wait for a drained or lost node.
         self.waiting = 0
+        # Tasks on a lost node that are to continue when it returns.
+        self.stranded: dict[str, JSON] = {}
         # The state after the previous operation.
         self.kept: dict[str, Any] | None = None
         self.known_tasks: dict[str, JSON] = {}
@@ -61,6 +63,12 @@ class Service:
 
     def has(self, trait: Trait) -> bool:
         return any(trait & row.traits for row in self.rows)
+
+    @property
+    def is_tied_to_volume(self) -> bool:
+        """Its tasks wait for a lost node, because no other node has their data."""
+        has_only_copy = self.has(Trait.LOCAL_VOLUME) and self.mode is Mode.SINGLE
+        return self.has(Trait.STICKY) or has_only_copy
 
     def filled(self, value: Any) -> Any:
         text = json.dumps(value).replace("@N@", str(self.number)).replace("@WORK@", str(self.cluster.work))
@@ -93,9 +101,9 @@ class Service:
         parts = [{"services": {"app": row.keys}, **row.top} for row in self.rows]
         return self.filled(functools.reduce(merged, parts, {"services": {"app": app}}))
 
-    def deploy(self, *options: str, must_succeed: bool = True) -> int:
+    def deploy(self, *options: str, must_succeed: bool = True, file: JSON | None = None) -> int:
         path = self.cluster.work / f"{self.stack}.yml"
-        path.write_text(json.dumps(self.file(), indent=1, ensure_ascii=False))
+        path.write_text(json.dumps(file or self.file(), indent=1, ensure_ascii=False))
         return self.cluster.swarmctl(
             "stack",
             "deploy",
@@ -147,7 +155,13 @@ class Service:
         ports = [port for port in self.inspect()["Endpoint"].get("Ports") or [] if port.get("Name") == name]
         if not ports:
             raise Fault(f"the service has no port {name}")
+        wanted = next(port for port in self.file()["services"]["app"]["ports"] if port["name"] == name)
+        if "published" in wanted:
+            expect(f"the number of port {name}", ports[0]["PublishedPort"], int(wanted["published"]))
         return ports[0]
+
+    def networks(self) -> list[str]:
+        return [network["Target"] for network in self.inspect()["Spec"]["TaskTemplate"]["Networks"]]
 
     def update_state(self) -> str:
         return (self.inspect().get("UpdateStatus") or {}).get("State", "completed")

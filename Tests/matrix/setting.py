@@ -1,6 +1,7 @@
 """The types of the matrix's rows."""
+import json
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, Flag, auto
 from typing import TYPE_CHECKING, Any
 
@@ -47,6 +48,10 @@ class Trait(Flag):
     LOCAL_PORTS = auto()
     PUBLISHED = auto()
     ROUTED = auto()
+    # A new task gets no clients until it listens.
+    AWAITED = auto()
+    # No overlay network, so no name leads to the tasks.
+    NAMELESS = auto()
 
 
 @dataclass(frozen=True)
@@ -75,6 +80,8 @@ class Setting:
     last_words: str | None = None
     # A check from outside, which raises Fault.
     check: Callable[["Service"], None] | None = None
+    # A second value: replacements in the JSON of `keys`, `top`, `inspect` and the probe's expected output.
+    second: dict[str, str] = field(default_factory=dict)
     modes: tuple[Mode, ...] = ALL_MODES
     traits: Trait = Trait.NONE
     # The names of settings that it needs or cannot have, separated by spaces. A service has one setting of each group.
@@ -83,6 +90,15 @@ class Setting:
     group: str = ""
     # The machine must have one of these files.
     requires: tuple[str, ...] = ()
+
+    def with_second_value(self) -> "Setting":
+        text = json.dumps([self.keys, self.top, self.inspect, self.probe and self.probe[1]], ensure_ascii=False)
+        for old, new in self.second.items():
+            if old not in text:
+                raise ValueError(f"the row {self.name} has no {old} to replace")
+            text = text.replace(old, new)
+        keys, top, inspect, output = json.loads(text)
+        return replace(self, keys=keys, top=top, inspect=inspect, probe=self.probe and (self.probe[0], output))
 
     def conflicts(self, other: "Setting") -> bool:
         if self.name == other.name:

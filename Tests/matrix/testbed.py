@@ -2,6 +2,7 @@
 
 import contextlib
 import io
+import itertools
 import os
 import subprocess
 import tarfile
@@ -11,13 +12,21 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from cluster import Lab, add_libraries
+from cluster import PYTHON, Lab, add_libraries
 from setting import Fault
 from settings import SETTINGS
 
 HERE = Path(__file__).resolve().parent
 MANAGER = "n1"
 WORKERS = {"n2": "a", "n3": "b"}
+# The worker whose disk fills up. Its tasks' records are on a small file system of their own.
+FULL = "n2"
+SMALL_DISK = "/var/lib/swarm/small-disk"
+MOUNT_SMALL_DISK = f"""
+    mkdir -p {SMALL_DISK} /var/lib/swarm/records && mount -t tmpfs -o size=32m tmpfs {SMALL_DISK} &&
+    cp -a /var/lib/swarm/records {SMALL_DISK} && mount --bind {SMALL_DISK}/records /var/lib/swarm/records"""
+# The links keep the disk full when swarmd removes a record.
+FILL_SMALL_DISK = f"cd {SMALL_DISK} && mkdir ballast && (cp -al records ballast; ! cat /dev/zero >ballast/zeros)"
 DAEMON_OPTIONS = ("--generic-resource", "ssd=1000", "--label", "rack=1")
 # Limit for a command or a condition, which normally takes seconds.
 TIMEOUT_SECONDS = int(os.environ.get("MATRIX_TIMEOUT_SECONDS", "120"))
@@ -63,6 +72,7 @@ def add_program(archive: str) -> None:
     with tarfile.open(archive, "a") as image:
         add_libraries(image)
         image.add(HERE / "image", "matrix")
+        image.add(HERE / "traffic.py", "matrix/traffic.py")
         files = {f"matrix/probes/{name}": row.probe[0] for name, row in SETTINGS.items() if row.probe}
         for path, text in (files | {"data/file": "image", "seeded/file": "image"}).items():
             content = text.replace("@N@", "${NUMBER}").encode()
@@ -76,6 +86,12 @@ class Testbed:
         self.lab, self.work = lab, work
         self.drained: set[str] = set()
         self.lost: set[str] = set()
+        # Only the lost node's swarmd is away, not its network.
+        self.is_daemon_away = False
+        # Services' numbers are part of their ports and subnets.
+        self.numbers = itertools.cycle(range(100, 250))
+        # The socket of the container that sends requests to services' names.
+        self.caller = work / "caller/socket"
         self.hostnames = {node["ID"]: node["Description"]["Hostname"] for node in self.get("/nodes")}
 
     @property
@@ -117,30 +133,52 @@ class Testbed:
 
         eventually(check)
 
+    def start_daemon(self, node: str) -> None:
+        self.control("start", node, "--", *DAEMON_OPTIONS)
+
     def restart_daemons(self) -> None:
         for node in self.lab.nodes:
             self.control("kill", node)
-            self.control("start", node, "--", *DAEMON_OPTIONS)
+            self.start_daemon(node)
         self.wait_for_nodes()
+
+    @contextlib.contextmanager
+    def full_disk(self) -> Iterator[None]:
+        self.on(FULL, "sh", "-c", FILL_SMALL_DISK)
+        try:
+            yield
+        finally:
+            self.on(FULL, "rm", "-r", f"{SMALL_DISK}/ballast")
+
+    def create_on_manager(self, name: str, *words: str) -> None:
+        options = ("--no-resolve-image", "--init", "--update-monitor", "1s", "--constraint", "node.role==manager")
+        self.swarmctl("service", "create", "--name", name, *options, *words)
+
+    def start_caller(self, networks: list[str]) -> None:
+        self.caller.parent.mkdir(exist_ok=True)
+        self.caller.unlink(missing_ok=True)
+        self.create_on_manager(
+            "caller",
+            *(f"--network={network}" for network in networks),
+            "--mount=type=bind,src=/usr,dst=/usr,readonly",
+            f"--mount=type=bind,src={self.caller.parent},dst=/caller",
+            "box:1",
+            *(PYTHON, "-IS", "/matrix/caller.py", f"/caller/{self.caller.name}"),
+        )
+
+        def listens() -> None:
+            if not self.caller.exists():
+                raise Fault(f"the caller does not listen: {self.swarmctl('service', 'logs', 'caller').stdout}")
+
+        eventually(listens)
 
     def prepare(self) -> None:
         self.lab.import_image(add_program)
+        self.on(FULL, "sh", "-c", MOUNT_SMALL_DISK)
         self.restart_daemons()
         for node, zone in WORKERS.items():
             self.swarmctl("node", "update", "--label-add", f"zone={zone}", node)
-        self.swarmctl(
-            "service",
-            "create",
-            "--no-resolve-image",
-            "--init",
-            "--name",
-            "bystander",
-            "--constraint",
-            "node.role==manager",
-            "box:1",
-            "sleep",
-            "1000000",
-        )
+        self.create_on_manager("bystander", "box:1", "sleep", "1000000")
         self.bystander = self.bystanders()
 
     def bystanders(self) -> list[tuple[str, str]]:
@@ -151,7 +189,9 @@ class Testbed:
 
 
 @contextlib.contextmanager
-def testbed(programs: str) -> Iterator[Testbed]:
+def testbed(programs: str, number: int) -> Iterator[Testbed]:
+    """Labs with different numbers can run side by side."""
+    prefix = f"10.213.{60 + number}"
     with tempfile.TemporaryDirectory(prefix="swarm-matrix.", dir="/var/tmp") as folder:
         work = Path(folder)
         work.chmod(0o755)
@@ -161,7 +201,7 @@ def testbed(programs: str) -> Iterator[Testbed]:
         run("mount", "-t", "tmpfs", "tmpfs", str(below))
         (below / "file").write_text("below\n")
         try:
-            with Lab(programs, managers=1, workers=len(WORKERS), folder=f"/run/{work.name}", prefix="10.213.60") as lab:
+            with Lab(programs, managers=1, workers=len(WORKERS), folder=f"/run/{work.name}", prefix=prefix) as lab:
                 bed = Testbed(lab, work)
                 bed.prepare()
                 yield bed

@@ -1,12 +1,20 @@
-"""Requests to the matrix's services, from the machine that the lab runs on."""
+"""Requests to the matrix's services, from the machine that the lab runs on or from a container."""
 import http.client
+import itertools
 import socket
+import struct
 import threading
+from collections.abc import Callable
 
 # Longer than the front door holds a request while a service has no task.
 TIMEOUT_SECONDS = 35
 DATAGRAM_TIMEOUT_SECONDS = 3
 INTERVAL_SECONDS = 0.1
+RECONNECT_TIMEOUT_SECONDS = 3
+# The kernel would repeat an unanswered FIN for two minutes, and keep the port meanwhile.
+CLOSE_TIMEOUT_MILLISECONDS = 500
+# Below the ports that the kernel chooses, so that no other request has them.
+CLIENT_PORTS = itertools.cycle(range(10000, 20000))
 
 
 def ask(address: str, port: int, host: str = "matrix") -> str:
@@ -33,19 +41,65 @@ def ask_udp(address: str, port: int) -> str:
             return f"<{error}>"
 
 
+def ask_by_name(caller: str, name: str, port: int) -> str:
+    """Has image/caller.py, which listens at this path, look up the name and send the request."""
+    with socket.socket(socket.AF_UNIX) as peer:
+        try:
+            peer.connect(caller)
+            peer.sendall(f"{name} {port}\n".encode())
+            return peer.recv(1000).decode() or "<the caller has ended>"
+        except OSError as error:
+            return f"<the caller: {error}>"
+
+
+class IdleClient:
+    """A connection that outlives its task. Its port is used again afterwards, as behind a balancer or NAT."""
+
+    def __init__(self, address: str, port: int):
+        self.target, self.own_port = (address, port), next(CLIENT_PORTS)
+        self.peer = socket.socket()
+
+    def greet(self, peer: socket.socket, seconds: float) -> str:
+        peer.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        peer.settimeout(seconds)
+        try:
+            peer.bind(("", self.own_port))
+            peer.connect(self.target)
+            peer.sendall(b"idle")
+            return peer.recv(100).decode()
+        except ConnectionRefusedError:
+            return "<refused>"
+        except OSError as error:
+            return f"<{error}>"
+
+    def open(self) -> str:
+        """Returns the version that answered, or the failure in angle brackets. So does `reconnect`."""
+        return self.greet(self.peer, TIMEOUT_SECONDS)
+
+    def close(self) -> None:
+        self.peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, CLOSE_TIMEOUT_MILLISECONDS)
+        self.peer.close()
+
+    def reconnect(self) -> str:
+        with socket.socket() as peer:
+            # Close with a reset: TIME_WAIT would keep the port from the next attempt.
+            peer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            return self.greet(peer, RECONNECT_TIMEOUT_SECONDS)
+
+
 class Traffic:
     """Sends requests on new connections, one after the other, until `end`."""
 
-    def __init__(self, way: str, address: str, port: int, host: str):
+    def __init__(self, way: str, request: Callable[[], str]):
         self.way = way
         self.answers: list[str] = []
         self.is_over = threading.Event()
-        self.thread = threading.Thread(target=self.run, args=(address, port, host), daemon=True)
+        self.thread = threading.Thread(target=self.run, args=(request,), daemon=True)
         self.thread.start()
 
-    def run(self, address: str, port: int, host: str) -> None:
+    def run(self, request: Callable[[], str]) -> None:
         while not self.is_over.wait(INTERVAL_SECONDS):
-            self.answers.append(ask(address, port, host))
+            self.answers.append(request())
 
     def end(self) -> list[str]:
         """Returns the failures."""

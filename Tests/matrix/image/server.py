@@ -7,6 +7,8 @@ import socket
 PORT = int(os.environ["PORT"])
 VERSION = os.environ["VERSION"].encode()
 REQUEST_TIMEOUT_SECONDS = 5
+# Connections that stay open until the program exits, because their clients have sent "idle".
+idle: list[socket.socket] = []
 
 
 def answer(listener: socket.socket) -> None:
@@ -14,7 +16,11 @@ def answer(listener: socket.socket) -> None:
     with peer:
         peer.settimeout(REQUEST_TIMEOUT_SECONDS)
         try:
-            if peer.recv(65536):
+            request = peer.recv(65536)
+            if request == b"idle":
+                idle.append(peer.dup())
+                peer.sendall(VERSION)
+            elif request:
                 head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\nConnection: close\r\n\r\n" % len(VERSION)
                 peer.sendall(head + VERSION)
         except OSError:
