@@ -166,10 +166,10 @@ def numbers(figures: Figures, path: str = "") -> dict[str, float]:
     return found
 
 
-def in_sequence(measure: Callable[[str], Figures]) -> None:
+def in_sequence(measure: Callable[[str], Figures]) -> Figures:
     """Runs a whole benchmark once for each side, for those whose cluster needs the machine to itself.
 
-    `measure` takes the folder of the programs, and prints and returns its figures.
+    `measure` takes the folder of the programs, and prints and returns its figures. The result is today's figures.
     """
     sides = find_sides()
     results = []
@@ -182,3 +182,4 @@ def in_sequence(measure: Callable[[str], Figures]) -> None:
         for side, result in zip(sides, results, strict=True) for name, value in numbers(result).items()}
     if comparison := compare(sides, figures):
         print(json.dumps(results[0] | comparison))
+    return results[0]

@@ -202,13 +202,14 @@ class Diary:
 class Load:
     """Runs web-load.py on a host of the lab; a thread reads its output."""
 
-    def __init__(self, lab, host, rate, ways, diary, inside=None):
+    def __init__(self, lab, host, rate, ways, diary, inside=None, reuses_ports=False):
         enter = ["nsenter", f"--net=/proc/{inside}/ns/net", "--"] if inside else []
+        arguments = [*(["--reuse-ports"] if reuses_ports else []), str(rate), *ways]
         self.process = subprocess.Popen(
-            [lab.swarmctl, "lab", "exec", "--dir", lab.folder, host, "--", *enter, PYTHON, f"{HERE}/web-load.py", str(rate), *ways],
+            [lab.swarmctl, "lab", "exec", "--dir", lab.folder, host, "--", *enter, PYTHON, f"{HERE}/web-load.py", *arguments],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        # Two lanes per route: new connections and keep-alive connections.
-        self.diary, self.totals, self.lanes = diary, queue.Queue(), 2 * len(ways)
+        # Lanes per route: new connections, keep-alive connections, and optionally reused client ports.
+        self.diary, self.totals, self.lanes = diary, queue.Queue(), (3 if reuses_ports else 2) * len(ways)
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
 

@@ -2,14 +2,14 @@
 """rollout.py PROGRAMS: checks whether a web service loses requests during repeated updates and cluster maintenance.
 
 A lab of 3 managers and 2 workers runs a service of REPLICAS (6) tasks that updates start-first. It gets RATE (200)
-requests per second for at least SECONDS (500) by four routes: from a container by its tasks' name, from a container by
-its own name (resolved only once), and from outside by its published port and by its host name.
-Half of each use new connections, half
-keep-alive connections. Meanwhile the service is updated UPDATES (20) times. During some updates a node is drained, the
-leader is killed, the update is rolled back halfway, or every swarmd in turn is killed and restarted.
+requests per second, for at least SECONDS (500) and at least REQUESTS (0) in all, by four routes: from a container by its tasks'
+name, from a container by its own name (resolved only once), and from outside by its published port and by its host
+name. Each route has three lanes: new connections, keep-alive connections, and new connections from reused client ports.
+Meanwhile the service is updated UPDATES (20) times. During some updates a node is drained, the leader is killed, the
+update is rolled back halfway, or every swarmd in turn is killed and restarted.
 
-Each lost request is printed at once, with the step in progress; web-load.py defines what counts as lost. Exits with 1
-if any request was lost.
+Each lost request is printed at once, with the step in progress; web-load.py defines when one has failed or hangs.
+Exits with 1 if today's programs lost a request, except in the short form.
 """
 import http.client
 import json
@@ -20,8 +20,9 @@ import time
 from baseline import in_sequence
 from cluster import HERE, PYTHON, SHORT, Diary, Lab, Load, add_libraries, setting, table
 
-SECONDS = setting("SECONDS", 500.0, 40)
 RATE = setting("RATE", 200.0, 30)
+REQUESTS = setting("REQUESTS", 0, 0)
+SECONDS = max(setting("SECONDS", 500.0, 40), REQUESTS / RATE)
 UPDATES = setting("UPDATES", 20, 5)
 REPLICAS = setting("REPLICAS", 6, 6)
 PORT = 8080
@@ -201,8 +202,8 @@ def measure(lab):
     hosts = ",".join(f"{lab.prefix}.{11 + index}" for index in range(len(lab.nodes)))
     diary.say("requests begin")
     loads = [
-        Load(lab, CLIENT, RATE / 2, ["tasks' name=tasks.web:80", "name looked up once=web!:80"], diary, inside),
-        Load(lab, "outside", RATE / 2, [f"published port={hosts}:{PORT}", f"host name={hosts}:80"], diary)]
+        Load(lab, CLIENT, RATE / 2, ["tasks' name=tasks.web:80", "name looked up once=web!:80"], diary, inside, reuses_ports=True),
+        Load(lab, "outside", RATE / 2, [f"published port={hosts}:{PORT}", f"host name={hosts}:80"], diary, reuses_ports=True)]
     try:
         work(cluster)
     finally:
@@ -210,27 +211,36 @@ def measure(lab):
     return totals
 
 
-def main(programs):
-    if UPDATES < 5:
-        sys.exit("rollout.py: UPDATES is at least 5, as something else happens during four of them")
+def run(programs):
+    """Prints and returns the figures of one side."""
     with Lab(programs, workers=2) as lab:
         began = time.monotonic()
         totals = measure(lab)
         seconds = time.monotonic() - began
-    table([("way, connections", "requests", "lost", "slowest", "longest without an answer", "tasks that answered")] + [
-        (total["way"], total["requests"], total["lost"], f"{total['slowest_s']:.3f} s", f"{total['gap_s']:.3f} s", len(total["servers"]))
+    table([("way, connections", "requests", "failed", "hung", "slowest", "longest without an answer", "tasks that answered")] + [
+        (total["way"], total["requests"], total["failed"], total["hung"], f"{total['slowest_s']:.3f} s", f"{total['gap_s']:.3f} s",
+         len(total["servers"]))
         for total in totals])
-    lost = sum(total["lost"] for total in totals)
     figures = {
-        "updates": UPDATES, "seconds": round(seconds), "requests": sum(total["requests"] for total in totals), "lost": lost,
+        "updates": UPDATES, "seconds": round(seconds),
+        **{name: sum(total[name] for total in totals) for name in ("requests", "lost", "failed", "hung")},
         "lost_by_way": {total["way"]: total["lost"] for total in totals}, "longest_gap_s": max(total["gap_s"] for total in totals),
         # If the load generator was starved of CPU for long, the results mean little.
         "load_paused_s": max(total["pause_s"] for total in totals),
     }
     print(json.dumps(figures))
-    if lost and not SHORT:
-        sys.exit(f"rollout.py: {lost} requests were lost")
     return figures
 
 
-in_sequence(main)
+def main():
+    if UPDATES < 5:
+        sys.exit("rollout.py: UPDATES is at least 5, as something else happens during four of them")
+    # A release's losses are only reported: it may have the faults that this benchmark looks for.
+    today = in_sequence(run)
+    if today["requests"] < REQUESTS:
+        sys.exit(f"rollout.py: only {today['requests']} of REQUESTS={REQUESTS} were sent: the load cannot keep up, so lower RATE")
+    if today["lost"] and not SHORT:
+        sys.exit(f"rollout.py: of {today['requests']} requests, {today['hung']} hung and {today['failed']} failed")
+
+
+main()

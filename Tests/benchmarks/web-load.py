@@ -1,32 +1,47 @@
 #!/usr/bin/env python3
-"""web-load.py RATE WAY=PLACE:PORT[/PATH]...: HTTP requests at a constant rate until its input ends.
+"""web-load.py [--reuse-ports] RATE WAY=PLACE:PORT[/PATH]...: HTTP requests at a constant rate until its input ends.
 
 PLACE is a name, resolved at 127.0.0.11 for each connection (with NAME! only once, as nginx and Java do), or a
-comma-separated list of addresses, used round-robin. Each WAY gets the same number of requests, half on new connections
-and half on keep-alive connections. A request is lost if its name does not resolve, its connection is refused or reset,
-its response is truncated or not 200, or it takes 5 s in total. There are no retries. Each request starts on schedule,
-regardless of the others. Time in which this program had no CPU does not count towards the timeout.
+comma-separated list of addresses, used round-robin. Each WAY has a lane of new connections and one of keep-alive
+connections, and with --reuse-ports one of new connections from a few client ports. All lanes get the same number of
+requests. There are no retries. Each request starts on schedule, regardless of the others.
+
+A request fails if its name does not resolve, its connection is refused or reset, or its response is truncated or not
+200. It hangs if it has neither failed nor been answered after HANG_SECONDS; time in which this program had no CPU does
+not count. In both cases it is lost.
 
 AGAIN=1 in the environment is for servers that close keep-alive connections without notice, as nginx does at shutdown: a
 request that gets no response byte on such a connection is retried once on a new one, as browsers do.
 
-Each output line is JSON: {"lost": …} immediately for each lost request, and {"total": …} for each WAY at the end and
+Each output line is JSON: {"lost": …} immediately for each lost request, and {"total": …} for each lane at the end and
 after each input line, counted since the previous total. Times are from the monotonic clock.
 """
 import asyncio
 import contextlib
+import errno
 import json
 import os
 import socket
 import sys
 import time
-from collections import deque
+from collections import defaultdict, deque
 
-TIMEOUT_SECONDS = 5
+HANG_SECONDS = 5
 TICK_SECONDS = 0.25
 KEPT_CONNECTIONS = 8
+# Each lane that reuses client ports has a range of its own, below the kernel's ephemeral ports.
+FIRST_CLIENT_PORT = 20000
+CLIENT_PORTS_PER_LANE = 2000
+# Longer than a task takes from its last new client to its exit.
+IDLE_SECONDS = 5
+# How long the kernel repeats an unanswered FIN, which blocks the client port. Its default is about two minutes.
+CLOSE_TIMEOUT_MILLISECONDS = 1000
 ASKS_AGAIN = os.environ.get("AGAIN") == "1"
-REQUEST = b"GET %s HTTP/1.1\r\nHost: web\r\nConnection: %s\r\n\r\n"
+REQUEST = b"GET %s HTTP/1.1\r\nHost: web\r\n%s\r\n\r\n"
+CLOSE = b"Connection: close"
+KEEP = b"Connection: keep-alive"
+# web-server.py exits without waiting for such a connection.
+IDLE = KEEP + b"\r\nX-Last-Request: 1"
 
 
 class Lost(Exception):
@@ -53,7 +68,7 @@ class Patience:
             await asyncio.sleep(TICK_SECONDS)
             self.pause = max(self.pause, loop.time() - due)
             self.ticks += 1
-            for limit in [limit for limit, begun in self.limits.items() if self.ticks - begun > TIMEOUT_SECONDS / TICK_SECONDS]:
+            for limit in [limit for limit, begun in self.limits.items() if self.ticks - begun > HANG_SECONDS / TICK_SECONDS]:
                 # Expire it only once: an expired timeout cannot be rescheduled.
                 del self.limits[limit]
                 limit.reschedule(loop.time())
@@ -84,12 +99,12 @@ async def look_up(name):
     return socket.inet_ntoa(answer[len(query) + 12:len(query) + 16])
 
 
-async def ask(peer, path, is_last):
+async def ask(peer, path, headers):
     """The text of one whole answer, and whether the server keeps the connection."""
     loop = asyncio.get_running_loop()
     answer, end, length = b"", -1, 0
     try:
-        await loop.sock_sendall(peer, REQUEST % (path, b"close" if is_last else b"keep-alive"))
+        await loop.sock_sendall(peer, REQUEST % (path, headers))
         while end < 0 or len(answer) < end + length:
             part = await loop.sock_recv(peer, 65536)
             if not part:
@@ -109,11 +124,11 @@ async def ask(peer, path, is_last):
 class Lane:
     """One route to the service, with either new or keep-alive connections."""
 
-    def __init__(self, way, place, port, path, is_kept, patience):
+    def __init__(self, way, place, port, path, kind, patience):
         self.patience = patience
         self.path = path.encode()
-        self.name = f"{way}, {'kept' if is_kept else 'new'}"
-        self.port, self.is_kept = port, is_kept
+        self.name = f"{way}, {kind}"
+        self.port, self.is_kept = port, kind == "kept"
         self.is_looked_up_once = place.endswith("!")
         place = place.removesuffix("!")
         is_address = place.replace(".", "").replace(",", "").isdigit()
@@ -125,7 +140,7 @@ class Lane:
         self.count_anew()
 
     def count_anew(self):
-        self.requests = self.lost = 0
+        self.requests = self.lost = self.hung = 0
         self.slowest = self.gap = 0.0
         self.servers = set()
 
@@ -139,15 +154,29 @@ class Lane:
             address = self.addresses[0]
             self.addresses.rotate(-1)
         progress.append(f"connected to {address}")
+        peer = await self.dial(address)
+        progress.append(f"waited for {address} at client port {peer.getsockname()[1]}")
+        return peer, address
+
+    async def dial(self, address, client_port=None):
         peer = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         try:
             peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if client_port:
+                peer.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                peer.bind(("", client_port))
             await asyncio.get_running_loop().sock_connect(peer, (address, self.port))
         except BaseException:
             peer.close()
             raise
-        progress.append(f"waited for {address}")
-        return peer, address
+        return peer
+
+    def headers(self):
+        return KEEP if self.is_kept else CLOSE
+
+    def release(self, peer, address, headers):
+        """Ends a connection that gets no further request."""
+        peer.close()
 
     async def request(self):
         """Never raises: failures are counted."""
@@ -155,7 +184,7 @@ class Lane:
         self.requests += 1
         # The last entry names the step that failed.
         progress = []
-        peer, stays = None, False
+        peer, stays, headers = None, False, self.headers()
         if self.is_kept and self.idle and self.open >= KEPT_CONNECTIONS:
             peer, address = self.idle.popleft()
             progress.append(f"waited for {address} on a kept connection")
@@ -167,13 +196,13 @@ class Lane:
                 if not was_kept:
                     peer, address = await self.connect(progress)
                 try:
-                    text, stays = await ask(peer, self.path, not self.is_kept)
+                    text, stays = await ask(peer, self.path, headers)
                 except Unanswered:
                     if not (was_kept and ASKS_AGAIN):
                         raise
                     peer.close()
                     peer, address = await self.connect(progress)
-                    text, stays = await ask(peer, self.path, not self.is_kept)
+                    text, stays = await ask(peer, self.path, headers)
             self.answered(begin, text)
         except (OSError, Lost) as error:
             self.lose(begin, progress[-1], error)
@@ -183,7 +212,7 @@ class Lane:
         else:
             self.open -= self.is_kept
             if peer:
-                peer.close()
+                self.release(peer, address, headers)
 
     def answered(self, begin, text):
         now = time.monotonic()
@@ -194,28 +223,83 @@ class Lane:
 
     def lose(self, begin, step, error):
         self.lost += 1
+        is_hung = isinstance(error, TimeoutError)
+        self.hung += is_hung
         # The timeout's own error has no text.
-        reason = str(error) or f"no answer in {TIMEOUT_SECONDS} s"
+        reason = str(error) or f"no answer in {HANG_SECONDS} s"
         print(json.dumps({"lost": {
-            "way": self.name, "begin": begin, "end": time.monotonic(), "reason": f"{reason} while it {step}"}}), flush=True)
+            "way": self.name, "begin": begin, "end": time.monotonic(), "hung": is_hung,
+            "reason": f"{reason} while it {step}"}}), flush=True)
 
     def total(self):
         """Returns the counts since the previous call."""
         gap = max(self.gap, time.monotonic() - self.answered_at)
-        total = {"way": self.name, "requests": self.requests, "lost": self.lost, "slowest_s": round(self.slowest, 3),
-                 "gap_s": round(gap, 3), "pause_s": round(self.patience.pause, 3), "servers": sorted(self.servers)}
+        total = {"way": self.name, "requests": self.requests, "lost": self.lost, "failed": self.lost - self.hung,
+                 "hung": self.hung, "slowest_s": round(self.slowest, 3), "gap_s": round(gap, 3),
+                 "pause_s": round(self.patience.pause, 3), "servers": sorted(self.servers)}
         self.count_anew()
         return total
 
 
+class ReusingLane(Lane):
+    """New connections from client ports that were just closed, as from a NAT or a load balancer.
+
+    They meet the conntrack flows of earlier connections. Every other connection stays idle after its response, so that
+    some outlive their task and leave a half-closed flow.
+    """
+
+    def __init__(self, way, place, port, path, first_port, patience):
+        super().__init__(way, place, port, path, "reused ports", patience)
+        # Client ports by server address.
+        self.closed = defaultdict(deque)
+        self.unused = defaultdict(lambda: iter(range(first_port, first_port + CLIENT_PORTS_PER_LANE)))
+
+    async def dial(self, address):
+        closed = self.closed[address]
+        # Only an attempt that ends the loop can suspend, so no other request empties the queue meanwhile.
+        for _ in range(len(closed)):
+            if peer := await self.dial_from(address, closed.popleft()):
+                return peer
+        for client_port in self.unused[address]:
+            if peer := await self.dial_from(address, client_port):
+                return peer
+        raise Lost(f"all {CLIENT_PORTS_PER_LANE} client ports are in use")
+
+    async def dial_from(self, address, client_port):
+        """Returns None if this host's kernel is still closing the port's previous connection."""
+        try:
+            return await super().dial(address, client_port)
+        except BaseException as error:
+            self.closed[address].append(client_port)
+            if isinstance(error, OSError) and error.errno == errno.EADDRNOTAVAIL:
+                return None
+            raise
+
+    def headers(self):
+        return IDLE if self.requests % 2 else CLOSE
+
+    def release(self, peer, address, headers):
+        asyncio.get_running_loop().call_later(IDLE_SECONDS if headers == IDLE else 0, self.close, peer, address)
+
+    def close(self, peer, address):
+        self.closed[address].append(peer.getsockname()[1])
+        peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, CLOSE_TIMEOUT_MILLISECONDS)
+        peer.close()
+
+
 async def main():
-    rate = float(sys.argv[1])
+    reuses_ports = sys.argv[1] == "--reuse-ports"
+    rate, *ways = sys.argv[1 + reuses_ports:]
+    rate = float(rate)
     patience, lanes = Patience(), []
-    for word in sys.argv[2:]:
+    for index, word in enumerate(ways):
         way, _, target = word.partition("=")
         place, _, port = target.rpartition(":")
         port, _, path = port.partition("/")
-        lanes += [Lane(way, place, int(port), f"/{path}", is_kept, patience) for is_kept in (False, True)]
+        lanes += [Lane(way, place, int(port), f"/{path}", kind, patience) for kind in ("new", "kept")]
+        if reuses_ports:
+            first_port = FIRST_CLIENT_PORT + index * CLIENT_PORTS_PER_LANE
+            lanes.append(ReusingLane(way, place, int(port), f"/{path}", first_port, patience))
     loop = asyncio.get_running_loop()
     ended = asyncio.Event()
 

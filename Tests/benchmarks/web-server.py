@@ -3,7 +3,8 @@
 
 After SIGTERM each response has `Connection: close`, and the program exits once all connections are closed. A keep-alive
 client thus learns of the shutdown before its next request, and has read the response before the container's network is
-removed. /tmp/ready is created as soon as the server listens.
+removed. The exception is a connection whose last request had `X-Last-Request`: it stays open, but does not delay the
+exit. /tmp/ready is created as soon as the server listens.
 """
 import select
 import signal
@@ -23,6 +24,8 @@ class Server:
         self.poll.register(self.listener, select.EPOLLIN)
         # Connections by descriptor, with what was read of a request.
         self.peers = {}
+        # Descriptors of the connections that expect no further request.
+        self.finished = set()
         self.is_ending = False
         signals, woken = socket.socketpair()
         woken.setblocking(False)
@@ -34,7 +37,7 @@ class Server:
     def run(self):
         while True:
             # Serve every client that has connected, even at the last moment.
-            is_over = self.is_ending and not self.peers
+            is_over = self.is_ending and self.peers.keys() <= self.finished
             events = self.poll.poll(0 if is_over else None)
             if is_over and not events:
                 return
@@ -62,9 +65,12 @@ class Server:
         try:
             part = peer.recv(65536)
             request += part
+            self.finished.discard(descriptor)
             if part and request.endswith(b"\r\n\r\n"):
                 is_last = self.is_ending or b"connection: close" in request.lower()
                 peer.sendall(ANSWER % (len(TEXT), b"close" if is_last else b"keep-alive", TEXT))
+                if b"x-last-request:" in request.lower():
+                    self.finished.add(descriptor)
                 request = b""
                 if is_last:
                     # The client closes, once it has read all.
@@ -77,6 +83,7 @@ class Server:
             self.poll.unregister(peer)
             peer.close()
             del self.peers[descriptor]
+            self.finished.discard(descriptor)
 
 
 server = Server()
