@@ -32,7 +32,18 @@ public enum RestoredContainer: Hashable, Sendable {
     /// - Parameter since: the start time; nil if the caller does not need it.
     case running(ContainerStatus, since: Timestamp? = nil)
     case exited(ContainerExit)
-    /// Created but never started; it has been removed.
+    /// Created but never started; it has been ended.
     case unstarted
     case none
+
+    /// Treats a container that ended before its start was requested as unstarted, so that its task is prepared again
+    /// instead of failing. A restarted daemon itself kills the containers that it finds half created.
+    public func ignoringExitBeforeStart(in phase: TaskRecord.Phase) -> RestoredContainer {
+        guard case .exited(let exit) = self, exit.startedAt == nil else { return self }
+        switch phase {
+        case .accepted, .preparing, .prepared: return .unstarted
+        case .starting: return exit.error.isEmpty ? .unstarted : self
+        case .running, .draining, .stopping, .ended, .removing: return self
+        }
+    }
 }

@@ -47,7 +47,7 @@ extension ContainerTasks {
                 }
             case .exited, .lost: break
             }
-            result.append((record, RestoredContainer(found)))
+            result.append((record, RestoredContainer(found).ignoringExitBeforeStart(in: record.phase)))
         }
         // Include exited and lost containers: their collector may not have all lines yet.
         for (record, _) in result where runtime.hasFolder(of: ContainerTasks.containerID(of: record.task.id)) {
