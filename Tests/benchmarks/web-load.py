@@ -32,6 +32,8 @@ KEPT_CONNECTIONS = 8
 # Each lane that reuses client ports has a range of its own, below the kernel's ephemeral ports.
 FIRST_CLIENT_PORT = 20000
 CLIENT_PORTS_PER_LANE = 2000
+# Closed ports that a request tries before it takes an unused one.
+CLOSED_PORT_ATTEMPTS = 4
 # Longer than a task takes from its last new client to its exit.
 IDLE_SECONDS = 5
 # How long the kernel repeats an unanswered FIN, which blocks the client port. Its default is about two minutes.
@@ -257,7 +259,7 @@ class ReusingLane(Lane):
     async def dial(self, address):
         closed = self.closed[address]
         # Only an attempt that ends the loop can suspend, so no other request empties the queue meanwhile.
-        for _ in range(len(closed)):
+        for _ in range(min(len(closed), CLOSED_PORT_ATTEMPTS)):
             if peer := await self.dial_from(address, closed.popleft()):
                 return peer
         for client_port in self.unused[address]:
