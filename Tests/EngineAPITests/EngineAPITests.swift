@@ -240,6 +240,9 @@ import Testing
             let taken = try await client.send("POST", "/services/create", serviceSpec("web"))
             #expect(taken.status == 409)
             #expect(taken.message == "name conflicts with an existing object: service web already exists")
+            let capitals = try await client.send("POST", "/services/create", serviceSpec("WEB"))
+            #expect(capitals.status == 409)
+            #expect(capitals.message == taken.message + ", and DNS cannot tell WEB from it: choose another name")
             for name in ["-web", "a b", String(repeating: "a", count: 64)] {
                 #expect(try await client.send("POST", "/services/create", serviceSpec(name)).status == 400)
             }

@@ -1,6 +1,8 @@
+import ClusterModel
 import ClusterState
+import Primitives
 
-/// Generates names for services that are created without one.
+/// The names of new services. Those that differ only in case count as the same, because DNS cannot tell them apart.
 enum ServiceName {
     /// Maximum length of the base name. Leaves room for a numeric suffix within the limit of 63 characters.
     private static let characters = 56
@@ -11,9 +13,23 @@ enum ServiceName {
         let name = path.prefix { $0 != ":" }.map { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") ? $0 : "-" }
         let words = String(name.prefix(characters)).split(separator: "-").joined(separator: "-")
         let base = words.isEmpty ? "service" : words
-        if tables.service(named: base) == nil { return base }
+        let taken = Set(tables.services.sorted.map { $0.spec.name.lowercased() })
+        if !taken.contains(base.lowercased()) { return base }
         var number = 2
-        while tables.service(named: "\(base)-\(number)") != nil { number += 1 }
+        while taken.contains("\(base.lowercased())-\(number)") { number += 1 }
         return "\(base)-\(number)"
+    }
+
+    /// - Throws: ``Failure`` with code `alreadyExists`, naming the service that has the name.
+    static func checkIsFree(_ name: String, in tables: ClusterTables) throws(Failure) {
+        let lowercased = name.lowercased()
+        let owner =
+            tables.service(named: name)
+            ?? tables.services.sorted.first {
+                $0.spec.name.utf8.count == name.utf8.count && $0.spec.name.lowercased() == lowercased
+            }
+        guard let taken = owner?.spec.name else { return }
+        let reason = taken == name ? "" : ", and DNS cannot tell \(name) from it: choose another name"
+        throw Failure(.alreadyExists, TransactionRefusal.nameTaken(kind: "service", name: taken).description + reason)
     }
 }

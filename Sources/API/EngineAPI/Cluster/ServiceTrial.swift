@@ -61,6 +61,7 @@ struct ServiceTrial {
             tables = try PortRelease(for: spec, among: services, in: tables).applied(for: spec, to: tables, now: now)
             _ = try check(spec, tables)
             guard let service = tables.service(named: spec.name) else {
+                try ServiceName.checkIsFree(spec.name, in: tables)
                 let service = ServiceUpdates.created(ServiceID(value: id()), spec, now: now)
                 try apply(.create(.service(service)))
                 results.append((spec.name, .deployed(service.id)))

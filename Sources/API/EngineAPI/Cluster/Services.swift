@@ -195,9 +195,7 @@ extension EngineAPI {
         warnings += await shareImages(of: spec)
         let written = try await write(picksName: picksName) { tables in
             if picksName { service.spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
-            guard tables.service(named: service.spec.name) == nil else {
-                throw Failure(TransactionRefusal.nameTaken(kind: "service", name: service.spec.name))
-            }
+            try ServiceName.checkIsFree(service.spec.name, in: tables)
             return try release.updates(for: service.spec, in: tables, now: now).flatMap {
                 changes(from: $0.former, to: $0.service, in: tables, now: now)
             } + [.create(.service(service))]

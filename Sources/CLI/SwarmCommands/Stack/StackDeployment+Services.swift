@@ -248,11 +248,13 @@ extension StackDeployment {
         )
     }
 
-    /// Whether a service has a port, host or volume that the plan needs. A deployment that may be rolled back removes only
-    /// these surplus services first, and the others after it succeeds. Otherwise a database would be down until the
-    /// rollback, and a migration would run again.
+    /// Whether a service has a name, port, host or volume that the plan needs. A deployment that may be rolled back
+    /// removes only these surplus services first, and the others after it succeeds. Otherwise a database would be down
+    /// until the rollback, and a migration would run again.
     func isInTheWay(_ service: Docker.Service) -> Bool {
         if succession.isFormerWriter(service) { return true }
+        let name = service.Spec.Name?.lowercased()
+        if plan.services.contains(where: { $0.spec.name.lowercased() == name }) { return true }
         let routes = ServiceSpec(routesOf: service.Spec)
         if plan.services.contains(where: { $0.spec.httpConflict(with: routes) != nil }) { return true }
         return plan.services.contains { wanted in
