@@ -215,6 +215,16 @@ public struct Healthcheck: Hashable, Sendable {
         self.retries = retries
     }
 
+    /// Docker's message for a time that is set and too short; nil if there is none.
+    public var fault: String? {
+        let times = [
+            ("Interval", interval), ("Timeout", timeout), ("StartPeriod", startPeriod),
+            ("StartInterval", startInterval),
+        ]
+        let short = times.first { $0.1 != .zero && $0.1 < ModelLimits.healthTimeMinimum }
+        return short.map { "\($0.0) in Healthcheck cannot be less than 1ms" }
+    }
+
     /// Merges with the image's health check: each unset field takes the image's value.
     public func completed(by image: Healthcheck) -> Healthcheck {
         Healthcheck(

@@ -22,6 +22,8 @@ public enum ModelLimits {
     static let freezeMaximum = Duration.seconds(600)
     /// How long after its scheduled time a missing backup counts as overdue.
     public static let backupGrace = Duration.seconds(3600)
+    /// Minimum of each time of a health check. Checks at a shorter interval would keep a CPU busy.
+    static let healthTimeMinimum = Duration.milliseconds(1)
     /// Minimum interval between readiness probes.
     public static let readinessIntervalMinimum = Duration.milliseconds(100)
     /// Maximum interval between the probes of a new task, and the number of probes it gets before an update can count

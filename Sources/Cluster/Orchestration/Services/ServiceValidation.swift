@@ -18,6 +18,7 @@ public enum ServiceValidation {
         try checkKernelNames(spec.task.container, existing?.spec.task.container)
         try checkPlaceholders(spec, existing?.spec.task.container)
         try checkLogDriver(spec.task.logDriver, existing)
+        try checkHealth(spec.task.container.healthcheck, existing)
         try checkVolumes(spec, existing)
         try checkAffinity(spec, existing?.spec, tables)
         try checkRebalance(spec, existing?.spec)
@@ -169,6 +170,14 @@ public enum ServiceValidation {
     private static func checkLogDriver(_ driver: LogDriver?, _ existing: Service?) throws(Failure) {
         guard let fault = driver?.fault, driver != existing?.spec.task.logDriver else { return }
         throw refuse("TaskTemplate.LogDriver: \(fault.text)")
+    }
+
+    /// The checks of the present and the previous spec are accepted, since older versions stored them unchecked.
+    private static func checkHealth(_ check: Healthcheck?, _ existing: Service?) throws(Failure) {
+        guard let fault = check?.fault, check != existing?.spec.task.container.healthcheck,
+            check != existing?.previousSpec?.task.container.healthcheck
+        else { return }
+        throw refuse("ContainerSpec: \(fault)")
     }
 
     /// Rejects turning a local volume into a share or plugin volume of the same name, which would hide its data.

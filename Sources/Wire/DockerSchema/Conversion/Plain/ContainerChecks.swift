@@ -61,17 +61,10 @@ extension Docker.ContainerCreate {
 }
 
 extension Docker.HealthConfig {
-    fileprivate static let shortest: Int64 = 1_000_000
-
-    /// Rejects nonzero times below 1 ms: checks at such an interval would keep a CPU busy.
     fileprivate func checkTimes() throws(Failure) {
-        let times = [
-            ("Interval", Interval), ("Timeout", Timeout), ("StartPeriod", StartPeriod),
-            ("StartInterval", StartInterval),
-        ]
-        for (name, time) in times {
-            guard let time, time != 0, time < Docker.HealthConfig.shortest else { continue }
-            throw Failure(.invalidArgument, "\(name) in Healthcheck cannot be less than 1ms")
-        }
+        let times = ClusterModel.Healthcheck(
+            test: [], interval: .nanoseconds(Interval ?? 0), timeout: .nanoseconds(Timeout ?? 0),
+            startPeriod: .nanoseconds(StartPeriod ?? 0), startInterval: .nanoseconds(StartInterval ?? 0))
+        if let fault = times.fault { throw Failure(.invalidArgument, fault) }
     }
 }
