@@ -56,6 +56,14 @@ import Testing
         #expect(failure?.message.contains(part) == true, "\(failure?.message ?? "")")
     }
 
+    @Test func aContainerIsShownWithTheValuesOfItsPlaceholders() {
+        var task = task
+        task.spec.container.hostname = "web-{{.Task.Slot}}"
+        let shown = task.withoutPlaceholders(on: node).spec.container
+        #expect(shown.environment == ["ZONE=eu", "WHERE=n1"])
+        #expect(shown.hostname == "web-3")
+    }
+
     @Test func eachTaskMayHaveAVolumeOfItsOwn() {
         var task = task
         let definition = VolumeDefinition(options: ["device": ":/export/{{.Task.Slot}}"], labels: ["a": "b"])

@@ -52,6 +52,15 @@ extension TemplateAction {
     }
 }
 
+extension ClusterTask {
+    /// The task with all placeholders expanded, as its container has them.
+    public func withoutPlaceholders(on node: NodeNames) -> ClusterTask {
+        var task = self
+        task.spec.container.changeTemplates { expanded($0, on: node) }
+        return task
+    }
+}
+
 extension ContainerSpec {
     /// Transforms all strings that may contain Docker's placeholders.
     fileprivate mutating func changeTemplates(_ change: (String) -> String) {

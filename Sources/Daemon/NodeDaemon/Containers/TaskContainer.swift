@@ -48,7 +48,7 @@ struct TaskContainer: Sendable {
     /// - Parameter image: the container's image, which supplies the settings that the service leaves unset.
     func details(_ image: ImageConfig?) async -> ContainerDetails {
         let labels = task.spec.container.labels.merging(task.containerLabels) { $1 }
-        var shown = task
+        var shown = task.withoutPlaceholders(on: tasks.identity)
         shown.spec.logDriver = record.logDriver
         var definition = Docker.ContainerCreate(shown, labels: labels)
         // Errors are ignored: an invalid definition was rejected before the container ran.

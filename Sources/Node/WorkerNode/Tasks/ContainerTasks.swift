@@ -18,7 +18,7 @@ public final class ContainerTasks: Sendable {
     let records: TaskRecords
     let network: ClusterNetwork
     private let machine: @Sendable () async throws -> NodeDescription
-    private let identity: NodeNames
+    public let identity: NodeNames
     private let apiSocket: String
     private let logs: LogDefaults
     private let tell: @Sendable (ClusterTask, Notice) -> Void
