@@ -26,7 +26,9 @@ extension ClusterModel.ClusterSpec {
         }
         try docker.checkFixedSettings()
         labels = docker.Labels ?? labels
-        taskHistoryLimit = docker.Orchestration?.TaskHistoryRetentionLimit ?? taskHistoryLimit
+        if let limit = docker.Orchestration?.TaskHistoryRetentionLimit {
+            taskHistoryLimit = UInt64(exactly: limit) ?? Docker.OrchestrationConfig.unlimited
+        }
         // Clients send 0 for "not set".
         if let period = docker.Dispatcher?.HeartbeatPeriod?.nonZero {
             let former = heartbeatPeriod

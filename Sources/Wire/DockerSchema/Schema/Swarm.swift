@@ -45,9 +45,13 @@ extension Docker {
     }
 
     public struct OrchestrationConfig: Codable, Hashable, Sendable {
-        public var TaskHistoryRetentionLimit: UInt64?
+        /// What a negative limit is stored and shown as. Older versions of `swarmctl` cannot read negative ones.
+        static let unlimited = UInt64(Int32.max)
+
+        /// Negative for no limit.
+        public var TaskHistoryRetentionLimit: Int64?
         public init(TaskHistoryRetentionLimit: UInt64? = nil) {
-            self.TaskHistoryRetentionLimit = TaskHistoryRetentionLimit
+            self.TaskHistoryRetentionLimit = TaskHistoryRetentionLimit.map { Int64(clamping: $0) }
         }
     }
 
