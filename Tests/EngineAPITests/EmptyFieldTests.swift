@@ -26,6 +26,15 @@ import Testing
         }
     }
 
+    @Test func anImageHasItsListsOfVolumesAndTriggers() throws {
+        let image = Docker.Image(
+            Id: "a", RepoTags: [], RepoDigests: [], Created: "", Architecture: "", Os: "", Size: 0,
+            Config: Docker.ImageConfig(), RootFS: Docker.RootFS(Layers: []))
+        let json = try JSONValue(encoding: image).completed(with: try image.defaults())
+        let text = String(decoding: try DockerJSON.encode(json), as: UTF8.self)
+        #expect(text.contains(#""OnBuild":null"#) && text.contains(#""Volumes":null"#))
+    }
+
     @Test func theListOfVolumesHasWarnings() async throws {
         try await FakeEngine.serve { engine in
             let list = try await TestClient(engine: engine).get("/volumes").decoded(Docker.VolumeList.self)

@@ -7,6 +7,7 @@ extension Docker.Image {
         [
             "Author": "", "Comment": "", "ContainerConfig": try JSONValue(encoding: Config), "DockerVersion": "",
             "GraphDriver": ["Data": nil, "Name": "overlay2"], "Parent": "",
+            "Config": ["OnBuild": nil, "Volumes": nil],
         ]
     }
 }
