@@ -8,6 +8,7 @@ extension EngineAPI {
     func containerInspect(_ name: String, _ exchange: Exchange) async throws -> Response {
         let details = try await containers.container(name)
         var container = Docker.Container(details)
+        if !exchange.target.isOlder(thanMinor: 45) { container.removeIDFromAliases() }
         if exchange.query.flag("size") {
             let sizes = try await files.sizes(of: details.id)
             container.SizeRw = sizes.writtenBytes
@@ -56,6 +57,15 @@ extension Docker.Container {
             NetworkSettings.GlobalIPv6Address = main.GlobalIPv6Address ?? ""
             NetworkSettings.GlobalIPv6PrefixLen = main.GlobalIPv6PrefixLen ?? 0
             NetworkSettings.IPv6Gateway = main.IPv6Gateway ?? ""
+        }
+    }
+
+    /// Since API 1.45 the short id is in `DNSNames` only. Tools copy `Aliases` to the container that replaces this one.
+    mutating func removeIDFromAliases() {
+        let shortID = String(Id.prefix(12))
+        for (network, endpoint) in NetworkSettings.Networks {
+            let given = endpoint.Aliases?.filter { $0 != shortID } ?? []
+            NetworkSettings.Networks[network]?.Aliases = given.isEmpty ? nil : given
         }
     }
 }
