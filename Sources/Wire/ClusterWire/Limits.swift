@@ -1,6 +1,9 @@
 public enum WireLimits {
     /// HTTP/2 flow-control window of a stream: gRPC's default of 64 KiB stalls on a link with latency.
     public static let windowBytes = 4 << 20
+    /// The window of streams that carry logs. Until a frame is read, it retains a whole copy of the HTTP/2 decoder's
+    /// buffer, which grows to the largest read. So a window full of small messages takes many times its size.
+    static let logWindowBytes = 64 << 10
     /// Maximum concurrent calls per connection; a user may follow the logs of many containers. Unless a limit is
     /// advertised, clients assume 100 and queue further calls.
     static let calls = 4_096

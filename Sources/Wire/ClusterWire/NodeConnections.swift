@@ -4,7 +4,7 @@ public import GRPCNIOTransportHTTP2Posix
 public import Primitives
 internal import Synchronization
 
-/// A pool of gRPC clients for other nodes, one per peer, shared by all callers and kept until ``close()``.
+/// A pool of gRPC clients for other nodes, one per peer and window, shared by all callers and kept until ``close()``.
 public final class NodeConnections: Sendable {
     public typealias Client = GRPCClient<HTTP2ClientTransport.Posix>
 
@@ -13,6 +13,7 @@ public final class NodeConnections: Sendable {
         let address: String
         /// nil: any manager.
         let node: NodeID?
+        var windowBytes = WireLimits.windowBytes
     }
 
     private struct Connection {
@@ -40,12 +41,18 @@ public final class NodeConnections: Sendable {
         try client(to: End(address: address, node: node))
     }
 
+    /// The client for a node's logs. It has a connection of its own with a small window, because the reader of a log
+    /// may stall for as long as the user likes.
+    public func logClient(to address: String, of node: NodeID) throws -> Client {
+        try client(to: End(address: address, node: node, windowBytes: WireLimits.logWindowBytes))
+    }
+
     private func client(to end: End) throws -> Client {
         if let known = connections.withLock({ $0[end]?.client }) { return known }
         let security = try HTTP2ClientTransport.Posix.TransportSecurity.mTLS(
             certificateReloader: PresentCertificate(credentials: credentials)
         ) { NodeConnections.verify(&$0, verification(of: end)) }
-        let client = try NodeConnections.client(to: end.address, security)
+        let client = try NodeConnections.client(to: end.address, security, windowBytes: end.windowBytes)
         return connections.withLock { connections in
             if let other = connections[end]?.client { return other }
             // The pool owns this task, and cancels it in `close()` or `drop(_:)`.
@@ -162,11 +169,12 @@ public final class NodeConnections: Sendable {
     }
 
     private static func client(
-        to address: String, _ security: HTTP2ClientTransport.Posix.TransportSecurity
+        to address: String, _ security: HTTP2ClientTransport.Posix.TransportSecurity,
+        windowBytes: Int = WireLimits.windowBytes
     ) throws -> Client {
         let (host, port) = try HostPort.split(address)
         let config = HTTP2ClientTransport.Posix.Config.defaults { config in
-            config.http2.targetWindowSize = WireLimits.windowBytes
+            config.http2.targetWindowSize = windowBytes
             config.backoff.initial = WireLimits.connectBackoffFirst
             config.backoff.max = WireLimits.connectBackoffLast
             config.connection.keepalive = .init(

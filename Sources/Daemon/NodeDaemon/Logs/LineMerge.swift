@@ -16,6 +16,17 @@ struct LineMerge: Sendable {
         var hasHead = false
         /// The source sends no more lines.
         var isClosed = false
+
+        mutating func add(_ lines: [LogLine]) {
+            guard !isPastOver else {
+                live += lines
+                return
+            }
+            // A source that is ahead of the others never runs empty, so its merged lines are dropped here.
+            past.removeFirst(position)
+            position = 0
+            past += lines
+        }
     }
 
     /// How many of the newest past lines to return; nil means all.
@@ -41,8 +52,7 @@ struct LineMerge: Sendable {
     mutating func begin() { hasBegun = true }
 
     mutating func add(_ lines: [LogLine], from id: Int) {
-        guard let source = sources[id] else { return }
-        if source.isPastOver { sources[id]?.live += lines } else { sources[id]?.past += lines }
+        sources[id]?.add(lines)
         compare(id)
     }
 
