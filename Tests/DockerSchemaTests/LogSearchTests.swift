@@ -50,6 +50,14 @@ import Testing
         #expect(try matches("needle", in: pieces) == ["xxxneedle\n"])
     }
 
+    @Test func theKeptMatchesOfAllLogsHaveOneLimit() throws {
+        var search = LogSearch<Int, Int>(try LogPattern("x"), last: 1)
+        let line = [UInt8](repeating: UInt8(ascii: "x"), count: 1 << 20) + [UInt8(ascii: "\n")]
+        let fitting = SchemaLimits.allKeptMatchBytes / LogSearchMemory.bytes(of: line)
+        for log in [0, 0] + Array(0..<fitting) { _ = try search.add(line, 0, of: log, isError: false) }
+        #expect(throws: Failure.self) { try search.add(line, 0, of: fitting, isError: false) }
+    }
+
     @Test func keptMatchesAreLimited() throws {
         let lines = Array(repeating: full + "\n", count: SchemaLimits.keptMatchBytes / full.utf8.count + 1)
         #expect(throws: Failure.self) { try matches("x", in: lines, last: lines.count) }

@@ -203,6 +203,9 @@ public actor FakeCluster: ClusterPort {
                 }
             }
             for line in all.suffix(options.newest ?? all.count) { continuation.yield(line) }
+            if options.grep?.text == "too many" {
+                continuation.finish(throwing: Failure(.resourceExhausted, "the matches take too much memory"))
+            }
             // A followed log ends with its reader.
             continuation.onTermination = { [endings] _ in endings.add() }
             if !options.follow { continuation.finish() }

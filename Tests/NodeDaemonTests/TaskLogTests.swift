@@ -106,7 +106,33 @@ import Testing
         #expect(size(merge) == before)
     }
 
+    @Test func aNodeThatIsAlwaysAheadLeavesNoMergedLinesBehind() {
+        var merge = merge(tail: nil, nodes: 2, lines: 0)
+        merge.add((0..<3).map { line(2 * $0, of: 0) }, from: 0)
+        var merged: [Int64] = []
+        for step in 0..<Int64(200) {
+            merge.add([line(2 * step + 6, of: 0)], from: 0)
+            merge.add([line(2 * step + 1, of: 1)], from: 1)
+            merged += times(merge.take())
+        }
+        #expect(merged == Array(0..<400))
+        var text = ""
+        dump(merge, to: &text)
+        #expect(text.ranges(of: "stdout").count < 10)
+    }
+
     // MARK: Searching
+
+    @Test func theMatchesOfAllNodesHaveOneLimit() async throws {
+        let kept = KeptMatches()
+        try kept.note(40 << 20, of: 0)
+        try kept.note(41 << 20, of: 0)
+        let failure = try #require(throws: Failure.self) { try kept.note(40 << 20, of: 1) }
+        let exchange = LineExchange(tail: nil)
+        exchange.fail(try #require(KeptMatches.excess(in: failure)))
+        await #expect(throws: Failure.self) { _ = try await exchange.next() }
+        #expect(KeptMatches.excess(in: Failure(.unavailable, "it is down")) == nil)
+    }
 
     /// An older node would apply `tail` to all lines.
     @Test func aSearchAsksForTheLastMatchesInPlaceOfATail() throws {

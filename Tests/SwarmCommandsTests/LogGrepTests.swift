@@ -32,6 +32,14 @@ import Testing
         }
     }
 
+    @Test func aSearchThatFailsEndsWithAnError() async throws {
+        try await FakeEngine.serve { engine in
+            _ = try await swarmctl("service", "create", "-d", "--name", "web", "web:1", on: engine)
+            let logs = try await swarmctl("service", "logs", "--grep", "too many", "web", on: engine)
+            #expect(logs.status == 1 && logs.stderr.contains("the matches take too much memory"), "\(logs)")
+        }
+    }
+
     @Test func aContainersLogIsSearched() async throws {
         try await FakeEngine.serve { engine in
             _ = try await swarmctl("run", "--name", "box", "web:1", "sh", "-c", "echo hit; echo miss >&2", on: engine)

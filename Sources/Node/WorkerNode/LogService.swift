@@ -43,7 +43,13 @@ struct LogService: RegistrableRPCService {
         // Open all logs first, for a common cut-off: later lines are sent by the follow phase, in order.
         for index in logs.indices { try await logs[index].lines.open() }
         var merge = TimeMerge<LogFrame>()
-        for index in logs.indices { try await advance(&logs[index], as: index, in: &merge) }
+        var keptBytes = 0
+        for index in logs.indices {
+            // A search for the last matches has read the whole log before it returns the first.
+            try await advance(&logs[index], as: index, in: &merge)
+            keptBytes += logs[index].lines.keptBytes
+            try LogSearchMemory.check(keptBytes)
+        }
         var batch = LogFrames()
         var bytes = 0
         while let (index, frame) = merge.next() {

@@ -8,6 +8,9 @@ enum SchemaLimits {
     static let searchedLineBytes = 256 << 10
     /// Maximum size of the matches that a search for the last N keeps per log.
     static let keptMatchBytes = 16 << 20
+    /// Maximum memory of those matches for all logs together, and what each match takes in addition to its text.
+    static let allKeptMatchBytes = 64 << 20
+    static let matchOverheadBytes = 128
     /// The kernel's maximum length of a path component.
     static let fileNameBytes = 255
 }

@@ -46,6 +46,9 @@ struct LogRequest: Sendable {
 struct LogResponse: Sendable {
     typealias Frame = LogDemultiplexer.Frame
 
+    /// The failure of a command whose log ends with an error of the daemon, which it has printed.
+    static var incomplete: CommandFailure { CommandFailure("the log is incomplete") }
+
     let engine: EngineClient
     let request: LogRequest
     /// Nil if the daemon has ignored `grep`.
@@ -76,6 +79,13 @@ struct LogResponse: Sendable {
             for try await piece in body { try await take(try search.add(frames.add(piece.readableBytesView))) }
             try await take(index + 1 < requests.count ? search.endPast() : try search.end())
         }
+    }
+}
+
+extension LogDemultiplexer.Frame {
+    /// Whether the daemon reports an error. In a terminal's output, only such a report has a frame header.
+    func isDaemonError(inTerminal isTerminal: Bool) -> Bool {
+        stream == 3 || isTerminal && bytes.starts(with: [3, 0, 0, 0])
     }
 }
 

@@ -40,6 +40,7 @@ struct ServiceLogs: EngineCommand {
             names: isRaw || noResolve ? [:] : try await names(engine), isWhole: isWhole, showsTaskIDs: !noTaskIds,
             hasTime: timestamps, isRaw: isRaw)
         var asked: Set<String> = []
+        var hasFailed = false
         func show(_ frame: LogDemultiplexer.Frame) async throws {
             // Fetch the names again for a task that was created since the last fetch.
             if !noResolve, let task = printer.unknownTask(of: frame), !asked.contains(task) {
@@ -47,6 +48,8 @@ struct ServiceLogs: EngineCommand {
                 asked.insert(task)
             }
             Console.write(bytes: printer.text(of: frame), toError: frame.stream != 1)
+            // A followed log may be resumed after an error.
+            hasFailed = frame.isDaemonError(inTerminal: isTerminal)
         }
         do {
             if LogPosition.canResume(request) {
@@ -63,6 +66,7 @@ struct ServiceLogs: EngineCommand {
         } catch {
             throw CommandFailure("the connection to the daemon was lost: \(error)")
         }
+        if hasFailed { throw LogResponse.incomplete }
     }
 
     /// The path of the log, and whether it is that of a terminal.

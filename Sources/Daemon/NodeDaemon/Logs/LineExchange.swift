@@ -1,4 +1,5 @@
 import EngineAPI
+import Primitives
 import Synchronization
 
 /// Passes log lines from the per-node readers to the single writer, with backpressure.
@@ -8,6 +9,7 @@ final class LineExchange: Sendable {
         /// Something has changed since the writer last checked.
         var hasNews = false
         var isFinished = false
+        var failure: Failure?
         var writer: CheckedContinuation<Void, Never>?
         var readers: [Int: CheckedContinuation<Void, Never>] = [:]
     }
@@ -39,12 +41,18 @@ final class LineExchange: Sendable {
 
     private func change(_ body: @Sendable (inout LineMerge) -> Void) {
         let writer = state.withLock { state in
-            body(&state.merge)
+            if !state.isFinished { body(&state.merge) }
             state.hasNews = true
             defer { state.writer = nil }
             return state.writer
         }
         writer?.resume()
+    }
+
+    /// Ends the exchange with an error, which the writer gets in place of the remaining lines.
+    func fail(_ failure: Failure) {
+        state.withLock { $0.failure = $0.failure ?? failure }
+        finish()
     }
 
     /// Ends the exchange: no more lines will come, or none are wanted.
@@ -61,9 +69,10 @@ final class LineExchange: Sendable {
     // MARK: The writer
 
     /// - Returns: the next lines, or nil at the end and after cancellation.
-    func next() async -> [LogLine]? {
+    func next() async throws -> [LogLine]? {
         while true {
-            let (lines, isFinished, readers) = state.withLock { state in
+            let (lines, isFinished, readers) = try state.withLock { state in
+                if let failure = state.failure { throw failure }
                 state.hasNews = false
                 let lines = state.merge.take()
                 let free = state.readers.keys.filter { !state.merge.isFull($0) }

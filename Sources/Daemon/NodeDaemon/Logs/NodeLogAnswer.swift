@@ -23,6 +23,9 @@ struct NodeLogAnswer {
         search = grep.map { Search($0, last: last) }
     }
 
+    /// The memory of the matches that wait for the end of the past lines.
+    var keptBytes: Int { search?.keptBytes ?? 0 }
+
     mutating func add(_ frames: LogFrames) throws -> [LogLine] {
         let lines = frames.frames.filter { tasks.contains($0.task) }.map { frame in
             LogLine(

@@ -15,6 +15,13 @@ struct TaskLogReader: Sendable {
     let manager: Manager
     let connections: NodeConnections
     let options: LogOptions
+    private let kept = KeptMatches()
+
+    init(manager: Manager, connections: NodeConnections, options: LogOptions) {
+        self.manager = manager
+        self.connections = connections
+        self.options = options
+    }
 
     /// An event in the loop that follows the logs.
     private enum Event: Sendable {
@@ -30,7 +37,7 @@ struct TaskLogReader: Sendable {
     func lines(of tasks: [TaskID], following scope: LogScope?) -> AsyncThrowingStream<LogLine, any Error> {
         let lines = MergedLineReader(tail: options.newest) { exchange in await feed(exchange, tasks, following: scope)
         }
-        return AsyncThrowingStream(unfolding: { await lines.next() })
+        return AsyncThrowingStream(unfolding: { try await lines.next() })
     }
 
     private func feed(_ exchange: LineExchange, _ tasks: [TaskID], following scope: LogScope?) async {
@@ -82,7 +89,11 @@ struct TaskLogReader: Sendable {
     private func read(
         _ id: NodeID, _ tasks: [TaskID], _ marks: ReadMarks, into exchange: LineExchange, as source: Int
     ) async -> Event {
-        defer { exchange.close(source) }
+        defer {
+            exchange.close(source)
+            // Otherwise the matches stay in the merge until all nodes have answered.
+            if options.follow { kept.release(source) }
+        }
         do {
             let node = manager.tables.nodes[id]
             guard let node, node.status.state == .ready, let address = node.agentAddress else {
@@ -92,13 +103,14 @@ struct TaskLogReader: Sendable {
             let version = node.description.flatMap { EngineVersion($0.engineVersion) }
             let isLive = options.follow && (version.map { $0 < EngineVersion(0, 2, 0) } ?? true)
             if isLive { exchange.endPast(of: source) }
-            let client = try connections.client(to: address, of: id)
+            let client = try connections.logClient(to: address, of: id)
             let request = LogsRequest(tasks, options, resumingAt: marks.oldest(of: tasks))
             let last = isLive ? nil : request.lastMatches.map { Int(clamping: $0) }
             try await client.ask(NodeCalls.logs, request) { answers in
                 var answer = NodeLogAnswer(of: id, tasks: tasks, grep: options.grep, last: last)
                 for try await frames in answers {
                     let lines = try answer.add(frames).filter(marks.isNew)
+                    try kept.note(answer.keptBytes, of: source)
                     if !lines.isEmpty { await exchange.add(lines, from: source) }
                     if frames.isPastOver { exchange.endPast(of: source) }
                 }
@@ -107,6 +119,7 @@ struct TaskLogReader: Sendable {
             }
             return .end(id, tasks)
         } catch {
+            if options.grep != nil, let failure = KeptMatches.excess(in: error) { exchange.fail(failure) }
             return .failure(id, tasks, error)
         }
     }
@@ -147,10 +160,10 @@ private final class MergedLineReader: Sendable {
         exchange.finish()
     }
 
-    func next() async -> LogLine? {
+    func next() async throws -> LogLine? {
         while true {
             if let line = rest.withLock({ $0.popFirst() }) { return line }
-            guard let lines = await exchange.next() else { return nil }
+            guard let lines = try await exchange.next() else { return nil }
             rest.withLock { $0 = lines[...] }
         }
     }

@@ -32,6 +32,9 @@ public struct TaskLog: AsyncSequence, Sendable {
             search = query.grep.map { Search($0, last: query.tail) }
         }
 
+        /// The memory of the matches that were found and not returned yet.
+        var keptBytes: Int { matches.reduce(0) { $0 + LogSearchMemory.bytes(of: $1.text) } }
+
         /// Opens the log now, so that it can be read completely even if the container is removed meanwhile.
         public mutating func open() async throws { try await lines.open() }
 

@@ -32,6 +32,8 @@ public struct LogSearch<Log: Hashable & Sendable, Label: Sendable>: Sendable {
     private var unfinished: [Stream: Match] = [:]
     private var kept: [Log: Kept] = [:]
     private var position = 0
+    /// The memory of the matches that wait for ``endPast()``.
+    public private(set) var keptBytes = 0
 
     /// - Parameter last: of the matches before ``endPast()``, return only the last so many of each log; nil for all.
     public init(_ pattern: LogPattern, last: Int?) {
@@ -40,7 +42,7 @@ public struct LogSearch<Log: Hashable & Sendable, Label: Sendable>: Sendable {
     }
 
     /// - Returns: the line that this piece completes, if it matches and need not wait for ``endPast()``.
-    /// - Throws: ``Failure`` if the last matches of the log take too much memory.
+    /// - Throws: ``Failure`` if the last matches of the log, or of all logs, take too much memory.
     public mutating func add(_ piece: [UInt8], _ label: Label, of log: Log, isError: Bool) throws(Failure) -> Match? {
         let stream = Stream(log: log, isError: isError)
         position += 1
@@ -60,7 +62,7 @@ public struct LogSearch<Log: Hashable & Sendable, Label: Sendable>: Sendable {
     ///
     /// - Returns: the last matches of each log, in the order in which they were added.
     public mutating func endPast() -> [Match] {
-        defer { (kept, last) = ([:], nil) }
+        defer { (kept, keptBytes, last) = ([:], 0, nil) }
         return kept.values.flatMap(\.matches).sorted { $0.position < $1.position }
     }
 
@@ -84,14 +86,34 @@ public struct LogSearch<Log: Hashable & Sendable, Label: Sendable>: Sendable {
         var own = kept.removeValue(forKey: log) ?? Kept()
         own.matches.append(match)
         own.bytes += match.text.count
-        if own.matches.count > last { own.bytes -= own.matches.removeFirst().text.count }
+        keptBytes += LogSearchMemory.bytes(of: match.text)
+        if own.matches.count > last {
+            let oldest = own.matches.removeFirst().text
+            own.bytes -= oldest.count
+            keptBytes -= LogSearchMemory.bytes(of: oldest)
+        }
         guard own.bytes <= SchemaLimits.keptMatchBytes else {
             throw Failure(
                 .resourceExhausted,
                 "the last \(last) matches of a log take more than \(SchemaLimits.keptMatchBytes >> 20) MiB: "
                     + "ask for fewer, or for all")
         }
+        try LogSearchMemory.check(keptBytes)
         kept[log] = own
         return nil
+    }
+}
+
+/// The limit for the matches that one search keeps of all its logs together.
+public enum LogSearchMemory {
+    /// The memory that a kept match takes.
+    public static func bytes(of text: [UInt8]) -> Int { text.count + SchemaLimits.matchOverheadBytes }
+
+    public static func check(_ keptBytes: Int) throws(Failure) {
+        guard keptBytes > SchemaLimits.allKeptMatchBytes else { return }
+        throw Failure(
+            .resourceExhausted,
+            "the last matches of all logs together take more than \(SchemaLimits.allKeptMatchBytes >> 20) MiB: "
+                + "ask for fewer, or for all")
     }
 }

@@ -62,6 +62,7 @@ struct LogsCommand: EngineCommand {
             }
             var output = ProgramOutput(hasFrames: !request.isTerminal)
             for try await piece in body { try await output.write(piece) }
+            if output.hasDaemonError { throw LogResponse.incomplete }
         } catch let failure as CommandFailure {
             throw failure
         } catch {

@@ -7,12 +7,17 @@ struct ProgramOutput {
     private var frames = OutputFrames()
     private let output = OutputWriter(STDOUT_FILENO)
     private let error = OutputWriter(STDERR_FILENO)
+    /// Whether the daemon has reported an error of its own in the stream.
+    private(set) var hasDaemonError = false
 
     /// - Parameter hasFrames: false if the program has a terminal.
     init(hasFrames: Bool) { self.hasFrames = hasFrames }
 
     mutating func write(_ bytes: ByteBuffer) async throws {
         guard hasFrames else { return try await output.write(bytes) }
-        for piece in frames.add(bytes) { try await (piece.stream == 1 ? output : error).write(piece.bytes) }
+        for piece in frames.add(bytes) {
+            if piece.stream == 3 { hasDaemonError = true }
+            try await (piece.stream == 1 ? output : error).write(piece.bytes)
+        }
     }
 }
