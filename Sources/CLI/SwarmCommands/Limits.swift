@@ -39,6 +39,8 @@ enum CommandLimits {
     static let namedTasks = 3
     /// Lines of standard input in which `join -` looks for the token.
     static let joinTokenLines = 64
+    /// Size of each of those lines.
+    static let joinLineBytes = 4 << 10
     /// Services with the same warning that a deployment names.
     static let namedServices = 3
     /// Minimum width of a truncated column.
@@ -140,6 +142,12 @@ enum CommandLimits {
     static let dashboardCertificateBytes = 1 << 20
     /// The size of a file that is named on the command line.
     static let inputFileBytes = 256 << 20
+    /// Size of a file with certificates or a key.
+    static let keyFileBytes = 4 << 20
+    /// Size of the `config.json` of Docker's client.
+    static let dockerConfigBytes = 16 << 20
+    /// Size of one request that asks what the managers would refuse: the daemon's limit for a JSON body.
+    static let trialBytes = 4 << 20
     /// How long a deployment waits for the front door and its certificates, and after which time it says so.
     static let doorWaitSeconds = 30
     static let doorSilenceSeconds = 2

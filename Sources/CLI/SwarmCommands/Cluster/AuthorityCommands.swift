@@ -93,7 +93,7 @@ struct AuthorityRotation {
 
     private static func read(_ path: String) throws -> String {
         do {
-            return String(decoding: try InputFile.bytes(path), as: UTF8.self)
+            return String(decoding: try InputFile.bytes(path, limit: CommandLimits.keyFileBytes), as: UTF8.self)
         } catch { throw CommandFailure("cannot read \(path): \(error)") }
     }
 

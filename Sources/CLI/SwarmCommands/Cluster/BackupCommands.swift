@@ -146,10 +146,12 @@ enum BackupKey {
     static func read(_ path: String) throws -> String? {
         guard FileManager.default.fileExists(atPath: path) else { return nil }
         do {
-            let text = try String(contentsOfFile: path, encoding: .utf8).trimmingCharacters(in: .whitespacesAndNewlines)
+            let bytes = try InputFile.bytes(path, limit: CommandLimits.keyFileBytes)
+            guard let content = String(validating: bytes, as: UTF8.self) else { throw CommandFailure("it is not text") }
+            let text = content.trimmingCharacters(in: .whitespacesAndNewlines)
             // The file can be empty if the user created it in advance, or the disk was full.
             return text.isEmpty ? nil : text
-        } catch { throw CommandFailure("cannot read the key in \(path): \(error.localizedDescription)") }
+        } catch { throw CommandFailure("cannot read the key in \(path): \(error)") }
     }
 
     /// Writes the key readable only by its owner. Never overwrites another key.

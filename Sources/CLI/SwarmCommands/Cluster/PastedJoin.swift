@@ -34,10 +34,10 @@ struct PastedJoin: Hashable {
     /// Reads lines until the token is complete, because the writer may keep the input open.
     ///
     /// - Parameter nextLine: returns nil at the end of the input.
-    static func read(isTerminal: Bool, nextLine: () -> String?) throws -> PastedJoin {
+    static func read(isTerminal: Bool, nextLine: () throws -> String?) throws -> PastedJoin {
         var text = ""
         for _ in 0..<CommandLimits.joinTokenLines {
-            guard let line = nextLine() else { break }
+            guard let line = try nextLine() else { break }
             text += line + "\n"
             let join = try PastedJoin(text)
             // A user at a terminal gets an answer to each line.

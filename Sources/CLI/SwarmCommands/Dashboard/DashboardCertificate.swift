@@ -60,7 +60,7 @@ final class DashboardCertificate: Sendable {
     private static func read(_ paths: String...) throws -> [[UInt8]] {
         try paths.map { path in
             do {
-                return try File.read(path, maximumBytes: CommandLimits.dashboardCertificateBytes)
+                return try InputFile.bytes(path, limit: CommandLimits.dashboardCertificateBytes)
             } catch { throw CommandFailure("cannot read \(path): \(error)") }
         }
     }

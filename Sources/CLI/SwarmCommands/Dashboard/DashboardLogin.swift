@@ -1,3 +1,4 @@
+import Compose
 import Foundation
 import LinuxSystem
 
@@ -30,7 +31,9 @@ struct DashboardPassword: Hashable {
             text = String(
                 decoding: try file.readAll(maximumBytes: CommandLimits.dashboardRequestBytes), as: UTF8.self)
         } catch let error as Errno {
-            throw CommandFailure("cannot read the password in \(path): \(error)")
+            let excess = UnreadableFile.isLarger(thanBytes: CommandLimits.dashboardRequestBytes)
+            let reason = error == .fileTooLarge ? "\(excess)" : "\(error)"
+            throw CommandFailure("cannot read the password in \(path): \(reason)")
         }
         do {
             try self.init(text)

@@ -35,22 +35,24 @@ struct ClientCertificates: Hashable, Sendable {
     func tls() throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.trustRoots = .file(
-            try read(authority, "certificates") { path in
-                try TrustedAuthorities.file(NIOSSLCertificate.fromPEMFile(path)) {
+            try read(authority, "certificates") { bytes in
+                try TrustedAuthorities.file(NIOSSLCertificate.fromPEMBytes(bytes)) {
                     (try $0.toDERBytes(), $0.notValidAfter)
                 }
             })
         configuration.certificateChain = try read(certificate, "certificates") {
-            try NIOSSLCertificate.fromPEMFile($0).map { .certificate($0) }
+            try NIOSSLCertificate.fromPEMBytes($0).map { .certificate($0) }
         }
         configuration.privateKey = .privateKey(
-            try read(key, "a key") { try NIOSSLPrivateKey(file: $0, format: .pem) })
+            try read(key, "a key") { try NIOSSLPrivateKey(bytes: $0, format: .pem) })
         return configuration
     }
 
-    private func read<Value>(_ path: String, _ what: String, _ body: (String) throws -> Value) throws -> Value {
+    private func read<Value>(_ path: String, _ what: String, _ body: ([UInt8]) throws -> Value) throws -> Value {
         do {
-            return try body(path)
+            let bytes = try InputFile.bytes(path, limit: CommandLimits.keyFileBytes)
+            if bytes.isEmpty { throw CommandFailure("it is empty") }
+            return try body(bytes)
         } catch {
             throw CommandFailure("cannot read \(what) in PEM from \(path): \(error)")
         }

@@ -88,16 +88,15 @@ enum Console {
     }
 
     /// Reads a line of standard input, without its end; nil if the input has ended.
-    static func inputLine() throws -> String? {
+    static func inputLine(limit: Int = ModelLimits.secretBytes) throws -> String? {
         var bytes: [UInt8] = []
         while case let byte = getchar(), byte != 0x0a {
             if byte == EOF {
                 if bytes.isEmpty { return nil }
                 break
             }
-            guard bytes.count < ModelLimits.secretBytes else {
-                throw CommandFailure(
-                    "a line of standard input has more than the limit of \(ModelLimits.secretBytes) bytes")
+            guard bytes.count < limit else {
+                throw CommandFailure("a line of standard input has more than the limit of \(limit) bytes")
             }
             bytes.append(UInt8(truncatingIfNeeded: byte))
         }

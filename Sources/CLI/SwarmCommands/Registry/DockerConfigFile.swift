@@ -18,7 +18,8 @@ struct DockerConfigFile {
         }
         // The file may be a symbolic link, which must not be replaced.
         path = URL(fileURLWithPath: folder + "/config.json").resolvingSymlinksInPath().path
-        guard let data = FileManager.default.contents(atPath: path), !data.isEmpty else { return }
+        guard let data = try InputFile.bytesIfReadable(path, limit: CommandLimits.dockerConfigBytes), !data.isEmpty
+        else { return }
         guard case .object(let content) = try? DockerJSON.decode(JSONValue.self, from: data) else {
             throw CommandFailure("cannot read \(path): it is not Docker's configuration")
         }

@@ -60,7 +60,7 @@ struct KnownAccounts {
         }
         let folder = environment["DOCKER_CONFIG"] ?? environment["HOME"].map { $0 + "/.docker" } ?? ""
         let file = folder + "/config.json"
-        guard let data = FileManager.default.contents(atPath: file) else {
+        guard let data = try InputFile.bytesIfReadable(file, limit: CommandLimits.dockerConfigBytes) else {
             if given.isEmpty { return nil }
             return
         }

@@ -83,7 +83,7 @@ struct LoginCommand: EngineCommand {
     private func asked(_ prompt: String) throws -> String? {
         guard LocalTerminal.isInput, !passwordStdin else { return nil }
         Console.status(prompt, toError: true)
-        return readLine()?.trimmingCharacters(in: .whitespaces)
+        return try Console.inputLine()?.trimmingCharacters(in: .whitespaces)
     }
 }
 
