@@ -23,4 +23,7 @@ extension EngineClient {
 extension CommandFailure {
     /// Whether the object changed between the read and the update.
     var isStale: Bool { httpStatus == 409 && message.contains("update out of sequence") }
+
+    /// Whether the daemon lacks the route, as opposed to an object that the request names.
+    var isUnknownRoute: Bool { httpStatus == 404 && message.hasPrefix("page not found") }
 }

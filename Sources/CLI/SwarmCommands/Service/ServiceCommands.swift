@@ -209,7 +209,7 @@ struct ServiceScale: EngineCommand {
             changes.append((name, service, count))
         }
         let specs = try changes.map { try $0.service.Spec.scaled(to: $0.count, named: $0.name) }
-        if specs.count > 1, let refused = await engine.refusals(of: specs).first {
+        if specs.count > 1, let refused = try await engine.refusals(of: specs, before: "nothing was scaled").first {
             throw CommandFailure("nothing was scaled: \(refused.name): \(refused.reason)")
         }
         var requested: [String: RequestedSpec] = [:]
@@ -292,15 +292,28 @@ extension EngineClient {
 
     /// The services that the managers would refuse, if they were deployed in this order after removing others.
     ///
-    /// - Returns: empty if the daemon cannot tell. It checks each service again when that is written.
+    /// - Parameter outcome: the start of the error, such as `nothing was deployed`.
+    /// - Returns: empty if the daemon is too old to tell. It checks each service again when that is written.
     func refusals(
-        of specs: [Docker.ServiceSpec], removing removed: [Docker.Service] = []
-    ) async -> [(name: String, reason: String)] {
+        of specs: [Docker.ServiceSpec], removing removed: [Docker.Service] = [], before outcome: String
+    ) async throws -> [(name: String, reason: String)] {
         if specs.isEmpty { return [] }
         let request = Docker.PlacementTrial(Services: specs, Removed: removed.map(\.ID))
-        let outcomes = try? await post(
-            ["services", "placement"], [("refusals", "1")], request, as: [Docker.TrialOutcome].self)
-        return (outcomes ?? []).compactMap { outcome in outcome.Refusal.map { (outcome.Name, $0) } }
+        if specs.count > 1, try DockerJSON.encode(request).count > CommandLimits.trialBytes {
+            let half = specs.count / 2
+            let first = try await refusals(of: Array(specs[..<half]), removing: removed, before: outcome)
+            return first + (try await refusals(of: Array(specs[half...]), removing: removed, before: outcome))
+        }
+        do {
+            return try await post(
+                ["services", "placement"], [("refusals", "1")], request, as: [Docker.TrialOutcome].self
+            )
+            .compactMap { trial in trial.Refusal.map { (trial.Name, $0) } }
+        } catch var failure as CommandFailure {
+            if failure.isUnknownRoute { return [] }
+            failure.message = "\(outcome): \(failure.message)"
+            throw failure
+        }
     }
 
     /// - Parameter revision: nil for the spec before the last update.

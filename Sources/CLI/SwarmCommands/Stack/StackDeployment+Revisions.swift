@@ -137,7 +137,7 @@ extension EngineClient {
     func newer<Value>(_ request: () async throws -> Value) async throws -> Value {
         do {
             return try await request()
-        } catch var failure as CommandFailure where failure.httpStatus == 404 && failure.message == "page not found" {
+        } catch var failure as CommandFailure where failure.isUnknownRoute {
             failure.message = "the daemon at \(address) is too old for this command: upgrade it"
             throw failure
         }

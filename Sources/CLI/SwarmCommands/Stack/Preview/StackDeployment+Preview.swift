@@ -59,7 +59,8 @@ extension StackDeployment {
         // A static address is no obstacle where the deployment would go on without it.
         let services = plan.inOrderOfDependencies.map { objects.withoutAddresses($0) ?? $0 }
         let specs = try future.previewServices(services).specs.map(Docker.ServiceSpec.init)
-        let refusals = await engine.refusals(of: specs, removing: removed).map { name, reason in
+        let refused = try await engine.refusals(of: specs, removing: removed, before: "nothing was deployed")
+        let refusals = refused.map { name, reason in
             let modes = [objects.services.first { $0.Spec.Name == name }?.Spec, specs.first { $0.Name == name }]
             let changesMode = Set(modes.compactMap { $0?.Mode?.chosen }).count > 1
             return (reason.contains(name) ? reason : "service \(name): \(reason)")
