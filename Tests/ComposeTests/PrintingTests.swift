@@ -11,6 +11,26 @@ import Testing
         return (merged.text.split(separator: "\n").map(String.init), merged.warnings.map(\.description))
     }
 
+    @Test func variablesCanBeKeptThroughAMerge() throws {
+        let first = """
+            services:
+              web:
+                image: web:${TAG:?is needed}
+                command: echo $$HOME $A
+                env_file: ${FOLDER}/a.env
+                volumes: ["${DATA:-/srv}:/data", "${LOGS:-/srv}:/logs"]
+              tool: {image: tool, profiles: ["${PROFILE:-debug}"]}
+            """
+        let second = "services: {web: {volumes: ['${OTHER:-/mnt}:/data'], deploy: {replicas: '${COUNT}'}}}"
+        let merged = try loader(environment: ["A": "a"]).mergeKeepingVariables(composeFiles([first, second]))
+        let kept = [
+            "web:${TAG:?is needed}", "echo $$HOME $A", "${FOLDER}/a.env", "${OTHER:-/mnt}:/data", "${LOGS:-/srv}:/logs",
+            "${COUNT}",
+        ]
+        for value in kept { #expect(merged.text.contains("\"\(value)\"\n"), "\(merged.text)") }
+        #expect(!merged.text.contains("DATA") && !merged.text.contains("tool") && merged.warnings.isEmpty)
+    }
+
     /// Docker rejects a number where it expects a string, and the reverse.
     @Test func valuesAreQuotedAsDockerTakesThem() throws {
         let text = """

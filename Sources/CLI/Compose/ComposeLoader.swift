@@ -39,6 +39,7 @@ public struct ComposeLoader: Sendable {
     public var readFile: @Sendable (String) throws -> [UInt8]
     /// Warnings about the `.env` files.
     private var diagnostics = Diagnostics()
+    private(set) var keepsVariables = false
 
     public init(
         stack: String?, environment: [String: String], folder: String,
@@ -91,6 +92,17 @@ public struct ComposeLoader: Sendable {
         }
         try ComposeSpelling.complete(&root, from: loader.environment)
         return MergedFiles(text: root.yaml, warnings: plan.warnings + faults)
+    }
+
+    /// Merges the files and leaves their variables as they are written. The settings are not checked, because their
+    /// values are unknown.
+    public func mergeKeepingVariables(_ files: [ComposeFile]) throws(ComposeError) -> MergedFiles {
+        var loader = withProjectName(in: files)
+        loader.keepsVariables = true
+        let project = try loader.project(files)
+        var root = project.root.element
+        if root.isNull { root.content = .map([]) }
+        return MergedFiles(text: KeptVariables.restored(root.yaml), warnings: project.diagnostics.warnings)
     }
 
     /// Returns a loader with COMPOSE_PROJECT_NAME set to the stack name, as the specification requires.

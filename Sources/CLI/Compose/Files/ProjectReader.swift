@@ -72,6 +72,7 @@ struct ProjectReader {
     mutating func parse(_ file: ComposeFile, from folder: String, _ scope: Scope) throws(ComposeError) -> Element {
         if scope.number > 0 { environments[file.name] = scope.environment }
         var reader = YAMLReader(file: file.name, variables: scope.environment, budget: diagnostics.budget)
+        reader.keepsVariables = loader.keepsVariables
         var root = try reader.read(file.bytes)
         diagnostics.budget = reader.budget
         try RelativePaths.resolve(in: &root, from: folder, project: loader.folder)

@@ -45,6 +45,9 @@ enum RelativePaths {
             && !context.hasPrefix("service:") && !context.isEmpty
     }
 
+    /// A variable at the start of a path may stand for an absolute one.
+    private static func isRelative(_ path: String) -> Bool { !["/", "~", KeptVariables.start].contains(path.first) }
+
     private static func resolve(context: inout Element, from folder: String) {
         if let text = context.text, isFolder(text) { resolve(&context, from: folder) }
     }
@@ -54,7 +57,7 @@ enum RelativePaths {
         guard case .scalar(var scalar) = item.content, let sign = scalar.text.firstIndex(of: "=") else { return }
         let start = scalar.text.index(after: sign)
         let context = String(scalar.text[start...])
-        guard isFolder(context), !["/", "~"].contains(context.first) else { return }
+        guard isFolder(context), isRelative(context) else { return }
         scalar.text = scalar.text[..<start] + ProjectFolder.absolute(context, in: folder)
         item.content = .scalar(scalar)
     }
@@ -76,7 +79,7 @@ enum RelativePaths {
 
     /// Skips `~`, which does not depend on the file's location, and empty values, which the reader reports as errors.
     private static func resolve(_ value: inout Element, from folder: String) {
-        guard case .scalar(var scalar) = value.content, !scalar.text.isEmpty, !["/", "~"].contains(scalar.text.first)
+        guard case .scalar(var scalar) = value.content, !scalar.text.isEmpty, isRelative(scalar.text)
         else { return }
         scalar.text = ProjectFolder.absolute(scalar.text, in: folder)
         value.content = .scalar(scalar)
@@ -88,7 +91,7 @@ enum RelativePaths {
         let name = scalar.text.prefix(8)
         let path = String(scalar.text.dropFirst(8))
         guard ["seccomp:", "seccomp="].contains(name), !["", "unconfined", "builtin"].contains(path),
-            !["/", "~"].contains(path.first)
+            isRelative(path)
         else { return }
         scalar.text = name + ProjectFolder.absolute(path, in: folder)
         option.content = .scalar(scalar)

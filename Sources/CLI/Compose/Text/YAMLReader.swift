@@ -5,6 +5,8 @@ struct YAMLReader {
     let file: String
     let variables: [String: String]
     var budget = ComposeBudget()
+    /// Whether to mask variables as ``KeptVariables`` instead of replacing them.
+    var keepsVariables = false
 
     /// Parses the file. Multiple documents are merged in order, as Compose does.
     ///
@@ -148,6 +150,11 @@ extension YAMLReader {
         let isPlain = scalar.style == .plain && !isText
         if isPlain, ["", "~", "null", "Null", "NULL"].contains(scalar.string) { return .null }
         guard replaces else { return .scalar(Element.Scalar(text: scalar.string, isPlain: isPlain)) }
+        if keepsVariables, !KeptVariables.isNeededForMerging(path) {
+            try budget.spend(scanning: scalar.string, at: place)
+            try budget.spend(bytes: scalar.string.utf8.count + (variables[scalar.string]?.utf8.count ?? 0), at: place)
+            return .scalar(Element.Scalar(text: try KeptVariables.masked(scalar.string, at: place), isPlain: isPlain))
+        }
         if scalar.string.utf8.contains(UInt8(ascii: "$")) { try budget.spend(scanning: scalar.string, at: place) }
         let outcome = try budget.interpolate(scalar.string, variables, subject: path, at: place)
         // A name without a value may take that of a variable.

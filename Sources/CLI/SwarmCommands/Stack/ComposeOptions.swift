@@ -35,8 +35,10 @@ struct ComposeOptions: ParsableArguments {
     }
 
     /// - Throws: ``CommandFailure`` with file, line and column.
-    func merged() throws -> MergedFiles {
-        try reporting { loader, files throws(ComposeError) in try loader.merge(files) }
+    func merged(keepsVariables: Bool = false) throws -> MergedFiles {
+        try reporting { loader, files throws(ComposeError) in
+            keepsVariables ? try loader.mergeKeepingVariables(files) : try loader.merge(files)
+        }
     }
 
     /// Prints the warnings about the files.

@@ -106,9 +106,11 @@ struct StackConfig: ParsableCommand {
     /// Accepted so that scripts can pass the same options to every command.
     @OptionGroup(visibility: .hidden) var connection: ConnectionOptions
     @OptionGroup var files: ComposeOptions
+    @Flag(help: "Only merge the files: keep their variables, and do not check their settings")
+    var skipInterpolation = false
 
     func run() throws {
-        let merged = try files.merged()
+        let merged = try files.merged(keepsVariables: skipInterpolation)
         try files.report(merged.warnings, strictly: "nothing was printed")
         Console.write(bytes: merged.text.utf8)
     }
