@@ -141,7 +141,8 @@ extension EngineAPI {
                 try await Task.sleep(for: EngineLimits.infoWait)
                 throw Failure(
                     .unavailable,
-                    "the managers do not answer yet: `swarmctl node ls` shows why, or waits for them")
+                    "the managers do not answer yet: they are electing a leader, or this node does not reach a majority "
+                        + "of them. If that lasts, start the missing managers or restore the network to them")
             }
             defer { group.cancelAll() }
             guard let tables = try await group.next() else { throw CancellationError() }
