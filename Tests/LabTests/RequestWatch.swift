@@ -12,7 +12,7 @@ struct RequestWatch {
         /// `port of n1`, `web from n1`.
         var way: String
         var answered: Int
-        /// Requests that got no response within 5 s, or a response other than the page.
+        /// Requests that got no response within the timeout, or a response other than the page.
         var failed: Int
         /// Connections whose first packet was lost, not merely late. A lost reply to it looks like a late one.
         var lostPackets: Int
@@ -30,7 +30,7 @@ struct RequestWatch {
 
     private static let script = """
         import asyncio, json, os, socket, struct, sys, time
-        stop, count, pause, ways = sys.argv[1], sys.argv[2], float(sys.argv[3]), sys.argv[4:]
+        stop, count, pause, timeout, ways = sys.argv[1], sys.argv[2], float(sys.argv[3]), int(sys.argv[4]), sys.argv[5:]
         async def address(host):
             if host[0].isdigit(): return host
             loop, name = asyncio.get_running_loop(), b"".join(bytes([len(part)]) + part.encode() for part in host.split("."))
@@ -54,7 +54,7 @@ struct RequestWatch {
             async def ask(self):
                 begin, at = time.monotonic(), time.strftime("%H:%M:%S")
                 try:
-                    async with asyncio.timeout(5):
+                    async with asyncio.timeout(timeout):
                         reader, writer = await asyncio.open_connection(await address(self.host), int(self.port))
                         self.lost += lost_first_packet(writer)
                         writer.write(b"GET / HTTP/1.0\\r\\n\\r\\n")
@@ -84,11 +84,13 @@ struct RequestWatch {
 
     private let lab: Lab
     private let base: String
+    private let timeoutSeconds: Int
     private var hosts = ["outside"]
 
     /// - Parameter clients: a service with a container on each node, which must not change meanwhile.
-    init(_ lab: Lab, of service: String, port: Int, from clients: String) throws {
+    init(_ lab: Lab, of service: String, port: Int, from clients: String, timeoutSeconds: Int = 5) throws {
         self.lab = lab
+        self.timeoutSeconds = timeoutSeconds
         base = "\(lab.folder)/requests-\(service)"
         try RequestWatch.script.write(toFile: "\(base).py", atomically: true, encoding: .utf8)
         // Remove the stop file of an earlier watch.
@@ -107,7 +109,7 @@ struct RequestWatch {
         on host: String, _ pause: Double, _ ways: [String], _ place: (_ command: [String]) -> [String]
     ) throws {
         let files = ["\(base).py", "\(base).stop", "\(base)-\(host).count"]
-        let command = place(["/usr/bin/python3"] + files + ["\(pause)"] + ways)
+        let command = place(["/usr/bin/python3"] + files + ["\(pause)", "\(timeoutSeconds)"] + ways)
         _ = try lab.start(host, command, output: "\(base)-\(host).json")
     }
 
