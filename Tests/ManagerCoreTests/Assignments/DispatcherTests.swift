@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 import Testing
 
@@ -351,7 +352,7 @@ import Testing
             Issue.record("the node was not declared down")
             return
         }
-        #expect(status.state == .down)
+        #expect(status.state == .down && status.isUnheard)
     }
 
     /// The managers have moved to another address, and an operator has to tell the worker.

@@ -47,11 +47,11 @@ extension EngineAPI {
                 if try await !images.waitForCopy(of: manifest.digest) {
                     fault = Failure(
                         .unavailable,
-                        "\(name.text) is on this manager only: no other manager has a copy yet; see the log of their swarmd"
+                        "\(name.text)\(CauseText.onOneManager)no other manager has a copy yet; see the log of their swarmd"
                     )
                 }
             } catch let failure as Failure where failure.code == .resourceExhausted {
-                fault = Failure(failure.code, "\(name.text) is on this manager only: \(failure.message)")
+                fault = Failure(failure.code, "\(name.text)\(CauseText.onOneManager)\(failure.message)")
             }
             progress(APIImageProgress(status: "\(name.tag): digest: \(manifest.digest) size: \(manifest.sizeBytes)"))
         }

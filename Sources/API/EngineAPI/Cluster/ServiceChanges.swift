@@ -167,11 +167,11 @@ enum ServiceChanges {
             // No warning for stable names: swarmctl enables them without the user asking.
             if !isVIP { return [] }
             return [
-                "for now, the service has no virtual IP, and its name resolves to its tasks' addresses: \(refusal.message)"
+                "\(CauseText.noVirtualIP), and its name resolves to its tasks' addresses: \(refusal.message)"
             ]
         }
         return AllocationLoop.networksWithoutRoom(for: service, in: tables).map { network in
-            "for now, the service has no virtual IP in network \(network.spec.name), and its name resolves to its tasks' "
+            "\(CauseText.noVirtualIP) in network \(network.spec.name), and its name resolves to its tasks' "
                 + "addresses: the free addresses of the subnet are reserved for tasks; use a network with a larger subnet"
         }
     }

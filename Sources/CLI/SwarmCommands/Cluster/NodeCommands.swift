@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterModel
 import DockerSchema
 
 struct NodeCommand: AsyncParsableCommand {
@@ -88,8 +89,10 @@ extension NodeList {
 
     private static func statusText(_ node: Docker.Node, _ desired: Docker.TLSInfo?) -> String {
         let state = node.Status.State.capitalizedFirst
-        if node.Status.Message?.contains("certificate expired") == true { return "\(state) (certificate expired)" }
-        if node.Status.Message?.contains("this node's identity") == true { return "\(state) (a copy was refused)" }
+        if node.Status.Message?.contains(CauseText.certificateExpired) == true {
+            return "\(state) (certificate expired)"
+        }
+        if node.Status.Message?.contains(CauseText.sharedIdentity) == true { return "\(state) (a copy was refused)" }
         return tlsStatus(node, desired) == "Needs Rotation" ? "\(state) (old certificate)" : state
     }
 }

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The managers' warnings about the services of one deployment. Pure.
 ///
 /// A full subnet or an old node denies virtual IPs to many services at once, so those warnings are held back and
@@ -10,7 +12,7 @@ struct ServiceWarnings {
     mutating func add(_ warnings: [String], of service: String) -> [String] {
         var others: [String] = []
         for warning in warnings {
-            if warning.hasPrefix("for now, the service has no virtual IP") {
+            if warning.hasPrefix(CauseText.noVirtualIP) {
                 services[warning, default: []].append(service)
             } else {
                 others.append(warning)

@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import ByteStreams
+import ClusterModel
 import DockerSchema
 import Foundation
 import NIOCore
@@ -77,5 +78,5 @@ enum LastWords {
 
 extension Docker.UpdateStatus {
     /// Whether the leader has taken a canary back. The message then gives the reason.
-    var isCanaryTakenBack: Bool { Message?.contains("canary taken back") == true }
+    var isCanaryTakenBack: Bool { Message?.contains(CauseText.canaryTakenBack) == true }
 }

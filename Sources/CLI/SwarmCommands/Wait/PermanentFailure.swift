@@ -31,9 +31,10 @@ enum PermanentFailure {
     private static func isFaultOfSpec(_ task: Docker.Task) -> Bool {
         guard ["rejected", "failed"].contains(task.Status.State), let error = task.Status.Err else { return false }
         if task.Status.Message == "starting" {
-            return !error.hasPrefix("post_start: ") && error.contains("executable file not found in $PATH")
+            return !error.hasPrefix(CauseText.postStart) && error.contains(CauseText.programNotFound)
         }
-        return error.hasPrefix("no command: ") || error.hasPrefix("the image ") && error.contains(" exposes ")
+        return error.hasPrefix(CauseText.noCommand)
+            || error.hasPrefix(CauseText.unclearPort.before) && error.contains(CauseText.unclearPort.after)
     }
 
     /// Whether a replica that is always restarted has exited with 0 right after each of its last starts.

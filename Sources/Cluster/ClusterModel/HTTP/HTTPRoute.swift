@@ -287,7 +287,8 @@ extension TaskSpec {
         let found = ports.isEmpty ? "no TCP port" : "the ports " + ports.map(\.description).joined(separator: ", ")
         throw Failure(
             .failedPrecondition,
-            "the image \(container.image) exposes \(found): name the one for HTTP, with `port` in x-http or --http-port"
+            CauseText.unclearPort.before + container.image + CauseText.unclearPort.after
+                + "\(found): name the one for HTTP, with `port` in x-http or --http-port"
         )
     }
 }

@@ -170,7 +170,7 @@ public struct Dispatcher: Sendable {
                 "another machine at \(node.status.address) shows the identity of node \(node.id) and is alive: this one is "
                 + "a copy; run `swarmctl leave --force` on it, then join it as a node of its own"
             var status = node.status
-            status.message = "a second machine with this node's identity, at \(address), is kept out"
+            status.message = "a second machine with \(CauseText.sharedIdentity), at \(address), is kept out"
             let write = Directive.write([.observeNode(node.id, status, nil)])
             return [.fence(id, reason: reason)] + (status == node.status ? [] : [write])
         }

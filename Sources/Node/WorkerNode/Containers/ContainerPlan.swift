@@ -61,7 +61,8 @@ public struct ContainerPlan: Sendable {
         let arguments = arguments
         guard !arguments.isEmpty else {
             throw Failure(
-                .invalidArgument, "no command: neither the service nor the image \(spec.image) says what to run")
+                .invalidArgument,
+                "\(CauseText.noCommand)neither the service nor the image \(spec.image) says what to run")
         }
         var result = ContainerConfiguration(id: containerID, layers: layers, arguments: arguments)
         result.rootIsReadOnly = spec.readOnly
