@@ -353,6 +353,19 @@ import Testing
         #expect(images(world, web) == ["v2"])
     }
 
+    @Test(arguments: [[], [80]] as [[UInt16]]) func aTaskWithRoutesHasTwoGracePeriodsToStop(ports: [UInt16]) throws {
+        var world = try World(nodes: 1)
+        let web = try world.service {
+            $0.task.httpPorts = ports
+            $0.task.container.stopGracePeriod = .seconds(300)
+        }
+        let node = world.nodeIDs[0]
+        let old = try world.task(of: web, on: node, .running) { $0.desiredState = .shutdown }
+        let wait = PlacementWait(of: try world.task(of: web, .pending), web, since: world.now, now: world.now)
+        let stop = Duration.seconds(ports.isEmpty ? 300 : 600)
+        #expect(wait.deadline(behind: [old], world.tables) == world.now + stop + OrchestrationLimits.placementTimeout)
+    }
+
     /// The first slot's new task takes the node whose port is free, so that the second one waits for the first one's old task.
     @Test func aSlowStopInAnotherSlotDoesNotFailTheUpdate() throws {
         var (world, web) = try updating(replicas: 2, nodes: 2) {

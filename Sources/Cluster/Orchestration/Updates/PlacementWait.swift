@@ -5,7 +5,7 @@ import Primitives
 /// How long an update waits for one of its tasks to be placed.
 ///
 /// The task may only be waiting for a host port, published port or memory that stopping tasks still hold. The timeout
-/// starts only after those have ended, within their stop grace period.
+/// starts only after those have ended, within the time that they may take to stop.
 struct PlacementWait {
     private let service: ServiceID
     private let ports: [PortConfig]
@@ -24,7 +24,7 @@ struct PlacementWait {
         var free = since
         for other in others where !other.isActive {
             if tables.isStopping(other) {
-                free = max(free, max(since, other.meta.updatedAt.past(at: now)) + other.spec.container.stopGracePeriod)
+                free = max(free, max(since, other.meta.updatedAt.past(at: now)) + other.spec.longestStop)
             } else if other.status.state.isTerminal, !other.hasFailed, other.status.state != .complete {
                 // Tasks that ended by themselves do not count, or a crash loop would extend the deadline forever.
                 free = max(free, other.status.timestamp.past(at: now))
@@ -46,4 +46,9 @@ struct PlacementWait {
             }
         }
     }
+}
+
+extension TaskSpec {
+    /// A task with routes waits for its requests for one grace period, and has another after its signal.
+    fileprivate var longestStop: Duration { container.stopGracePeriod * (httpPorts.isEmpty ? 1 : 2) }
 }
