@@ -15,6 +15,17 @@ import Testing
         #expect(!first.makesSameTask(as: spec(["A=1", "B=2"], mounts: ["/a", "/b"])))
     }
 
+    @Test func anyOtherDifferenceReplacesTasks() {
+        let first = spec(["A=1", "B=2"], mounts: ["/a"])
+        var forced = first
+        forced.forceUpdate += 1
+        let others = [
+            forced, spec(["A=1"], mounts: ["/a"]), spec(["B=3", "A=1"], mounts: ["/a"]),
+            spec(["A=1", "B=2"], mounts: ["/b"]),
+        ]
+        for other in others { #expect(!first.makesSameTask(as: other) && !other.makesSameTask(as: first)) }
+    }
+
     @Test func theOrderOfTwoValuesOfOneVariableCounts() {
         #expect(!spec(["A=1", "A=2"]).makesSameTask(as: spec(["A=2", "A=1"])))
     }

@@ -37,18 +37,22 @@ public struct TaskSpec: Hashable, Sendable {
     /// Whether tasks of the two specs are interchangeable. Ignores registry credentials, which do not affect what runs,
     /// volume labels, because a volume keeps the labels it was created with, and the order of variables and mounts,
     /// which Docker's CLI changes in its updates.
-    public func makesSameTask(as other: TaskSpec) -> Bool { self == other || running == other.running }
+    public func makesSameTask(as other: TaskSpec) -> Bool {
+        if self == other { return true }
+        var (own, others) = (running, other.running)
+        let variables = (
+            exchange(&own.container.environment, with: []), exchange(&others.container.environment, with: [])
+        )
+        let mounts = (exchange(&own.container.mounts, with: []), exchange(&others.container.mounts, with: []))
+        func name(_ variable: String) -> Substring.UTF8View { variable.utf8.prefix { $0 != UInt8(ascii: "=") } }
+        return own == others && mounts.0.isEqual(to: mounts.1) { $0.target < $1.target }
+            && variables.0.isEqual(to: variables.1) { name($0).lexicographicallyPrecedes(name($1)) }
+    }
 
     private var running: TaskSpec {
         var result = self
         result.container.registryAuth = nil
         for position in container.mounts.indices { result.container.mounts[position].removeVolumeLabels() }
-        // The sort is stable, so the last of two values of a variable still wins.
-        result.container.environment.sort {
-            $0.utf8.prefix { $0 != UInt8(ascii: "=") }.lexicographicallyPrecedes(
-                $1.utf8.prefix { $0 != UInt8(ascii: "=") })
-        }
-        result.container.mounts.sort { $0.target < $1.target }
         return result
     }
 
@@ -238,5 +242,15 @@ extension NetworkAttachmentSpec: StructMessage {
         try coder.list(2, "aliases", &aliases)
         try coder.field(3, "address", &address)
         coder.uses(.serviceAddress, if: address != nil)
+    }
+}
+
+extension Array where Element: Equatable {
+    /// Whether both are equal once sorted. The sort is stable, so the last of two values of a variable still wins. An
+    /// update compares every old task in each pass, so only lists that may be reordered are sorted.
+    fileprivate func isEqual(to other: Self, sortedBy precedes: (Element, Element) -> Bool) -> Bool {
+        guard count == other.count else { return false }
+        guard let index = indices.first(where: { self[$0] != other[$0] }) else { return true }
+        return other.contains(self[index]) && sorted(by: precedes) == other.sorted(by: precedes)
     }
 }
