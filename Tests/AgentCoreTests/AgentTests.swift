@@ -147,6 +147,16 @@ import Testing
         #expect(agent.onListening(task.id, wallClock: clock) == [], "once")
     }
 
+    @Test(arguments: [true, false]) mutating func aStartingTaskNamesThePortsOfItsRoutes(hasCheck: Bool) {
+        let task = task {
+            $0.spec.httpPorts = [80, 81]
+            if hasCheck { $0.spec.container.healthcheck = Healthcheck(test: ["CMD", "ok"]) }
+        }
+        run(task)
+        let condition = hasCheck ? "is healthy and listens" : "listens"
+        #expect(agent[task.id]?.status.message == "waiting until it \(condition) at port 80, 81")
+    }
+
     /// If the managers keep routing clients to the task, no other task is serving.
     @Test(arguments: [true, false]) mutating func theLastServingTaskKeepsServingUntilItExits(isLed: Bool) {
         let network = NetworkID(value: 7)

@@ -29,6 +29,12 @@ import Testing
         #expect(fields.map { $0["Error"] } == ["", "", ""])
     }
 
+    @Test func aStartedTaskShowsThePortThatItWaitsFor() throws {
+        let wait = "waiting until it listens at port 8008"
+        #expect(try task(1, wait, state: "starting").activity == wait)
+        #expect(try task(1, "starting", state: "starting").activity == nil)
+    }
+
     @Test func aProgressLineKeepsTheAmountsOnlyOnATerminal() {
         func line(width: Int?, problems: [String] = []) -> String {
             ProgressPrinter.line(

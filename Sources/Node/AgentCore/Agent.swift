@@ -128,9 +128,7 @@ public struct Agent: Sendable {
         if status.state < .running {
             // Started, but the daemon exited before recording it. The wait for published ports has a limit, and counts as
             // over; that for the routes' ports has none.
-            if health[id] == nil, readiness[id] == nil {
-                ports = Set(record.task.httpPorts(in: record.status.container).values).sorted()
-            }
+            if health[id] == nil, readiness[id] == nil { ports = routedPorts(of: id) }
             status = startedStatus(id, container, awaiting: ports, wallClock)
         } else {
             status.container = container
@@ -310,14 +308,15 @@ public struct Agent: Sendable {
     ) -> TaskStatus {
         var container = container
         container.health = health[id] == nil ? .none : .starting
-        let message: String
-        if health[id] != nil {
-            message = "waiting for the first healthy check"
-        } else if !ports.isEmpty {
-            message = "waiting until it listens at port \(ports.map(\.description).joined(separator: ", "))"
-        } else {
-            message = "started"
-        }
+        // A health check passes only once the program listens at the ports of its routes.
+        let list = (health[id] == nil ? ports : routedPorts(of: id)).map(\.description).joined(separator: ", ")
+        let message =
+            switch (health[id] != nil, list.isEmpty) {
+            case (true, true): "waiting for the first healthy check"
+            case (true, false): "waiting until it is healthy and listens at port \(list)"
+            case (false, false): "waiting until it listens at port \(list)"
+            case (false, true): "started"
+            }
         let isUp = health[id] == nil && ports.isEmpty
         let status = TaskStatus(
             state: isUp ? .running : .starting, timestamp: wallClock, message: message, container: container,
@@ -555,7 +554,11 @@ extension Agent {
         guard health[task.id] == nil, readiness[task.id] == nil else { return [] }
         let ports = task.ports.filter { $0.mode == .ingress && $0.protocol == .tcp }.map(\.targetPort)
         let published = ports.isEmpty || !hasOtherServing(than: task) ? [] : ports
-        return published + Set(task.httpPorts(in: record.status.container).values).subtracting(published).sorted()
+        return published + routedPorts(of: task.id).filter { !published.contains($0) }
+    }
+
+    private func routedPorts(of id: TaskID) -> [UInt16] {
+        records[id].map { Set($0.task.httpPorts(in: $0.status.container).values).sorted() } ?? []
     }
 
     private func hasOtherServing(than task: ClusterTask) -> Bool {

@@ -1,16 +1,20 @@
 import DockerSchema
 
 extension Docker.Task {
-    /// A preparing task's activity: `pulling web:2 from node n1: 12.3 of 80.0 MB`. Nil if its node does not say.
+    /// A preparing task's activity: `pulling web:2 from node n1: 12.3 of 80.0 MB`, or the ports at which a started one
+    /// has yet to listen. Nil if its node does not say.
     var activity: String? {
-        guard Status.State == "preparing", !["shutdown", "remove"].contains(DesiredState) else { return nil }
+        let awaitsPort = Status.State == "starting" && Status.Message?.hasPrefix("waiting until ") == true
+        guard Status.State == "preparing" || awaitsPort, !["shutdown", "remove"].contains(DesiredState) else {
+            return nil
+        }
         // The daemon appends other notes after a semicolon.
         let text = (Status.Message ?? "").prefix { $0 != ";" }
         return text.isEmpty || text == Status.State ? nil : String(text)
     }
 }
 
-/// The activity of one preparing task, for a progress line.
+/// The activity of one preparing or starting task, for a progress line.
 struct TaskActivity: Hashable {
     /// `web.1`
     var place: String
