@@ -147,6 +147,17 @@ import Testing
         #expect(progress.verdict == (state == "completed" ? .converged : .working))
     }
 
+    @Test(arguments: [2, 3] as [UInt64]) func anOldTaskIsExcusedOnlyBesideItsWaitingSuccessor(slot: UInt64) throws {
+        let web = try service(update: "completed")
+        let tasks = [
+            try task("a", slot: 1, "running"), try task("old", slot: slot, "running"),
+            try task("b", slot: 2, "pending", desired: "ready", error: "its volumes are on node n2, which is down"),
+        ]
+        var progress = ServiceProgress(web, tasks: tasks, current: ["a", "b"])
+        progress.excuseWaitingReplicas(of: web, tasks: tasks, current: ["a", "b"])
+        #expect(progress.outcome == (slot == 2 ? "1 running, 1 without a node" : "1 running"))
+    }
+
     @Test func aFailedUpdateNamesItsCauseOnce() throws {
         let tasks = [try task("a", slot: 1, "failed", error: "why")]
         let progress = ServiceProgress(try service(update: "paused"), tasks: tasks, current: ["a"])

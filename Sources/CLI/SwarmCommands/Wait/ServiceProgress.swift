@@ -136,7 +136,7 @@ struct ServiceProgress: Hashable {
     }
 
     /// Ends the wait for a finished update if only replicas without a node are missing: the update has not stopped a
-    /// task for them.
+    /// task for them. Such a replica may still have its old task, on a node that is down.
     mutating func excuseWaitingReplicas(of service: Docker.Service, tasks: [Docker.Task], current: Set<String>) {
         guard verdict == .working, !isJob, !running.isEmpty,
             ["completed", "rollback_completed"].contains(service.UpdateStatus?.State)
@@ -145,13 +145,14 @@ struct ServiceProgress: Hashable {
         let missing = tasks.filter { $0.isWanted && !serving.contains($0.ID) }
         let failed = tasks.filter { current.contains($0.ID) && ["failed", "rejected"].contains($0.Status.State) }
         let failing = Set(failed.map(ServiceProgress.placeKey))
-        let areWaiting = missing.allSatisfy { task in
+        let waiting = missing.filter { task in
             current.contains(task.ID) && task.Status.State == "pending" && task.Status.Err?.isEmpty == false
                 && !failing.contains(ServiceProgress.placeKey(task))
         }
-        guard !missing.isEmpty, areWaiting else { return }
+        let places = Set(waiting.map(ServiceProgress.placeKey))
+        guard !places.isEmpty, places.isSuperset(of: missing.map(ServiceProgress.placeKey)) else { return }
         verdict = .converged
-        outcome += ", \(missing.count) without a node"
+        outcome += ", \(places.count) without a node"
         warning = TaskProblems.grouped(problems).joined(separator: "; ")
     }
 
