@@ -28,6 +28,17 @@ import Testing
         #expect(try Template("{{.}}").render(.string(Self.text), escape: { $0 }) == Self.text)
     }
 
+    @Test(arguments: [
+        (#"{{printf "%s\t%d" .A .N}}"#, "a\\n\t1"), (#"{{join .L "\t"}}"#, "a\\n\tb"),
+        (#"{{.A | println}}"#, "a\\n\n"), (#"{{print (printf "%s\t" .A) (upper .A)}}"#, "a\\n\tA\\n"),
+    ])
+    func aTemplateKeepsItsOwnLayout(format: String, expected: String) throws {
+        let value = JSONValue.object([
+            "A": .string("a\n"), "N": .integer(1), "L": .array([.string("a\n"), .string("b")]),
+        ])
+        #expect(try Template(format).render(value, escape: TerminalText.line) == expected)
+    }
+
     @Test func messagesKeepOnlyTheirLayout() {
         let output = Mutex("")
         Console.$sink.withValue(Console.Sink { text in output.withLock { $0 += text } }) {

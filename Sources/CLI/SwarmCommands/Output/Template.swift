@@ -111,9 +111,7 @@ struct Template: Sendable {
     private static func render(_ node: Node, _ scope: inout Scope) throws -> String {
         switch node {
         case .literal(let text): return text
-        case .value(let expression):
-            let text = text(of: try evaluate(expression, scope))
-            return expression.isLayout ? text : scope.escape(text)
+        case .value(let expression): return text(of: try escaped(expression, scope))
         case .variable(let binding, let expression):
             let value = try evaluate(expression, scope)
             scope.bind(binding, to: [value])
@@ -159,6 +157,23 @@ struct Template: Sendable {
             result += try block(body, current: item.value, binding, values, &scope)
         }
         return result
+    }
+
+    /// Evaluates an expression for output. Values are escaped, but not the constants that format or separate them.
+    private static func escaped(_ expression: Expression, _ scope: Scope) throws -> JSONValue {
+        func escape(_ value: JSONValue) -> JSONValue {
+            switch value {
+            case .array(let items): .array(items.map(escape))
+            case .string, .object: .string(scope.escape(text(of: value)))
+            default: value
+            }
+        }
+        switch expression {
+        case .constant, .function: return try evaluate(expression, scope)
+        case .call(let name, let arguments) where ["join", "print", "printf", "println"].contains(name):
+            return try TemplateFunctions.call(name, try arguments.map { try escaped($0, scope) })
+        default: return escape(try evaluate(expression, scope))
+        }
     }
 
     private static func evaluate(_ expression: Expression, _ scope: Scope) throws -> JSONValue {
@@ -214,16 +229,6 @@ extension JSONValue {
         case .string(let value): !value.isEmpty
         case .array(let items): !items.isEmpty
         case .object(let members): !members.isEmpty
-        }
-    }
-}
-
-extension Template.Expression {
-    /// Whether the control characters of the result are the template's own.
-    fileprivate var isLayout: Bool {
-        switch self {
-        case .constant, .function("println"), .call("println", []): true
-        default: false
         }
     }
 }
