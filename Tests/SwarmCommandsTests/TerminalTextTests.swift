@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import Glibc
 import Primitives
 import Synchronization
 import Testing
@@ -55,6 +56,15 @@ import Testing
 
     @Test func endlessInputEndsAtTheLimit() {
         #expect(throws: UnreadableFile.isLarger(thanBytes: 100)) { try InputFile.bytes("/dev/zero", limit: 100) }
+    }
+
+    @Test func typedInputEndsWithTheFirstControlD() throws {
+        var (keyboard, terminal): (Int32, Int32) = (-1, -1)
+        try #require(openpty(&keyboard, &terminal, nil, nil, nil) == 0)
+        defer { for descriptor in [keyboard, terminal] { close(descriptor) } }
+        let typed = "one\n\u{4}two\n\u{4}\u{4}"
+        try #require(write(keyboard, typed, typed.utf8.count) == typed.utf8.count)
+        #expect(try InputFile.bytes(from: terminal, limit: 100) == Array("one\n".utf8))
     }
 
     @Test func envFileLinesAreNamedUntilTheirValueRuns() throws {

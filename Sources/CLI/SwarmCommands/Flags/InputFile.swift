@@ -6,31 +6,30 @@ import LinuxSystem
 /// limit, so that a wrong or endless file costs little memory.
 enum InputFile {
     static func bytes(_ path: String, limit: Int = CommandLimits.inputFileBytes) throws(UnreadableFile) -> [UInt8] {
-        do throws(Errno) {
-            return try File.read(path, maximumBytes: limit)
-        } catch {
-            switch error {
-            case .noSuchFile: throw .isMissing
-            case .isDirectory: throw .isFolder
-            case .fileTooLarge: throw .isLarger(thanBytes: limit)
-            default: throw .other("\(error)")
-            }
-        }
+        do throws(Errno) { return try File.read(path, maximumBytes: limit) } catch { throw fault(error, limit) }
     }
 
     /// Reads a file, or standard input for `-`.
     static func bytes(orInput path: String, limit: Int) throws(UnreadableFile) -> [UInt8] {
-        guard path == "-" else { return try bytes(path, limit: limit) }
-        var bytes: [UInt8] = []
-        while bytes.count <= limit {
-            let piece: Data?
-            do { piece = try FileHandle.standardInput.read(upToCount: limit + 1 - bytes.count) } catch {
-                throw .other("\(error)")
-            }
-            guard let piece, !piece.isEmpty else { return bytes }
-            bytes += piece
+        path == "-" ? try bytes(from: STDIN_FILENO, limit: limit) : try bytes(path, limit: limit)
+    }
+
+    /// Reads up to the first end of input. A terminal reports each Ctrl-D once, and would block another read.
+    static func bytes(from descriptor: Int32, limit: Int) throws(UnreadableFile) -> [UInt8] {
+        let copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 3)
+        guard copy != -1 else { throw fault(.current, limit) }
+        do throws(Errno) { return try OwnedDescriptor(adopting: copy).readAll(maximumBytes: limit) } catch {
+            throw fault(error, limit)
         }
-        throw .isLarger(thanBytes: limit)
+    }
+
+    private static func fault(_ error: Errno, _ limit: Int) -> UnreadableFile {
+        switch error {
+        case .noSuchFile: .isMissing
+        case .isDirectory: .isFolder
+        case .fileTooLarge: .isLarger(thanBytes: limit)
+        default: .other("\(error)")
+        }
     }
 
     static func input(limit: Int) throws -> [UInt8] {
