@@ -36,6 +36,20 @@ import Testing
         #expect(error.hasSuffix(ComposeBudget.bytesFault), "\(error)")
     }
 
+    @Test func manyServicesShareAnEnvFileWithLongComments() throws {
+        let comments = String(repeating: "# " + String(repeating: "x", count: 97) + "\n", count: 700)
+        let plan = try load(Self.services(100, "env_file: a.env"), files: ["/srv/stack/a.env": comments + "A=1"])
+        #expect(plan.services.count == 100)
+    }
+
+    @Test func prefixesOfTagsCount() {
+        let directive = "%TAG !e! " + String(repeating: "a", count: 100_000) + "\n---\n"
+        for node in ["x", "[]", "{}"] {
+            let text = directive + "x-a: [" + String(repeating: "!e!b \(node), ", count: 200) + "]"
+            #expect(fault(text).hasSuffix(ComposeBudget.bytesFault))
+        }
+    }
+
     @Test func portRangesCount() {
         #expect(fault(Self.services(3, "ports: [1-60000]")).hasSuffix(ComposeBudget.valuesFault))
     }

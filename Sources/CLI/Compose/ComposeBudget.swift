@@ -65,6 +65,11 @@ extension ComposeBudget {
         try spend(values: text.utf8.count / ComposeLimits.scannedBytesPerValue, at: place)
     }
 
+    /// Spends the work of reading an env file, which many services may share and which is often mostly comments.
+    mutating func spend(envFile text: String, at place: Place) throws(ComposeError) {
+        try spend(values: text.utf8.count / ComposeLimits.envFileBytesPerValue, at: place)
+    }
+
     /// Spends a file's size, unless this is its first use.
     mutating func spend(using file: (name: String, bytes: [UInt8]), at place: Place) throws(ComposeError) {
         try spend(values: 1, bytes: knownFiles.insert(file.name).inserted ? 0 : file.bytes.count, at: place)

@@ -18,10 +18,11 @@ enum ComposeLimits {
     static let processorSeconds = 20
     /// Values between two readings of the clock.
     static let clockIntervalValues = 64
-    /// The cost in values of a published port, of text that is parsed character by character, and of a long path of
-    /// keys.
+    /// The cost in values of a published port, of text with variables, of an env file's text besides its variables,
+    /// and of a long path of keys.
     static let valuesPerPort = 3
     static let scannedBytesPerValue = 16
+    static let envFileBytesPerValue = 128
     static let pathBytesPerValue = 256
     /// Length of a file's path: the kernel's PATH_MAX.
     static let pathBytes = 4_096

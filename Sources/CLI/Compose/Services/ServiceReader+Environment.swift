@@ -56,7 +56,7 @@ extension ServiceReader {
                 file.text, file: file.name, environment: outside.merging(known) { own, _ in own },
                 diagnostics: &stack.diagnostics)
         }
-        try stack.diagnostics.budget.spend(scanning: file.text, at: path.place)
+        try stack.diagnostics.budget.spend(envFile: file.text, at: path.place)
         var found: [String: String] = [:]
         for variable in try EnvironmentFile.variables(in: file.text, file: file.name) {
             let value = variable.value ?? outside[variable.key]

@@ -28,7 +28,7 @@ struct DotEnvironment {
         _ text: String, file: String, environment: [String: String], diagnostics: inout Diagnostics,
         skipsFaults: Bool = false
     ) throws(ComposeError) -> (values: [String: String], interpreted: [String: InterpretedLine]) {
-        try diagnostics.budget.spend(scanning: text, at: Place(file: file))
+        try diagnostics.budget.spend(envFile: text, at: Place(file: file))
         var parser = DotEnvironment(file: file, text: text, environment: environment, diagnostics: diagnostics)
         // The parser has the only reference meanwhile, so that a warning does not copy the others.
         diagnostics = Diagnostics()

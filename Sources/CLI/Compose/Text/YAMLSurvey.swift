@@ -20,6 +20,8 @@ struct YAMLSurvey {
     private var open: [Container] = []
     private var anchors: [String: Extent] = [:]
     private var values = 0
+    /// Each node has its own copy of the prefix that a `%TAG` directive gives its tag.
+    private var tagBytes = 0
 
     static let depthFault = "more than \(ComposeLimits.nestingLevels) levels of lists and maps"
 
@@ -53,15 +55,19 @@ struct YAMLSurvey {
     /// - Returns: the limit that is exceeded, if any.
     private mutating func add(_ event: yaml_event_t) -> String? {
         func name(_ anchor: UnsafeMutablePointer<UInt8>?) -> String? { anchor.map { String(cString: $0) } }
+        func count(tag: UnsafeMutablePointer<UInt8>?) { tagBytes += name(tag)?.utf8.count ?? 0 }
         var levels = 0
         switch event.type {
         case YAML_SEQUENCE_START_EVENT:
+            count(tag: event.data.sequence_start.tag)
             open.append(Container(anchor: name(event.data.sequence_start.anchor), isMap: false))
         case YAML_MAPPING_START_EVENT:
+            count(tag: event.data.mapping_start.tag)
             open.append(Container(anchor: name(event.data.mapping_start.anchor), isMap: true))
         case YAML_SEQUENCE_END_EVENT, YAML_MAPPING_END_EVENT:
             if let container = open.popLast() { finish(container.extent, anchor: container.anchor) }
         case YAML_SCALAR_EVENT:
+            count(tag: event.data.scalar.tag)
             let weight = 1 + event.data.scalar.length / ComposeLimits.pathBytesPerValue
             finish(Extent(values: weight), anchor: name(event.data.scalar.anchor))
         case YAML_ALIAS_EVENT:
@@ -72,6 +78,7 @@ struct YAMLSurvey {
         }
         // `<<: [*base]` is two levels here, and one for the reader, which checks the exact limit.
         if open.count + levels > 2 * ComposeLimits.nestingLevels { return Self.depthFault }
+        if tagBytes > ComposeLimits.expandedBytes { return ComposeBudget.bytesFault }
         return values > ComposeLimits.expandedValues ? ComposeBudget.valuesFault : nil
     }
 
