@@ -88,7 +88,7 @@ struct StackWait {
 
     /// Prints where the tasks run, and which have completed.
     private func report(_ progress: StackProgress, after time: Duration) async throws {
-        let names = try await engine.nodeNames()
+        let names = try await engine.nodeNames(reporting: progress.services.flatMap(\.progress.running))
         let running = progress.services.reduce(0) { $0 + $1.progress.running.count }
         let completed = progress.services.reduce(0) { $0 + $1.progress.completed }
         var counts: [String] = []

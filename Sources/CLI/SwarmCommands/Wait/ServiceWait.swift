@@ -146,7 +146,7 @@ struct ServiceWait {
 
     /// Prints where the tasks run.
     private func report(_ name: String, _ progress: ServiceProgress, after time: Duration) async throws {
-        let names = try await engine.nodeNames()
+        let names = try await engine.nodeNames(reporting: progress.running)
         Console.line("\(name): \(progress.outcome)" + (progress.isIdle ? "" : " after \(Humanize.seconds(time))"))
         for line in TextTable(rows: progress.places(of: name, on: names)).lines(width: Console.width) {
             Console.line(line)
