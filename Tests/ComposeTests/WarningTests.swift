@@ -3,6 +3,13 @@ import Compose
 import Testing
 
 @Suite struct WarningTests {
+    @Test(arguments: [("x-htpp", "x-http"), ("x-predeploy", "x-pre-deploy"), ("x-Schedule", "x-schedule")])
+    func misspeltExtensionsAreNamed(key: String, meant: String) throws {
+        #expect(
+            try warnings(webFile("\(key): a"))
+                == ["compose.yml:4: services.web.\(key) is ignored; did you mean the service's key \(meant)?"])
+    }
+
     @Test func unsupportedKeysAreNamedWithFileAndLine() throws {
         let text = """
             version: "3.8"

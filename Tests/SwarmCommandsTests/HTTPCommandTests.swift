@@ -80,4 +80,15 @@ import Testing
         #expect((loss != nil) == isRefused)
         #expect(StackDeployment.loss(by: plan, []) == nil)
     }
+
+    @Test(arguments: [
+        ("x-htpp: a.test", true), ("deploy: {x-http: a.test}", true), ("x-htpp: a.test, x-http: []", false),
+        ("x-host: a.test", false),
+    ])
+    func aMisspeltKeyTakesNoHostAway(settings: String, isRefused: Bool) throws {
+        let text = "services: {web: {image: web, \(settings)}}"
+        let loader = ComposeLoader(stack: "s", environment: [:], folder: "/", readFile: { _ in [] })
+        let plan = try loader.load([ComposeFile(name: "compose.yml", bytes: Array(text.utf8))])
+        #expect((StackDeployment.loss(by: plan, [spec("s_web", ["swarm.http": "a.test"])]) != nil) == isRefused)
+    }
 }

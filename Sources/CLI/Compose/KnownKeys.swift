@@ -66,6 +66,15 @@ enum KnownKeys {
         "storage_opt", "sysctls", "tmpfs", "ulimits", "use_api_socket", "userns_mode", "uts", "volumes", "volumes_from",
     ]
 
+    /// The keys of a service that Compose does not have.
+    fileprivate static let extensions = [
+        "x-affinity", "x-autoscale", "x-canary", "x-disconnect", "x-http", "x-pre-deploy", "x-readiness", "x-rebalance",
+        "x-schedule", "x-sleep", "x-sticky",
+    ]
+
+    /// The end of the warning about a key that is probably meant as `key` of its service.
+    static func advice(meaning key: String) -> String { " is ignored; did you mean the service's key \(key)?" }
+
     private static let update = ["delay", "failure_action", "max_failure_ratio", "monitor", "order", "parallelism"]
     private static let file = ["gid", "mode", "source", "target", "uid"]
     private static let hook = ["command", "environment", "privileged", "user", "working_dir"]
@@ -138,6 +147,21 @@ extension Diagnostics {
                 }
                 unsupported(member, advice: index > 0 ? Self.advice(for: member, after: members[index - 1]) : "")
             }
+        }
+    }
+
+    /// Warns about keys of a service that would pass as the user's own extensions, but are misspelt or below `deploy`.
+    mutating func misspeltExtensions(of service: Field) throws(ComposeError) {
+        let members = try service.members() + ((try? service["deploy"]?.members()) ?? [])
+        let fields = members.filter { $0.key.hasPrefix("x-") }
+        guard !fields.isEmpty else { return }
+        // The prefix must not count towards the length that allows two typos.
+        let missing = KnownKeys.extensions.filter { service[$0] == nil }.map { String($0.dropFirst(2)) }
+        for field in fields {
+            guard let near = Misspelling.near(field.key.dropFirst(2).lowercased(), among: missing).first else {
+                continue
+            }
+            warn(field.path + KnownKeys.advice(meaning: "x-" + near), at: field.keyPlace)
         }
     }
 

@@ -105,12 +105,13 @@ extension StackReader {
 extension StackPlan {
     fileprivate static let notPublished = " is not published: "
 
-    /// The warning that a service has no routes although its settings for another proxy ask for them; nil if there is
-    /// none.
+    /// The warning that a service has no routes although its settings for another proxy, or a misspelt `x-http`, ask for
+    /// them; nil if there is none.
     public func refusedRoutes(of service: ServicePlan) -> String? {
         let prefix = "services.\(service.key)\(StackPlan.notPublished)"
         return warnings.map(\.message).first {
             $0.hasPrefix(prefix) && !$0.hasPrefix(prefix + TraefikLabels.notEnabled)
+                || $0.hasPrefix("services.\(service.key).") && $0.hasSuffix(KnownKeys.advice(meaning: "x-http"))
         }
     }
 }

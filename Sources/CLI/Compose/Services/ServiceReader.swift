@@ -36,6 +36,7 @@ struct ServiceReader {
         }
         for field in try service.members() { stack.diagnostics.unknownEmptyKeys(in: field) }
         stack.diagnostics.misplacedPolicies(in: service)
+        try stack.diagnostics.misspeltExtensions(of: service)
         try readServiceLimits()
         settleGPUs()
         try mountSocket()

@@ -15,7 +15,7 @@ extension StackDeployment {
         try await engine.announceRoutes(of: specs)
     }
 
-    /// Names a served host that the plan takes away only because settings for another proxy are not understood.
+    /// Names a served host that the plan takes away only because the service's settings are not understood.
     static func loss(by plan: StackPlan, _ deployed: [ServiceSpec]) -> String? {
         let kept = Set(plan.services.flatMap(\.spec.httpClaims).map(\.description))
         for service in plan.services where !service.spec.hasRoutes {
@@ -23,7 +23,9 @@ extension StackDeployment {
             guard let lost = claims.first(where: { !kept.contains($0.description) }),
                 let reason = plan.refusedRoutes(of: service)
             else { continue }
-            return "\(lost) would no longer be served, because \(reason). To give the host up, write `x-http: []` there"
+            let sentence = reason.hasSuffix("?") ? reason : reason + "."
+            return
+                "\(lost) would no longer be served, because \(sentence) To give the host up, write `x-http: []` there"
         }
         return nil
     }
