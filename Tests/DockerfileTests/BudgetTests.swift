@@ -16,6 +16,12 @@ import Testing
         #expect(error?.message.contains("more than the limit of \(DockerfileLimits.expandedBytes) bytes") == true)
     }
 
+    @Test func anInheritedShellCounts() {
+        let base = "FROM a AS s0\nSHELL [\"" + String(repeating: "x", count: 256 << 10) + "\"]\n"
+        let stages = (1...200).map { "FROM s\($0 - 1) AS s\($0)\nRUN true\n" }.joined()
+        #expect(fault(base + stages).contains("more than the limit of \(DockerfileLimits.expandedBytes) bytes"))
+    }
+
     @Test func portRangesCount() {
         #expect(fault("FROM a\nEXPOSE" + String(repeating: " 1-65535", count: 100)).contains("limit of 500000 values"))
     }

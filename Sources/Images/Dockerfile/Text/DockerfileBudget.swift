@@ -41,12 +41,15 @@ extension BuildPlan {
     /// unknown here, so other errors are left to the build, in which each stage has the budget again.
     func checkBudget(_ options: BuildOptions) throws(DockerfileError) {
         var budget = scope.budget
-        var variables: [Int: [String]] = [:]
+        var ends: [Int: StageScope] = [:]
         for number in needed {
-            var inherited: [String] = []
-            if case .stage(let base) = stages[number].base { inherited = variables[base] ?? [] }
+            var base: StageScope?
+            if case .stage(let earlier) = stages[number].base { base = ends[earlier] }
+            let inherited = base?.environment ?? []
             try budget.spend(environment: inherited, at: stages[number].from.place)
-            var scope = StageScope(self, options, environment: inherited, workingDirectory: "", user: "", shell: [])
+            var scope = StageScope(
+                self, options, environment: inherited, workingDirectory: base?.workingDirectory ?? "",
+                user: base?.user ?? "", shell: base?.shell ?? [])
             scope.budget = budget
             do throws(DockerfileError) {
                 for instruction in stages[number].instructions { _ = try scope.step(for: instruction) }
@@ -54,7 +57,7 @@ extension BuildPlan {
                 if scope.budget.isExceeded { throw error }
             }
             budget = scope.budget
-            variables[number] = scope.environment
+            ends[number] = scope
         }
     }
 }
