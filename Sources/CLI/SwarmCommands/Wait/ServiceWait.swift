@@ -106,6 +106,11 @@ struct ServiceWait {
             failure.message +=
                 "\nThe cluster goes on with the change: `swarmctl service ps \(service)` shows how far it is"
             throw failure
+        } catch var failure as CommandFailure where failure.httpStatus == 503 {
+            failure.message +=
+                "\nThe change is stored, and goes on when the managers are back: "
+                + "`swarmctl service ps \(service)` shows how far it is"
+            throw failure
         }
     }
 
