@@ -39,7 +39,7 @@ struct UpdateProgress {
         /// Whether the slot reverts to the former version, because the update is paused and the new version failed here
         /// last.
         var isGivenBack = false
-        /// Whether the slot has only a task that finds no node. The update goes on without it.
+        /// Whether the slot's new task finds no node, and an old one is at most on a lost node. The update goes on without it.
         var isVacant = false
 
         var isServing: Bool { (outdated + current).contains(where: \.status.isServing) }
@@ -120,7 +120,8 @@ struct UpdateProgress {
         #endif
         let vacant = slots.indices.filter { index in
             let slot = slots[index]
-            return slot.outdated.isEmpty && slot.current.allSatisfy(\.findsNoNode)
+            return !slot.current.isEmpty && slot.current.allSatisfy(\.findsNoNode)
+                && slot.outdated.allSatisfy(tables.staysOnLostNode)
                 && !tasks[slot.key].contains { tables.isStopping($0) || service.hasFailedUpdate($0) }
         }
         guard !vacant.isEmpty, vacant.count < slots.count, tables.canPrepareSuccessors else { return }

@@ -1,0 +1,46 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import Orchestration
+
+/// Updates whose new tasks find no node.
+@Suite struct UpdateObstacleTests {
+    private func play(_ world: inout World, seconds: Int) throws {
+        let loops: [ControlLoopKind] = [.nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping]
+        for _ in 0..<seconds {
+            for _ in 0..<4 { for kind in loops { try world.run(kind) } }
+            try world.playAgents()
+            world.wait(.seconds(1))
+        }
+    }
+
+    private func serving(_ world: World, _ service: Service) -> [String] {
+        world.active(service).filter(\.status.isServing).map(\.spec.container.image)
+    }
+
+    @Test(arguments: UpdateOrder.allCases) func aReplicaOnAnUnheardNodeHoldsBackNoOthers(order: UpdateOrder) throws {
+        var world = try World(nodes: 3)
+        let db = try world.service("db", mode: .replicated(3)) {
+            $0.labels = [SlotHomes.label: "true"]
+            $0.update.order = order
+        }
+        let nodes = world.nodeIDs
+        for (index, node) in nodes.enumerated() {
+            try world.task(of: db, slot: UInt64(index + 1), on: node, .running) {
+                $0.status.container = ContainerStatus(containerID: "c\(index)")
+            }
+        }
+        var status = NodeStatus(state: .down, since: world.now)
+        status.message = NodeStatus.heartbeatFailure
+        try world.apply([.observeNode(nodes[0], status, nil)])
+        try world.update(db) { $0.task.container.image = "v2" }
+        try play(&world, seconds: 40)
+        #expect(try world.stored(db).update?.state == .completed)
+        #expect(serving(world, db) == ["v1", "v2", "v2"])
+        try world.apply([.observeNode(nodes[0], NodeStatus(state: .ready, since: world.now), nil)])
+        try play(&world, seconds: 20)
+        #expect(serving(world, db) == ["v2", "v2", "v2"])
+    }
+}
