@@ -43,4 +43,24 @@ import Testing
         try play(&world, seconds: 20)
         #expect(serving(world, db) == ["v2", "v2", "v2"])
     }
+
+    @Test func newVolumeOptionsInAVersionThatFitsNowhereStopOnlyOneNode() throws {
+        func mount(_ device: String) -> Mount {
+            let definition = VolumeDefinition(options: ["type": "none", "o": "bind", "device": device])
+            return Mount(source: .volume(name: "data", copiesImageContent: true, definition: definition), target: "/v")
+        }
+        var world = try World(nodes: 3)
+        let web = try world.service(mode: .replicated(3)) { $0.task.container.mounts = [mount("/one")] }
+        try play(&world, seconds: 3)
+        try world.update(web) {
+            $0.task.container.mounts = [mount("/two")]
+            $0.task.reservations.memoryBytes = 64 << 30
+        }
+        try play(&world, seconds: 10)
+        #expect(serving(world, web).count == 2)
+        world.wait(OrchestrationLimits.placementTimeout)
+        try play(&world, seconds: 10)
+        #expect(try world.stored(web).update?.state == .paused)
+        #expect(serving(world, web).count == 3)
+    }
 }

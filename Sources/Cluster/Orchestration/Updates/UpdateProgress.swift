@@ -122,7 +122,9 @@ struct UpdateProgress {
             let slot = slots[index]
             return !slot.current.isEmpty && slot.current.allSatisfy(\.findsNoNode)
                 && slot.outdated.allSatisfy(tables.staysOnLostNode)
-                && !tasks[slot.key].contains { tables.isStopping($0) || service.hasFailedUpdate($0) }
+                && !tasks[slot.key].contains {
+                    tables.isStopping($0) || service.hasFailedUpdate($0) || service.hasStoppedForVolume($0)
+                }
         }
         guard !vacant.isEmpty, vacant.count < slots.count, tables.canPrepareSuccessors else { return }
         for index in vacant {
@@ -221,5 +223,15 @@ extension ClusterTask {
     /// Whether the scheduler has looked for a node in vain, as opposed to delaying the task.
     fileprivate var findsNoNode: Bool {
         isSchedulable && notBefore == nil && !status.error.isEmpty && !VolumeRelease.isAwaited(by: self)
+    }
+}
+
+extension Service {
+    /// Whether this update has stopped the task to change a volume's options. Its successor was not prepared then, so
+    /// the slot may be empty because the new version fits nowhere.
+    fileprivate func hasStoppedForVolume(_ task: ClusterTask) -> Bool {
+        guard let startedAt = update?.startedAt else { return false }
+        return task.nodeID != nil && task.status.state == .shutdown && task.meta.updatedAt >= startedAt
+            && spec.task.volume(redefinedSince: task.spec) != nil
     }
 }
