@@ -63,4 +63,16 @@ import Testing
         #expect(try world.stored(web).update?.state == .paused)
         #expect(serving(world, web).count == 3)
     }
+
+    @Test func anUpdateThatLeavesAGlobalServiceNoNodeGetsAWarning() throws {
+        var world = try World(nodes: 2)
+        let agent = try world.service("agent", mode: .global)
+        try play(&world, seconds: 3)
+        func warnings(_ hostname: String) -> [String] {
+            var spec = agent.spec
+            spec.task.placement.constraints = [Constraint(key: .hostname, .equal(hostname))]
+            return world.tables.warningsOfPlacement(updating: agent, to: spec)
+        }
+        #expect(warnings("n2").isEmpty && warnings("n22").count == 1)
+    }
 }

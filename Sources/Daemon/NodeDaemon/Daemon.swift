@@ -84,7 +84,9 @@ public actor Daemon {
                 try ServiceValidation.validate(spec, existing: existing, in: tables)
                 try ServiceValidation.checkRepositories(spec, existing, tables, zones: SystemTimeZones.rules)
                 try spec.checkSeccompProfile(replacing: existing?.spec)
-                return existing.map(tables.warningsOfUnheardNodes(updating:)) ?? []
+                guard let existing else { return [] }
+                return tables.warningsOfUnheardNodes(updating: existing)
+                    + tables.warningsOfPlacement(updating: existing, to: spec)
             })
         let buildKit = BuildKitServer(
             builds: machine.builds, images: machine.images, networks: machine.networks,
