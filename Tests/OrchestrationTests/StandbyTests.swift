@@ -114,6 +114,7 @@ import Testing
         try test.set(0, isDown: true)
         try test.play(for: 60, step: 20)
         #expect(try test.transfer().fault.contains("was not complete") && test.places(db) == [nil])
+        #expect(test.world.active(db).first?.status.error.hasSuffix("whether a standby copy can take over") == true)
         #expect(test.refusal { try $0.move(from: 0, to: 1, isForced: true) }.contains("there is no standby copy"))
     }
 

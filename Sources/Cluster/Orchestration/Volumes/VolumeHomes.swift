@@ -79,7 +79,11 @@ extension ClusterTables {
         if coming != nil { return "its volumes are moving to node \(home.hostname), which \(obstacle)" }
         var text = "its volumes are on node \(home.hostname), which \(obstacle)"
         if home.status.state == .ready { text += "; `swarmctl volume move` takes them to another node" }
-        if services[task.serviceID]?.spec.isSticky != true {
+        if services[task.serviceID]?.spec.standbyInterval != nil {
+            if home.status.state == .down {
+                text += "; `swarmctl volume ls --cluster` shows whether a standby copy can take over"
+            }
+        } else if services[task.serviceID]?.spec.isSticky != true {
             text += "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
         }
         return text
