@@ -77,6 +77,14 @@ import Testing
             let unknown = try await client.send(
                 "POST", "/services/placement", Docker.PlacementTrial(Removed: ["none"]))
             #expect(unknown.status == 404)
+            // The check before a deployment names a malformed service, and accepts that another one is gone already.
+            var malformed = serviceSpec("c")
+            malformed.TaskTemplate?.Networks = [Docker.NetworkAttachmentConfig(Target: "none-such")]
+            let checked: [Docker.TrialOutcome] = try await client.send(
+                "POST", "/services/placement?refusals=1",
+                Docker.PlacementTrial(Services: [malformed], Removed: ["none"])
+            ).decoded()
+            #expect(checked.map(\.Name) == ["c"])
         }
     }
 }

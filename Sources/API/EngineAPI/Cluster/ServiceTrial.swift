@@ -12,10 +12,21 @@ extension EngineAPI {
         let request = try await exchange.body(Docker.PlacementTrial.self).value
         let locals = try await localNetworks()
         var trial = ServiceTrial(try await managerTables(), now: cluster.now(), id: { cluster.freshID() })
-        for name in request.Removed ?? [] { try trial.remove(name) }
+        let isCheck = exchange.query.flag("refusals")
+        for name in request.Removed ?? [] {
+            // A concurrent deployment may have removed the service already.
+            do { try trial.remove(name) } catch { if !isCheck || error.code != .notFound { throw error } }
+        }
         let services = request.Services ?? []
-        for service in services { try trial.deploy(service, among: services, locals: locals, check: check) }
-        return try Reply.json(exchange.query.flag("refusals") ? trial.refusals : try trial.outcomes())
+        for service in services {
+            do {
+                try trial.deploy(service, among: services, locals: locals, check: check)
+            } catch {
+                guard isCheck else { throw error }
+                trial.refuse(service.Name ?? "", because: error.message)
+            }
+        }
+        return try Reply.json(isCheck ? trial.refusals : try trial.outcomes())
     }
 }
 
@@ -76,6 +87,8 @@ struct ServiceTrial {
         }
     }
 
+    mutating func refuse(_ name: String, because reason: String) { results.append((name, .refused(reason))) }
+
     var refusals: [Docker.TrialOutcome] {
         results.compactMap { name, result in
             if case .refused(let reason) = result { Docker.TrialOutcome(Name: name, Refusal: reason) } else { nil }
@@ -130,17 +143,23 @@ struct ServiceTrial {
             // The placeholder's subnet is unknown, so drop the fixed address.
             docker.TaskTemplate?.Networks?[index].IPv4Address = nil
         }
-        for reference in docker.TaskTemplate?.ContainerSpec?.Secrets ?? [] {
+        for (index, reference) in (docker.TaskTemplate?.ContainerSpec?.Secrets ?? []).enumerated() {
             guard let id = SecretID(reference.SecretID ?? ""), tables.secrets[id] == nil else { continue }
-            // An earlier service's route may have left a placeholder with this name.
-            if let other = reference.SecretName.flatMap(tables.secret(named:)), other.data == Self.placeholder {
-                try apply(.delete(.secret(other.id), version: nil))
+            // An earlier service's route may have left a placeholder with this name, or a concurrent deployment has
+            // created the secret.
+            if let other = reference.SecretName.flatMap(tables.secret(named:)) {
+                docker.TaskTemplate?.ContainerSpec?.Secrets?[index].SecretID = other.id.description
+                continue
             }
             try apply(
                 .create(.secret(Secret(id: id, name: reference.SecretName ?? id.description, data: Self.placeholder))))
         }
-        for reference in docker.TaskTemplate?.ContainerSpec?.Configs ?? [] {
+        for (index, reference) in (docker.TaskTemplate?.ContainerSpec?.Configs ?? []).enumerated() {
             guard let id = ConfigID(reference.ConfigID ?? ""), tables.configs[id] == nil else { continue }
+            if let other = reference.ConfigName.flatMap(tables.config(named:)) {
+                docker.TaskTemplate?.ContainerSpec?.Configs?[index].ConfigID = other.id.description
+                continue
+            }
             let config = ClusterModel.Config(id: id, name: reference.ConfigName ?? id.description, data: [])
             try apply(.create(.config(config)))
         }

@@ -139,7 +139,9 @@ struct JoinCommand: EngineCommand {
     private func pastedToken() throws -> PastedJoin {
         let pasted: PastedJoin
         if words.first == "-" {
-            pasted = try PastedJoin.read(isTerminal: isatty(STDIN_FILENO) == 1, nextLine: { readLine() })
+            pasted = try PastedJoin.read(isTerminal: isatty(STDIN_FILENO) == 1) {
+                try Console.inputLine(limit: CommandLimits.joinLineBytes)
+            }
         } else {
             // The shell splits a wrapped token that has no quotes.
             pasted = try PastedJoin(words.joined(separator: " "))

@@ -5,7 +5,7 @@ import Primitives
 /// The first stage of an update with a ``CanaryRule``: a few slots get a new task beside the old one, and nothing is
 /// stopped. So taking the canary back costs no capacity.
 extension UpdatePass {
-    static let takenBack = "canary taken back"
+    static let takenBack = CauseText.canaryTakenBack
 
     /// Ends the special role of tasks whose trial is over: those of the current version become ordinary, and the others
     /// stop at once, unless they are alone in their slot.

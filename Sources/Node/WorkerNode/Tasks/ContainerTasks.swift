@@ -439,7 +439,7 @@ extension ContainerTasks {
             guard let fault = await fault(of: hook, in: container, within: WorkerLimits.startHookTime) else { continue }
             // If the container has exited, report that exit instead of the hook that died with it.
             if try await container.wait(upTo: WorkerLimits.containerEndWait) != nil { return }
-            throw Failure(.failedPrecondition, "post_start: \(fault)")
+            throw Failure(.failedPrecondition, "\(CauseText.postStart)\(fault)")
         }
     }
 

@@ -58,7 +58,7 @@ extension Docker.NodeStatus {
         guard node.status.state != .ready, let end = node.description?.certificate?.expiresAt, end != .zero, end < now
         else { return node.status.message }
         let lapse =
-            "its certificate expired at \(end.rfc3339): run `swarmctl join --renew TOKEN` on it, unless it is a manager that still "
+            "its \(CauseText.certificateExpired) at \(end.rfc3339): run `swarmctl join --renew TOKEN` on it, unless it is a manager that still "
             + "has its state"
         return node.status.message.isEmpty ? lapse : "\(node.status.message); \(lapse)"
     }
