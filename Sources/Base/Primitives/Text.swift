@@ -31,3 +31,13 @@ extension String {
         return encoded
     }
 }
+
+extension String {
+    /// A message of at most that many scalars and an ellipsis. The middle is left out, because the cause is often at the
+    /// end.
+    public func shortened(toScalars limit: Int) -> String {
+        guard unicodeScalars.dropFirst(limit).first != nil else { return self }
+        let (start, end) = (unicodeScalars.prefix(limit / 2), unicodeScalars.suffix(limit / 2))
+        return String(Substring(start)) + "…" + String(Substring(end))
+    }
+}

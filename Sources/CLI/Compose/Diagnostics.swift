@@ -1,3 +1,5 @@
+import Primitives
+
 /// A position in a file.
 public struct Place: Hashable, Sendable, CustomStringConvertible {
     /// The path as the user wrote it.
@@ -74,13 +76,9 @@ public struct ComposeWarning: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension String {
-    /// A message as one line of limited length. The middle is left out, because the cause is often at the end.
+    /// A message as one line of limited length.
     fileprivate var asShortLine: String {
-        var line = self
-        if unicodeScalars.dropFirst(ComposeLimits.messageCharacters).first != nil {
-            let half = ComposeLimits.messageCharacters / 2
-            line = String(Substring(unicodeScalars.prefix(half))) + "…" + String(Substring(unicodeScalars.suffix(half)))
-        }
+        let line = shortened(toScalars: ComposeLimits.messageCharacters)
         guard line.utf8.contains(UInt8(ascii: "\n")) else { return line }
         return line.unicodeScalars.map { $0 == "\n" ? "\\n" : String($0) }.joined()
     }

@@ -1,3 +1,5 @@
+import Primitives
+
 /// A position in a file. Line and column start at 1.
 public struct SourcePlace: Hashable, Comparable, Sendable {
     public var line: Int
@@ -19,10 +21,7 @@ public struct DockerfileError: Error, Hashable, Sendable, CustomStringConvertibl
 
     /// - Parameter file: may be left empty for a caller to set with ``named(_:)``.
     public init(_ message: String, at place: SourcePlace, file: String = "") {
-        // The middle is left out, because the cause is often at the end.
-        let (scalars, half) = (message.unicodeScalars, DockerfileLimits.messageScalars / 2)
-        let isLong = scalars.dropFirst(2 * half).first != nil
-        self.message = isLong ? String(scalars.prefix(half)) + "…" + String(scalars.suffix(half)) : message
+        self.message = message.shortened(toScalars: DockerfileLimits.messageScalars)
         self.place = place
         self.file = file
     }
