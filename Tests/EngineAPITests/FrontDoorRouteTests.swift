@@ -92,6 +92,29 @@ import Testing
         }
     }
 
+    @Test func servedHostsAreNotMovedToEntryNodesThatAreDown() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            let lost = Node(
+                id: NodeID(value: 78), spec: NodeSpec(role: .worker),
+                description: NodeDescription(
+                    hostname: "lost", resources: Resources(), engineVersion: EngineVersion.current.description),
+                status: NodeStatus(state: .down))
+            #expect(
+                try await client.send("POST", "/services/create", spec("web", ["swarm.http": "a.test"])).status == 201)
+            _ = try await engine.cluster.propose(Transaction([.create(.node(lost))], time: engine.cluster.now()))
+            func label(_ name: String) async throws -> Int {
+                var node: Docker.Node = try await client.get("/nodes/\(name)").decoded()
+                node.Spec.Labels = [FrontDoor.entryLabel: "true"]
+                let path = "/nodes/\(name)/update?version=\(node.Version.Index)"
+                return Int(try await client.send("POST", path, node.Spec).status)
+            }
+            #expect(try await label("lost") == 400)
+            #expect(try await label("n1") == 200)
+            #expect(try await label("lost") == 200)
+        }
+    }
+
     @Test func portsAndHostsMoveInOneRequest() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import HummingbirdCore
+import Orchestration
 import Primitives
 
 extension ClusterModel.Node: UpdatableKind {
@@ -37,11 +38,30 @@ extension ClusterModel.Node: UpdatableKind {
             if node.spec.role == .manager, spec.role == .worker { try Self.checkDemotion(of: node, tables) }
             if spec.labels[FrontDoor.entryLabel] != node.spec.labels[FrontDoor.entryLabel] {
                 try FrontDoor.checkEntryLabel(in: spec.labels)
+                try Self.checkEntryNodes(giving: node, spec, tables, now: api.cluster.now())
             }
             node.spec = spec
             return [.update(.node(node), bySpec: true)]
         }
         return Reply.empty()
+    }
+
+    /// Refuses a label that would move the served hosts to nodes that are all down.
+    private static func checkEntryNodes(
+        giving node: Self, _ spec: NodeSpec, _ tables: ClusterTables, now: Timestamp
+    ) throws(Failure) {
+        guard !tables.routedServices.isEmpty, tables.entryNodes.contains(where: { $0.status.state != .down }) else {
+            return
+        }
+        var (changed, after) = (node, tables)
+        changed.spec = spec
+        _ = after.apply(Transaction([.update(.node(changed), bySpec: true)], time: now), at: tables.index + 1)
+        let entries = after.entryNodes
+        guard !entries.isEmpty, entries.allSatisfy({ $0.status.state == .down }) else { return }
+        throw Failure(
+            .failedPrecondition,
+            "no host would be served, because all entry nodes would be down (\(entries.map(\.hostname).joined(separator: ", "))): "
+                + "first give a working node the label \(FrontDoor.entryLabel)=true")
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
