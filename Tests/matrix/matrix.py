@@ -22,7 +22,7 @@ import coverage
 import runner
 from baseline import Side
 from operations import Operation, operations
-from plan import Case, all_pairs, unavailable
+from plan import PLAIN_CASES, Case, all_pairs, unavailable
 from runner import Result
 from setting import Mode
 from settings import SETTINGS
@@ -123,6 +123,8 @@ def main() -> None:
     cases = options.case or all_pairs(options.seed)
     if not options.case and not options.all:
         cases = cases[: len(Mode)]
+    if not options.case and (options.all or options.release):
+        cases += PLAIN_CASES
     if invalid := [str(case) for case in cases if not case.is_valid]:
         sys.exit(f"matrix.py: the table does not allow {invalid[0]}")
     say(

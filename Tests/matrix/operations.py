@@ -225,7 +225,9 @@ def remove_settings(service: Service) -> None:
 
 def change_values(service: Service) -> None:
     """The deployment also removes the settings that a file cannot express."""
-    deploy_rows(service, [row.with_second_value() for row in service.rows if not row.spec])
+    # A canary cannot mount a volume with new options while an old task uses it: docs/roadmap.md.
+    kept = "volume-options" if "canary" in service.case.names else None
+    deploy_rows(service, [row if row.name == kept else row.with_second_value() for row in service.rows if not row.spec])
 
 
 def restore_settings(service: Service) -> None:
@@ -351,11 +353,6 @@ def is_service(service: Service) -> bool:
     return not service.mode.is_job
 
 
-def can_wait_for_room(service: Service) -> bool:
-    """A successor with a fixed address waits for that address first, and names no resource: docs/roadmap.md."""
-    return is_service(service) and "address" not in service.case.names
-
-
 def is_scalable(service: Service) -> bool:
     return service.mode in SCALABLE
 
@@ -369,8 +366,9 @@ def can_start_first(service: Service) -> bool:
 
 
 def can_avoid_full_disk(service: Service) -> bool:
-    has_room = not service.has(Trait.ONE_PER_NODE) or len({*service.eligible_nodes()} - {FULL}) >= service.replicas
-    return is_scalable(service) and not service.is_tied_to_volume and has_room
+    """A refused canary is not tried elsewhere, nor a task that needs its predecessor's place: docs/roadmap.md."""
+    has_room = not service.has(Trait.ONE_PER_NODE) or len({*service.eligible_nodes()} - {FULL}) > service.replicas
+    return is_scalable(service) and not service.is_tied_to_volume and has_room and "canary" not in service.case.names
 
 
 def operations(programs: str) -> list[Operation]:
@@ -387,7 +385,7 @@ def operations(programs: str) -> list[Operation]:
         Operation("failed update stop-first", Tasks.ANY, Requests.IN_UPDATE, fail_update),
         Operation("restart of swarmd", Tasks.KEPT, Requests.ALWAYS, act_on_cluster=Testbed.restart_daemons),
         Operation("crash", Tasks.ANY, Requests.NEVER, crash, applies=is_service),
-        Operation("no room", Tasks.KEPT, Requests.ALWAYS, update_without_room, applies=can_wait_for_room),
+        Operation("no room", Tasks.KEPT, Requests.ALWAYS, update_without_room, applies=is_service),
         Operation(
             "update start-first", Tasks.REPLACED, Requests.IN_UPDATE, update("start-first"), applies=can_start_first
         ),

@@ -53,6 +53,13 @@ class Case:
         return {frozenset(pair) for pair in itertools.combinations([self.mode.value, *self.names], 2)}
 
 
+# Most of a seed's services have settings that limit what the manual promises, such as `disconnect`. These have none.
+PLAIN_CASES = [
+    Case.parse("single:volume,port,route,constraint"),
+    Case.parse("replicated:volume-options,port,healthcheck,constraint"),
+]
+
+
 def unavailable() -> list[str]:
     """The settings that this machine's kernel does not have."""
     return [name for name, row in SETTINGS.items() if row.requires and not any(map(os.path.exists, row.requires))]

@@ -94,8 +94,10 @@ class Step:
         return requests is Requests.ALWAYS
 
     def check_requests(self) -> None:
-        for traffic, failures in [(traffic, traffic.end()) for traffic in self.traffic]:
-            if failures and self.is_promised(traffic.way):
+        for traffic in self.traffic:
+            traffic.stop()
+        for traffic in self.traffic:
+            if self.is_promised(traffic.way) and (failures := traffic.failures()):
                 raise Fault(
                     f"{len(failures)} of {len(traffic.answers)} requests to the {traffic.way} failed: {failures[0]}"
                 )
@@ -128,7 +130,7 @@ def run(
         report(f"{operation.name}: {len(steps)} services, {time.monotonic() - began:.0f} s")
         for step in steps:
             for traffic in step.traffic:
-                traffic.end()
+                traffic.stop()
             results.append(Result(step.service.case, operation.name, step.fault))
             step.service.failures = step.service.failures + 1 if step.fault else 0
             if step.fault:

@@ -160,6 +160,8 @@ class Testbed:
         self.create_on_manager(
             "caller",
             *(f"--network={network}" for network in networks),
+            # A name without tasks is not looked up outside the container.
+            "--dns=127.0.0.53",
             "--mount=type=bind,src=/usr,dst=/usr,readonly",
             f"--mount=type=bind,src={self.caller.parent},dst=/caller",
             "box:1",

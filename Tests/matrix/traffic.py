@@ -88,7 +88,7 @@ class IdleClient:
 
 
 class Traffic:
-    """Sends requests on new connections, one after the other, until `end`."""
+    """Sends requests on new connections, one after the other, until `stop`."""
 
     def __init__(self, way: str, request: Callable[[], str]):
         self.way = way
@@ -101,8 +101,11 @@ class Traffic:
         while not self.is_over.wait(INTERVAL_SECONDS):
             self.answers.append(request())
 
-    def end(self) -> list[str]:
-        """Returns the failures."""
+    def stop(self) -> None:
         self.is_over.set()
+
+    def failures(self) -> list[str]:
+        """Stops, and waits for the request that is under way."""
+        self.stop()
         self.thread.join()
         return [answer for answer in self.answers if answer.startswith("<")]
