@@ -358,6 +358,9 @@ def is_scalable(service: Service) -> bool:
 
 
 def can_grow(service: Service) -> bool:
+    # A second replica would leave a volume of the same name on the other worker, so that the drain finds no target.
+    if service.is_tied_to_volume and not service.has(Trait.STICKY):
+        return False
     return (is_scalable(service) or service.mode is Mode.REPLICATED_JOB) and not service.has(Trait.ONE_TASK)
 
 
