@@ -29,8 +29,8 @@ from settings import SETTINGS
 from testbed import testbed
 
 SERVICES_PER_LAB = 9
-# One lab computes while the other waits. More would make the tasks miss their probes' timeouts on two cores.
-LABS_AT_ONCE = 2
+# With fewer than two cores for each lab, tasks can start too late for the product's timeouts.
+LABS_AT_ONCE = max(1, len(os.sched_getaffinity(0)) // 2)
 MAXIMUM_SHRUNK_FAILURES = 3
 
 

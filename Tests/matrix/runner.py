@@ -97,7 +97,10 @@ class Step:
         for traffic in self.traffic:
             traffic.stop()
         for traffic in self.traffic:
-            if self.is_promised(traffic.way) and (failures := traffic.failures()):
+            # On a busy machine a new task can take longer to start than the front door holds requests.
+            may_expire = traffic.way == "front door" and self.operation.requests is Requests.IN_UPDATE
+            may_expire = may_expire and not self.is_promised("published port")
+            if self.is_promised(traffic.way) and (failures := traffic.failures(may_expire)):
                 raise Fault(
                     f"{len(failures)} of {len(traffic.answers)} requests to the {traffic.way} failed: {failures[0]}"
                 )

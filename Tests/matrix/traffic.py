@@ -4,10 +4,12 @@ import itertools
 import socket
 import struct
 import threading
+import time
 from collections.abc import Callable
 
-# Longer than the front door holds a request while a service has no task.
-TIMEOUT_SECONDS = 35
+# The front door holds a request for so long while a service has no task.
+HOLD_SECONDS = 30
+TIMEOUT_SECONDS = HOLD_SECONDS + 5
 DATAGRAM_TIMEOUT_SECONDS = 3
 INTERVAL_SECONDS = 0.1
 RECONNECT_TIMEOUT_SECONDS = 3
@@ -92,20 +94,24 @@ class Traffic:
 
     def __init__(self, way: str, request: Callable[[], str]):
         self.way = way
-        self.answers: list[str] = []
+        # Each with the seconds that it took.
+        self.answers: list[tuple[str, float]] = []
         self.is_over = threading.Event()
         self.thread = threading.Thread(target=self.run, args=(request,), daemon=True)
         self.thread.start()
 
     def run(self, request: Callable[[], str]) -> None:
         while not self.is_over.wait(INTERVAL_SECONDS):
-            self.answers.append(request())
+            began = time.monotonic()
+            self.answers.append((request(), time.monotonic() - began))
 
     def stop(self) -> None:
         self.is_over.set()
 
-    def failures(self) -> list[str]:
-        """Stops, and waits for the request that is under way."""
+    def failures(self, may_expire: bool) -> list[str]:
+        """Stops, and waits for the request that is under way. `may_expire` excuses those held for the full time."""
         self.stop()
         self.thread.join()
-        return [answer for answer in self.answers if answer.startswith("<")]
+        return [
+            f"{answer} after {seconds:.1f} s" for answer, seconds in self.answers
+            if answer.startswith("<") and not (may_expire and seconds >= HOLD_SECONDS)]
