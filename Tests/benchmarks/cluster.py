@@ -170,6 +170,21 @@ class Lab:
         peer.close()
         return int.from_bytes(credentials[:4], "little")
 
+    def weigh_by_nodes(self):
+        """Gives the lab's cgroup the default CPU weight once for each node. Call when a container runs.
+
+        On real machines, each node's containers, proxy and network process have that weight against other programs. In
+        a lab, all nodes share it.
+        """
+        with open(f"/proc/{self.daemon('n1')}/cmdline") as file:
+            words = file.read().split("\0")
+        group = os.path.dirname(words[words.index("--cgroup-parent") + 1])
+        # The file and its default value in cgroup v1 and v2.
+        for path, weight in ((f"/sys/fs/cgroup/cpu{group}/cpu.shares", 1024), (f"/sys/fs/cgroup{group}/cpu.weight", 100)):
+            if os.path.exists(path):
+                with open(path, "w") as file:
+                    file.write(str(weight * len(self.nodes)))
+
     def supervisors(self):
         return processes("container-init", self.daemon("n1"))
 
