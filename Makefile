@@ -123,6 +123,10 @@ test-matrix: test-deps build ## Take every setting of a service through every op
 test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker's daemon, and compare the answers.
 	@Tests/oracle/oracle.py $(RELEASE)
 
+.PHONY: test-docker-py
+test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
+	@Tests/scripts/docker-py.sh $(RELEASE)
+
 .PHONY: screenshots
 screenshots: client-deps build ## Make the manual's pictures of the dashboard again: six minutes.
 	@WAIT=240 Tests/scripts/inside.sh Tests/dashboard/screenshots.sh $(RELEASE) docs/pictures
@@ -217,7 +221,7 @@ bench-build: bench-deps build ## Measure image builds, compared with Docker's bu
 	@Tests/benchmarks/build.py $(RELEASE)
 
 .PHONY: bench-rollout
-bench-rollout: test-deps build ## Update a web service 20 times under RATE (200) requests a second, and count what is lost.
+bench-rollout: test-deps build ## Update a web service 20 times under RATE (200) requests a second, and count those that fail or hang.
 	@Tests/benchmarks/rollout.py $(RELEASE)
 
 .PHONY: bench-http

@@ -10,7 +10,7 @@ logs=.build/test-all
 
 # `tests` runs alone, because it compiles, and compares the machine before and after. Then two lanes run side by side,
 # since each step keeps about one processor busy. The steps that start Docker's daemon share a lane.
-first_lane="matrix release oracle demo dashboard benchmarks"
+first_lane="matrix release oracle docker-py demo dashboard benchmarks"
 second_lane="package storage runtimes clone shop"
 steps="tests $first_lane $second_lane"
 
@@ -20,6 +20,7 @@ run() { # run STEP
     matrix) $here/inside.sh Tests/matrix/matrix.py $programs --all --shrink ;;
     release) $here/inside.sh Tests/matrix/matrix.py $programs --seed 2 --release ;;
     oracle) Tests/oracle/oracle.py $programs ;;
+    docker-py) $here/docker-py.sh $programs ;;
     demo) $here/inside.sh deploy/demo.sh $programs ;;
     dashboard) $here/inside.sh Tests/dashboard/screenshots.sh $programs .build/screenshots ;;
     benchmarks) $here/benchmarks.sh $programs ;;

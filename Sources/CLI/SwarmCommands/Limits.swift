@@ -140,8 +140,6 @@ enum CommandLimits {
     /// Interval at which the dashboard's certificate files are checked.
     static let dashboardCertificateSeconds = 60
     static let dashboardCertificateBytes = 1 << 20
-    /// The size of a file that is named on the command line.
-    static let inputFileBytes = 256 << 20
     /// Size of a file with certificates or a key.
     static let keyFileBytes = 4 << 20
     /// Size of the `config.json` of Docker's client.

@@ -5,7 +5,7 @@ import LinuxSystem
 /// Reads a file named on the command line. It may be a pipe, as in `-c <(envsubst <stack.yml)`. Reading ends at the
 /// limit, so that a wrong or endless file costs little memory.
 enum InputFile {
-    static func bytes(_ path: String, limit: Int = CommandLimits.inputFileBytes) throws(UnreadableFile) -> [UInt8] {
+    static func bytes(_ path: String, limit: Int) throws(UnreadableFile) -> [UInt8] {
         do throws(Errno) { return try File.read(path, maximumBytes: limit) } catch { throw fault(error, limit) }
     }
 
