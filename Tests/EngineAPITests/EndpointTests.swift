@@ -205,30 +205,6 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        (UpdateState.updating, UpdateFailureAction.rollback, 400), (.updating, .pause, 204),
-        (.completed, .rollback, 204),
-    ])
-    func aSecretStaysWhileAnUpdateMayReturnToIt(state: UpdateState, action: UpdateFailureAction, status: Int)
-        async throws
-    {
-        try await FakeEngine.serve { engine in
-            let client = TestClient(engine: engine)
-            _ = try await client.send("POST", "/secrets/create", Docker.PayloadSpec(Name: "key", Data: "AQ=="))
-            var spec = serviceSpec("web")
-            spec.TaskTemplate?.ContainerSpec?.Secrets = [Docker.SecretReference(SecretName: "key")]
-            #expect(try await client.send("POST", "/services/create", spec).status == 201)
-            var service = try #require(try await engine.cluster.tables().service(named: "web"))
-            let now = engine.cluster.now()
-            service.previousSpec = service.spec
-            service.spec.task.container.secrets = []
-            service.spec.update.failureAction = action
-            service.update = UpdateStatus(state: state, startedAt: now, message: "")
-            _ = try await engine.cluster.propose(Transaction([.update(.service(service), bySpec: true)], time: now))
-            #expect(Int(try await client.send("DELETE", "/secrets/key").status) == status)
-        }
-    }
-
     @Test func onlyLabelsOfASecretChange() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

@@ -121,15 +121,6 @@ extension StoredPayload {
                     "\(kind) '\(payload.name)' is in use by the following service\(users.count == 1 ? "" : "s"): "
                         + users.sorted().joined(separator: ", "))
             }
-            for service in tables.services.sorted where service.update?.state == .updating {
-                guard service.spec.update.failureAction == .rollback, let previous = service.previousSpec,
-                    payload.isUsed(by: previous)
-                else { continue }
-                throw Failure(
-                    .failedPrecondition,
-                    "\(kind) '\(payload.name)' is in use by the service \(service.spec.name), which returns to it if its "
-                        + "update fails: remove it when the update has ended")
-            }
             return [.delete(payload.object.key, version: nil)]
         }
         return Reply.empty(.noContent)
