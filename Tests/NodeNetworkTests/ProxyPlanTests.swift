@@ -14,6 +14,17 @@ import Testing
         #expect(servers(try .sample(isEntry: false, unreachable: [nodes[1]]), "relay:443") == ["10.0.0.4:443"])
     }
 
+    @Test func noPasswordIsAskedOverPlainHTTPWhileACertificateIsMissing() throws {
+        var settings = FrontDoor()
+        settings.acme.directory = "https://ca.test/directory"
+        let labels = [
+            "swarm.http.2": "*.b.test", "swarm.http.2.auth": "users", "swarm.http.3": "www.b.test",
+            "swarm.http.3.path": "/open",
+        ]
+        let plan = try ProxyPlan.sample(labels, settings: settings)
+        #expect(plan.waitingHosts.map(\.description) == ["*.b.test", "www.b.test"])
+    }
+
     @Test func otherTasksNeedNoReload() throws {
         let (before, after) = (
             ProxyConfiguration(try .sample(), name: ""), ProxyConfiguration(try .sample(tasks: [1]), name: "")

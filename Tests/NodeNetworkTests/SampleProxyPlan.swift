@@ -12,7 +12,7 @@ extension ProxyPlan {
     ///   - canaries: the ids of those that are canaries, by that number.
     static func sample(
         _ labels: [String: String] = [:], tasks: [Int] = [2, 3], canaries: [Int: Int] = [:], isMeasured: Bool = false,
-        isEntry: Bool = true, unreachable: Set<NodeID> = []
+        isEntry: Bool = true, unreachable: Set<NodeID> = [], settings: FrontDoor = FrontDoor()
     ) throws -> ProxyPlan {
         let nodes = sampleNodes
         let subnet = try #require(IPv4Network("10.0.0.0/20"))
@@ -28,7 +28,7 @@ extension ProxyPlan {
                 isServing: true, ports: [], httpPorts: [HTTPRoute.exposedPort: 80], isCanary: canaries[number] != nil)
         }
         let orders: [HTTPOrder] = [
-            .door(DoorOrder(settings: FrontDoor(), isEntry: isEntry, entries: Array(nodes.dropFirst()))),
+            .door(DoorOrder(settings: settings, isEntry: isEntry, entries: Array(nodes.dropFirst()))),
             .site(
                 SiteOrder(
                     name: "web", labels: labels.merging(["swarm.http": "a.test"]) { $1 }, isMeasured: isMeasured,

@@ -93,7 +93,11 @@ struct ProxyPlan: Hashable, Sendable {
     var waitingHosts: [HostName] {
         let withLogin = Set(routes.filter { $0.settings.auth != nil }.flatMap(\.settings.hosts))
         let missing = certificates.filter { $0.value == nil }.keys
-        return missing.filter { !$0.isPrivate || !challengedHosts.contains($0) || withLogin.contains($0) }.sorted()
+        return missing.filter { host in
+            // A host leaves the paths that it does not have to its wildcard.
+            let hasLogin = withLogin.contains(host) || host.coveringWildcard.map(withLogin.contains) == true
+            return !host.isPrivate || !challengedHosts.contains(host) || hasLogin
+        }.sorted()
     }
 
     /// The reachable ones, or all if there is none: this node may be the one that is cut off.
