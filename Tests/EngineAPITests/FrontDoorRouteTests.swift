@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import EngineFakes
+import Primitives
 import Testing
 
 @Suite struct FrontDoorRouteTests {

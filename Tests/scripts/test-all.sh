@@ -3,16 +3,16 @@
 # does not stop the others. Prints each step's duration and last line; its whole output is in .build/test-all/STEP.log.
 # The last line is "test-all: N steps passed, N failed".
 set -u
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../.." || exit
 here=Tests/scripts
 programs=.build/release
 logs=.build/test-all
 
 # `tests` runs alone, because it compiles, and compares the machine before and after. Then two lanes run side by side,
 # since each step keeps about one processor busy. The steps that start Docker's daemon share a lane.
-first_lane="matrix release oracle docker-py demo dashboard benchmarks"
-second_lane="package storage runtimes clone shop"
-steps="tests $first_lane $second_lane"
+first_lane=(matrix release oracle docker-py demo dashboard benchmarks)
+second_lane=(package storage runtimes clone shop)
+steps="tests ${first_lane[*]} ${second_lane[*]}"
 
 run() { # run STEP
     case $1 in
@@ -50,6 +50,12 @@ lane() { # lane STEP...: STEP.status gets the exit code of each chosen one
     done
 }
 
+interrupt() {
+    local job
+    for job in $(jobs -p); do kill -- "-$job"; done
+    exit 130
+}
+
 chosen=${*:-$steps}
 for step in $chosen; do
     [[ " $steps " == *" $step "* ]] || { echo "test-all.sh: there is no step $step, only: $steps" >&2; exit 2; }
@@ -59,9 +65,9 @@ rm -f $logs/*.status
 lane tests
 # With job control, the lanes are process groups that an interrupt can end, and their programs do not ignore SIGINT.
 set -m
-trap 'for job in $(jobs -p); do kill -- "-$job"; done; exit 130' INT TERM HUP
-lane $first_lane &
-lane $second_lane &
+trap interrupt INT TERM HUP
+lane "${first_lane[@]}" &
+lane "${second_lane[@]}" &
 wait
 
 passed=0
