@@ -15,8 +15,8 @@ if [ "$kind" = unoptimized ]; then
         -Xcc -O0 --product swarmPackageTests
 else
     TESTS=$kind Tests/scripts/build.sh --product swarmPackageTests
-    # The benchmarks, which no test depends on.
-    [ "$kind" = lab ] || TESTS=$kind Tests/scripts/build.sh
+    # The benchmarks, which no test depends on. SwiftPM may reuse the plan above, which has all programs of the dependencies.
+    [ "$kind" = lab ] || TESTS=$kind Tests/scripts/build.sh --disable-build-manifest-caching
 fi
 
 mkdir -p .build/test
