@@ -131,6 +131,8 @@ import Testing
     /// The other nodes route clients around a silent node long before the managers mark it down.
     @Test func newConnectionsAvoidAnUnresponsiveNode() throws {
         let lab = try lab()
+        // The managers then wait at least a minute, which is as long as the client tries.
+        try setHeartbeat(seconds: 30)
         try lab.on("n1", "network", "create", "past")
         let checks = NetworkChecks(lab: lab)
         try checks.create(
@@ -162,6 +164,7 @@ import Testing
         #expect(result.output == "True\n", "\(result)")
         #expect(try isReady("n4", seenFrom: "n1"), "the managers have not said so")
         try lab.lab("heal")
+        try setHeartbeat(seconds: 5)
         try lab.on("n1", "service", "rm", "many", "one")
     }
 

@@ -97,7 +97,8 @@ extension UpgradedCluster {
         #expect(try lastingTasks() == tasks, "behind ten deaths")
         let reports = try watch.end()
         print("ten deaths: \(reports.map(\.answered).reduce(0, +)) requests answered")
-        for report in reports { #expect(report.failed == 0 && report.lostPackets == 0, "\(report)") }
+        let dropped = try lab.exec("n1", ["swarmctl", "network", "check", "--all"]).output
+        for report in reports { #expect(report.failed == 0 && report.lostPackets == 0, "\(report)\n\(dropped)") }
         try setHeartbeat("5s")
     }
 
