@@ -88,7 +88,10 @@ struct MiniChecker {
         if Set(prepared.map(\.slotKey)).count < prepared.count { note("two tasks are prepared for one slot") }
         let perSlot = service.spec.update.order == .startFirst || service.spec.rollback.order == .startFirst ? 2 : 1
         var slots: [SlotKey: Int] = [:]
-        for task in active { slots[task.slotKey, default: 0] += 1 }
+        // A prepared task may start as soon as the outdated one has ended, before the update has retired that one.
+        for task in active where !task.status.state.isTerminal || task.serviceVersion == service.taskVersion {
+            slots[task.slotKey, default: 0] += 1
+        }
         for (slot, count) in slots.sorted(by: { $0.key < $1.key }) where count > perSlot {
             note("slot \(slot) of \(service.spec.name) has \(count) tasks")
         }
