@@ -265,7 +265,7 @@ extension Simulation {
                 "\(service.spec.name) has \(good) good ones of \(active.count) tasks, \(room) of \(wanted) are wanted "
                 + "(\(states.joined(separator: " "))), update \(service.update.map { "\($0.state)" } ?? "none")"
         }
-        if let task = active.first(where: { !isContainerRunning(of: $0) }) {
+        if let task = active.first(where: { $0.status.isServing && !isContainerRunning(of: $0) }) {
             return "task \(task.id) of \(service.spec.name) is said to serve, and its container does not run"
         }
         switch service.update?.state {
