@@ -44,11 +44,29 @@ import Testing
         #expect(serving(world, db) == ["v2", "v2", "v2"])
     }
 
-    @Test func newVolumeOptionsInAVersionThatFitsNowhereStopOnlyOneNode() throws {
-        func mount(_ device: String) -> Mount {
-            let definition = VolumeDefinition(options: ["type": "none", "o": "bind", "device": device])
-            return Mount(source: .volume(name: "data", copiesImageContent: true, definition: definition), target: "/v")
+    private func mount(_ device: String) -> Mount {
+        let definition = VolumeDefinition(options: ["type": "none", "o": "bind", "device": device])
+        return Mount(source: .volume(name: "data", copiesImageContent: true, definition: definition), target: "/v")
+    }
+
+    @Test func newVolumeOptionsReachReplicasThatFillAllNodes() throws {
+        var world = try World(nodes: 2)
+        let web = try world.service(mode: .replicated(2)) {
+            $0.task.container.mounts = [mount("/one")]
+            $0.task.placement.maxReplicasPerNode = 1
+            $0.update = UpdateConfig(parallelism: 2, order: .startFirst)
         }
+        try play(&world, seconds: 3)
+        try world.update(web) {
+            $0.task.container.mounts = [mount("/two")]
+            $0.task.container.image = "v2"
+        }
+        try play(&world, seconds: 30)
+        #expect(serving(world, web) == ["v2", "v2"])
+        #expect(try world.stored(web).update?.state == .completed)
+    }
+
+    @Test func newVolumeOptionsInAVersionThatFitsNowhereStopOnlyOneNode() throws {
         var world = try World(nodes: 3)
         let web = try world.service(mode: .replicated(3)) { $0.task.container.mounts = [mount("/one")] }
         try play(&world, seconds: 3)

@@ -254,7 +254,9 @@ struct UpdatePass {
         if config.order == .startFirst, case .number = slot.key, service.spec.volumeTie != .firm {
             let used = Set(progress.slots.flatMap { $0.outdated + $0.current }.compactMap(\.nodeID))
             let free = tables.nodes.sorted.filter { $0.isAvailable && !used.contains($0.id) }
-            if free.contains(where: { $0.satisfies(service.spec.task.placement) }) { return nil }
+            // A node that another slot has just left is not free: that slot's new task is about to take it.
+            let unplaced = progress.slots.flatMap(\.current).count(where: \.isUnassigned)
+            if free.count(where: { $0.satisfies(service.spec.task.placement) }) > unplaced { return nil }
         }
         return slots.filter { node(of: $0) == own }
     }
