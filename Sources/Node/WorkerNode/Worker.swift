@@ -315,7 +315,7 @@ public actor Worker {
             }
         case .awaitListener(let id, let ports):
             run { [runtime] in
-                await runtime.awaitListener(of: id, at: ports)
+                guard await runtime.awaitListener(of: id, at: ports) else { return }
                 await self.act { agent, _, wallClock in agent.onListening(id, wallClock: wallClock) }
             }
         case .admit(let id, let isReady):

@@ -244,8 +244,7 @@ public final class ContainerTasks: Sendable {
         // A check runs inside the container, so it also passes for a program that the front door cannot reach.
         guard probe?.completedExitCode == 0, records[task]?.status.state == .starting, !routedPorts(of: task).isEmpty
         else { return probe }
-        await awaitListener(of: task, at: [])
-        return container.process.isAlive ? probe : nil
+        return await awaitListener(of: task, at: []) && container.process.isAlive ? probe : nil
     }
 
     func note(_ probe: Docker.Health.Probe, of task: TaskID, _ monitor: HealthMonitor, hasChanged: Bool) {
@@ -556,8 +555,10 @@ extension ContainerTasks {
 /// The beginning and the end of a task's service to its clients.
 extension ContainerTasks {
     /// Returns when the task's program listens on these TCP ports and those of its routes, exits, or times out.
-    func awaitListener(of task: TaskID, at ports: [UInt16]) async {
-        guard let container = container(of: task), let record = records[task] else { return }
+    ///
+    /// - Returns: whether the task may take clients. One that has exited may not, though its exit is yet to be reported.
+    func awaitListener(of task: TaskID, at ports: [UInt16]) async -> Bool {
+        guard let container = container(of: task), let record = records[task] else { return false }
         let wait = ListenerWait(record.task, routed: routedPorts(of: task), ports: ports)
         let start = Clock.now
         var pause = WorkerLimits.firstListenerPollInterval
@@ -567,10 +568,11 @@ extension ContainerTasks {
             if time >= WorkerLimits.listenTime, wait.routed.isEmpty {
                 local = (try? await container.listeningPorts(at: [IPv4Address(127, 0, 0, 1)])) ?? []
             }
-            if wait.isOver(reachable: reachable, local: local, after: time) { return }
-            do { try await Task.sleep(for: pause) } catch { return }
+            if wait.isOver(reachable: reachable, local: local, after: time) { return true }
+            do { try await Task.sleep(for: pause) } catch { return false }
             pause = min(pause * 2, WorkerLimits.maxListenerPollInterval)
         }
+        return false
     }
 
     /// Returns when the front door has no request under way at a task that the managers have withdrawn. Entry nodes
