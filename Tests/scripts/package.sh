@@ -101,6 +101,7 @@ boot() { # boot NUMBER: until the machine powers off or starts again
         -kernel $kernel/vmlinux -initrd $work/initramfs -append "console=ttyS0 net.ifnames=0 panic=-1 systemd.show_status=1" \
         </dev/null 2>$work/qemu.log | sed -u 's/\r//g' | tee -a $work/console |
         { grep --line-buffered -E '^(ok |not ok |# )' || true; }
+    [ "${PIPESTATUS[0]}" != 124 ] || fail "start $1 took more than $timeout_seconds s: raise PACKAGE_TIMEOUT_SECONDS"
 }
 boot 1
 boot 2

@@ -24,9 +24,10 @@ run() { # run STEP
     demo) $here/inside.sh deploy/demo.sh $programs ;;
     dashboard) $here/inside.sh Tests/dashboard/screenshots.sh $programs .build/screenshots ;;
     benchmarks) $here/benchmarks.sh $programs ;;
-    package) $here/package.sh ;;
-    storage) $here/storage.sh ;;
-    runtimes) ROUNDS=1 RUNS=2 $here/runtimes.sh ;;
+    # The virtual machines take twice as long beside a lab.
+    package) PACKAGE_TIMEOUT_SECONDS=3600 $here/package.sh ;;
+    storage) STORAGE_TIMEOUT_SECONDS=2400 $here/storage.sh ;;
+    runtimes) RUNTIMES_TIMEOUT_SECONDS=1200 ROUNDS=1 RUNS=2 $here/runtimes.sh ;;
     clone) $here/clone.sh $programs ;;
     shop) $here/shop.sh $programs ;;
     esac
@@ -52,7 +53,7 @@ lane() { # lane STEP...: STEP.status gets the exit code of each chosen one
 
 interrupt() {
     local job
-    for job in $(jobs -p); do kill -- "-$job"; done
+    for job in $(jobs -p); do kill -INT -- "-$job"; done
     exit 130
 }
 
