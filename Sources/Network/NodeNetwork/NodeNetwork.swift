@@ -262,7 +262,7 @@ public actor NodeNetwork {
     }
 
     /// Compares the kernel's state with the desired state, and queries the network process. The kernel follows this
-    /// node's own changes a moment later, so only a second comparison's differences count.
+    /// node's own changes a moment later, so only a second comparison's differences and errors count.
     public func check() async throws -> NetworkFindings {
         if let findings = try? await compare(), findings.differences.isEmpty { return findings }
         try await Task.sleep(for: .milliseconds(NetworkLimits.settleMilliseconds))

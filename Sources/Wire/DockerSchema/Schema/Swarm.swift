@@ -45,7 +45,7 @@ extension Docker {
     }
 
     public struct OrchestrationConfig: Codable, Hashable, Sendable {
-        /// What a negative limit is stored and shown as. Older versions of `swarmctl` cannot read negative ones.
+        /// The stored and shown value of a negative limit, which older versions of `swarmctl` cannot read.
         static let unlimited = UInt64(Int32.max)
 
         /// Negative for no limit.
