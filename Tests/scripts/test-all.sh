@@ -1,7 +1,7 @@
 #!/bin/bash
 # test-all.sh [STEP...]: runs all tests with the programs of `make build`, as root, or only the named steps. A failed step
 # does not stop the others. Prints each step's duration and last line; its whole output is in .build/test-all/STEP.log.
-# The last line is "test-all: N steps passed, N failed".
+# The last line begins with "test-all: N steps passed, N failed".
 set -u
 cd "$(dirname "$0")/../.." || exit
 here=Tests/scripts
@@ -9,7 +9,7 @@ programs=.build/release
 logs=.build/test-all
 
 # `tests` runs alone, because it compiles, and compares the machine before and after. Then two lanes run side by side,
-# since each step keeps about one processor busy. The steps that start Docker's daemon share a lane.
+# since the virtual machines use only one processor. The steps that start Docker's daemon share a lane.
 first_lane=(matrix release oracle docker-py demo dashboard benchmarks)
 second_lane=(package storage runtimes clone shop)
 steps="tests ${first_lane[*]} ${second_lane[*]}"
@@ -64,7 +64,7 @@ done
 mkdir -p $logs
 rm -f $logs/*.status
 lane tests
-# With job control, the lanes are process groups that an interrupt can end, and their programs do not ignore SIGINT.
+# With job control, the lanes are process groups that an interrupt can end, unless this script's caller ignores SIGINT.
 set -m
 trap interrupt INT TERM HUP
 lane "${first_lane[@]}" &
