@@ -41,11 +41,12 @@ struct RequestWatch {
                 answer = await loop.sock_recv(resolver, 4096)
             if answer[3] & 15 or not answer[7]: raise OSError("no address of %s: code %d" % (host, answer[3] & 15))
             return socket.inet_ntoa(answer[-4:])
-        def lost_first_packet(writer):
-            # The first packet is repeated after a second. A shorter round trip means that only a repetition arrived.
+        def lost_first_packet(writer, seconds):
+            # A lost first packet is repeated after a second. A shorter round trip means that only a repetition arrived.
+            # One that the task rejects, because it has the client's port in TIME_WAIT, is repeated at once and was not lost.
             info = writer.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 104)
             microseconds, repetitions = struct.unpack("68xI28xI", info)
-            return repetitions > 0 and microseconds < 990_000
+            return repetitions > 0 and microseconds < 990_000 and seconds > 0.99
         class Way:
             def __init__(self, text):
                 self.name, place = text.split("=")
@@ -56,7 +57,7 @@ struct RequestWatch {
                 try:
                     async with asyncio.timeout(timeout):
                         reader, writer = await asyncio.open_connection(await address(self.host), int(self.port))
-                        self.lost += lost_first_packet(writer)
+                        self.lost += lost_first_packet(writer, time.monotonic() - begin)
                         writer.write(b"GET / HTTP/1.0\\r\\n\\r\\n")
                         answer = await reader.read()
                         writer.close()
