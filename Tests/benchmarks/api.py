@@ -102,6 +102,11 @@ class Daemon:
         self.wait(f"{count} tasks wait for a node", lambda: [
             task["Status"]["State"] for task in self.api.call("GET", "/tasks")] == ["pending"] * count)
 
+    def version(self):
+        """swarmd reports Docker's version as the engine's, and its own as the component `Swarm`."""
+        found = self.api.call("GET", "/version")
+        return next((part["Version"] for part in found["Components"] if part["Name"] == "Swarm"), found["Version"])
+
     def get(self, path):
         """Returns the milliseconds until the response was read, and its body."""
         started = time.perf_counter()
@@ -172,7 +177,7 @@ def main():
         # `docker service ls` requests the services with status=true.
         for path, count in (("/services", SERVICES), ("/services?status=true", SERVICES), ("/tasks", SERVICES * REPLICAS)):
             found[f"GET {path}, {count}"] = measure(daemons, path, count)
-        versions = {daemon.name: daemon.api.call("GET", "/version")["Version"] for daemon in daemons}
+        versions = {daemon.name: daemon.version() for daemon in daemons}
     finally:
         for daemon in daemons:
             daemon.stop()
