@@ -8,11 +8,13 @@ here=Tests/scripts
 programs=.build/release
 logs=.build/test-all
 
-# `tests` runs alone, because it compiles, and compares the machine before and after. Then two lanes run side by side,
-# since the virtual machines use only one processor. The steps that start Docker's daemon share a lane.
-first_lane=(matrix release oracle docker-py demo dashboard benchmarks)
-second_lane=(package storage runtimes clone shop)
-steps="tests ${first_lane[*]} ${second_lane[*]}"
+# `tests` runs alone, because it compiles, and compares the machine before and after. So does the matrix: beside its lab,
+# a virtual machine's node misses its heartbeats and replaces its tasks. Then two lanes run side by side, since the
+# virtual machines use only one processor. The steps that start Docker's daemon share a lane.
+alone=(tests matrix release)
+first_lane=(oracle docker-py shop benchmarks)
+second_lane=(package storage runtimes clone demo dashboard)
+steps="${alone[*]} ${first_lane[*]} ${second_lane[*]}"
 
 run() { # run STEP
     case $1 in
@@ -63,7 +65,7 @@ for step in $chosen; do
 done
 mkdir -p $logs
 rm -f $logs/*.status
-lane tests
+lane "${alone[@]}"
 # With job control, the lanes are process groups that an interrupt can end, unless this script's caller ignores SIGINT.
 set -m
 trap interrupt INT TERM HUP
