@@ -137,7 +137,7 @@ def run(
             results.append(Result(step.service.case, operation.name, step.fault))
             step.service.failures = step.service.failures + 1 if step.fault else 0
             if step.fault:
-                report(f"  FAILED {step.service.name}, {step.service.mode.value}: {step.fault}")
+                report(f"  FAILED {step.service.name}, {step.service.mode.value}, {operation.name}: {step.fault}")
                 if not can_continue(step.service):
                     services = [service for service in services if service is not step.service]
         if operation.name == "create" and (called := list(filter(is_called_by_name, services))):

@@ -17,15 +17,29 @@ RECONNECT_TIMEOUT_SECONDS = 3
 CLOSE_TIMEOUT_MILLISECONDS = 500
 # Below the ports that the kernel chooses, so that no other request has them.
 CLIENT_PORTS = itertools.cycle(range(10000, 20000))
+# struct tcp_info, up to tcpi_unacked.
+UNACKNOWLEDGED_SEGMENTS = struct.Struct("24xI")
+
+
+def progress(peer: socket.socket | None) -> str:
+    """How far a request got before it timed out."""
+    if peer is None:
+        return "while connecting"
+    information = peer.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, UNACKNOWLEDGED_SEGMENTS.size)
+    state = "unacknowledged" if UNACKNOWLEDGED_SEGMENTS.unpack(information)[0] else "acknowledged"
+    return f"with the request from port {peer.getsockname()[1]} {state}"
 
 
 def ask(address: str, port: int, host: str = "matrix") -> str:
     """Returns the version that answered, or the failure in angle brackets."""
     connection = http.client.HTTPConnection(address, port, timeout=TIMEOUT_SECONDS)
+    answer = None
     try:
         connection.request("GET", "/", headers={"Host": host})
         answer = connection.getresponse()
         return answer.read().decode() if answer.status == 200 else f"<status {answer.status}>"
+    except TimeoutError:
+        return f"<timed out {progress(connection.sock) if answer is None else 'within the answer'}>"
     except (OSError, http.client.HTTPException) as error:
         return f"<{error}>"
     finally:
