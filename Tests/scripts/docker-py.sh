@@ -52,6 +52,9 @@ run_inside() {
         ! "$programs/swarmctl" -H unix:///run/swarm/swarm.sock version >/dev/null 2>&1 || break
         sleep 0.1
     done
+    # Without this file, docker-py stores contexts in the working directory, where the next run would find them.
+    mkdir "$work/.docker"
+    echo '{}' >"$work/.docker/config.json"
     cd "$suite"
     env -i PATH="$PATH" HOME="$work" TMPDIR="$work" DOCKER_HOST=unix:///run/swarm/swarm.sock DOCKER_TEST_API_VERSION=$api \
         BUSYBOX_ARCHIVE="$work/alpine.tar" PYTHONPATH="$suite/packages:$root/Tests/docker-py" PYTHONDONTWRITEBYTECODE=1 \
