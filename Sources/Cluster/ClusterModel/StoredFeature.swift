@@ -49,6 +49,8 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     case backupRepository
     /// Routes of services, certificates, and the settings and status of the front door.
     case frontDoor
+    /// The ports at which tasks listen, and a start period without a readiness probe.
+    case listeningPort
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -61,12 +63,14 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository,
             .frontDoor:
             EngineVersion(0, 3, 0)
+        case .listeningPort:
+            EngineVersion(0, 5, 0)
         }
     }
 
     /// The format of transactions that use the feature, and of all later snapshots. Features of the same version share
     /// a format.
-    public var format: UInt8 { since < EngineVersion(0, 3, 0) ? 3 : 4 }
+    public var format: UInt8 { since < EngineVersion(0, 3, 0) ? 3 : since < EngineVersion(0, 5, 0) ? 4 : 5 }
 
     /// The format of the newest feature. A state in this format already allows every feature.
     public static let newestFormat = allCases.map(\.format).max() ?? 1
@@ -107,6 +111,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .volumeTransfer: "a move or standby copy of a volume"
         case .backupRepository: "a repository for backups"
         case .frontDoor: "the front door for HTTP"
+        case .listeningPort: "a start period without a readiness probe"
         }
     }
 }
