@@ -28,7 +28,8 @@ from setting import Mode
 from settings import SETTINGS
 from testbed import testbed
 
-SERVICES_PER_LAB = 9
+# A lab with all operations is to end within 20 minutes on a slow machine.
+SERVICES_PER_LAB = 7
 # With fewer than two cores for each lab, tasks can start too late for the product's timeouts.
 LABS_AT_ONCE = max(1, len(os.sched_getaffinity(0)) // 2)
 MAXIMUM_SHRUNK_FAILURES = 3
@@ -43,6 +44,8 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--only", metavar="PATTERN", help="the operations that match, and those that they need")
     parser.add_argument("--shrink", action="store_true", help="find the settings that a failure needs")
     parser.add_argument("--release", action="store_true", help="also run the last release, or BASELINE, and compare")
+    parser.add_argument("--list-labs", action="store_true", help="print the names of the labs that would run, and exit")
+    parser.add_argument("--lab", metavar="NAME", help="this lab only")
     parser.add_argument("--xunit", type=Path, metavar="FILE", help="write the results there too")
     return parser.parse_args()
 
@@ -80,10 +83,23 @@ def run_lab(number: int, side: Side, cases: list[Case], options: argparse.Namesp
     return results
 
 
-def run(sides: list[Side], cases: list[Case], options: argparse.Namespace) -> dict[Side, list[Result]]:
-    """Divides the cases evenly among labs, for each side."""
+def chosen_labs(options: argparse.Namespace) -> dict[str, list[Case]]:
+    """Divides the cases evenly among labs."""
+    cases = options.case or all_pairs(options.seed)
+    if not options.case and not options.all:
+        cases = cases[: len(Mode)]
+    if not options.case and (options.all or options.release):
+        cases += PLAIN_CASES
+    if invalid := [str(case) for case in cases if not case.is_valid]:
+        sys.exit(f"matrix.py: the table does not allow {invalid[0]}")
     count = math.ceil(len(cases) / SERVICES_PER_LAB)
-    shares = [cases[len(cases) * index // count : len(cases) * (index + 1) // count] for index in range(count)]
+    labs = {str(n + 1): cases[len(cases) * n // count : len(cases) * (n + 1) // count] for n in range(count)}
+    if options.lab and options.lab not in labs:
+        sys.exit(f"matrix.py: with these options there is no lab {options.lab}, only: {' '.join(labs)}")
+    return {options.lab: labs[options.lab]} if options.lab else labs
+
+
+def run(sides: list[Side], shares: list[list[Case]], options: argparse.Namespace) -> dict[Side, list[Result]]:
     with ThreadPoolExecutor(LABS_AT_ONCE) as pool:
         labs = [
             (side, pool.submit(run_lab, number, side, share, options))
@@ -114,24 +130,22 @@ def write_xunit(path: Path, outcomes: list[tuple[str, str | None]]) -> None:
 
 def main() -> None:
     options = arguments()
+    labs = chosen_labs(options)
+    if options.list_labs:
+        say("\n".join(labs))
+        return
     os.environ["SWARM_CHECK_INVARIANTS"] = "1"
     for name in unavailable():
         say(f"skipped: the setting {name} needs {SETTINGS[name].requires[0]}")
     for operation in operations(options.programs):
         if operation.obstacle:
             say(f"skipped: {operation.name}: {operation.obstacle}")
-    cases = options.case or all_pairs(options.seed)
-    if not options.case and not options.all:
-        cases = cases[: len(Mode)]
-    if not options.case and (options.all or options.release):
-        cases += PLAIN_CASES
-    if invalid := [str(case) for case in cases if not case.is_valid]:
-        sys.exit(f"matrix.py: the table does not allow {invalid[0]}")
+    cases = [case for share in labs.values() for case in share]
     say(
         f"{len(cases)} services with {len({name for case in cases for name in case.names})} of {len(SETTINGS)} settings"
     )
     today, release = Side(options.programs), baseline.find_release() if options.release else None
-    found = run([today, release] if release else [today], cases, options)
+    found = run([today, release] if release else [today], list(labs.values()), options)
     results = found[today]
     if release:
         compare_with_release(results, found[release], release)
