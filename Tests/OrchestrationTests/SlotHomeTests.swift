@@ -56,7 +56,7 @@ import Testing
         let node = world.nodeIDs[1]
         let task = try run(&world, db, slot: 1, node: 1)
         var status = NodeStatus(state: .down, since: world.now)
-        status.message = NodeStatus.heartbeatFailure
+        status.cause = .heartbeatFailure
         try world.apply([.observeNode(node, status, nil)])
         try settle(&world)
         world.wait(.seconds(48 * 3600))

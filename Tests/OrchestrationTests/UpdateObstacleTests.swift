@@ -33,7 +33,7 @@ import Testing
             }
         }
         var status = NodeStatus(state: .down, since: world.now)
-        status.message = NodeStatus.heartbeatFailure
+        status.cause = .heartbeatFailure
         try world.apply([.observeNode(nodes[0], status, nil)])
         try world.update(db) { $0.task.container.image = "v2" }
         try play(&world, seconds: 40)

@@ -317,6 +317,7 @@ public struct TaskStatus: Hashable, Sendable {
     public var message: String
     /// Why the task failed or is waiting; empty if nothing is wrong.
     public var error: String
+    public var statedCause: Cause?
     public var container: ContainerStatus?
     /// Whether the task takes traffic: it is running, passes its health check and readiness probe (if any), and is not
     /// being drained.
@@ -345,6 +346,7 @@ extension TaskStatus: StructMessage {
         try coder.field(4, "error", &error)
         try coder.field(5, "container", &container)
         try coder.field(6, "is_serving", &isServing)
+        try coder.field(7, "cause", &statedCause)
     }
 }
 

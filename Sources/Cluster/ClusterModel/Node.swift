@@ -181,6 +181,7 @@ public enum NodeState: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
 public struct NodeStatus: Hashable, Sendable {
     public var state: NodeState
     public var message: String
+    public var statedCause: Cause?
     /// The address the managers see the node at, without port.
     public var address: String
     /// When `state` last changed.
@@ -202,6 +203,7 @@ extension NodeStatus: StructMessage {
         try coder.field(2, "message", &message)
         try coder.field(3, "address", &address)
         try coder.field(4, "since", &since)
+        try coder.field(5, "cause", &statedCause)
     }
 }
 

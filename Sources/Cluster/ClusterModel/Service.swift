@@ -314,6 +314,7 @@ public struct UpdateStatus: Hashable, Sendable {
     public var startedAt: Timestamp
     public var completedAt: Timestamp?
     public var message: String
+    public var statedCause: Cause?
     /// Whether the new version has yet to pass its ``CanaryRule``.
     public var isCanary: Bool
 
@@ -337,6 +338,7 @@ extension UpdateStatus: StructMessage {
         try coder.field(3, "completed_at", &completedAt)
         try coder.field(4, "message", &message)
         try coder.field(5, "is_canary", &isCanary)
+        try coder.field(6, "cause", &statedCause)
     }
 }
 

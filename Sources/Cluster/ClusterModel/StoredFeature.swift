@@ -51,6 +51,8 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     case frontDoor
     /// The ports at which tasks listen, and a start period without a readiness probe.
     case listeningPort
+    /// The ``Cause`` of a status.
+    case cause
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -63,7 +65,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository,
             .frontDoor:
             EngineVersion(0, 3, 0)
-        case .listeningPort:
+        case .cause, .listeningPort:
             EngineVersion(0, 5, 0)
         }
     }
@@ -111,6 +113,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .volumeTransfer: "a move or standby copy of a volume"
         case .backupRepository: "a repository for backups"
         case .frontDoor: "the front door for HTTP"
+        case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"
         }
     }
@@ -162,9 +165,11 @@ extension MessageCoder {
 }
 
 extension Transaction {
-    /// Whether the transaction holds only task status reports, as most do. Any new feature in them was already
-    /// introduced by the tasks.
-    private var isOfReports: Bool { changes.allSatisfy { if case .observeTask = $0 { true } else { false } } }
+    /// Whether the transaction holds only task status reports without a cause, as most do. Any new feature in them
+    /// was already introduced by the tasks.
+    private var isOfReports: Bool {
+        changes.allSatisfy { if case .observeTask(_, let status) = $0 { status.statedCause == nil } else { false } }
+    }
 
     /// The features in the transaction that older programs could not read.
     public var features: [StoredFeature] { features(above: 0) }

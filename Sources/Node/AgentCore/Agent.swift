@@ -256,9 +256,11 @@ public struct Agent: Sendable {
     ///   - imageHealthcheck: the health check defined by the image.
     ///   - hasEmptyStorage: see ``Healthcheck/withDockerProbeInterval``.
     ///   - logDriver: the effective driver; nil keeps the service's.
+    ///   - cause: why the preparation failed, if it did.
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
-        hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, now: Instant, wallClock: Timestamp
+        hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, cause: TaskCause = .other, now: Instant,
+        wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .preparing else { return [] }
         if let imageHealthcheck {
@@ -274,15 +276,17 @@ public struct Agent: Sendable {
             return move(id, to: .prepared, status) + reconcile(id, now: now, wallClock: wallClock)
         case .failure(let failure):
             let isWanted = record.task.desiredState <= .running && !record.isForgotten
-            let status = TaskStatus(
+            var status = TaskStatus(
                 state: isWanted ? .rejected : .shutdown, timestamp: wallClock, message: "preparing",
                 error: isWanted ? failure.description : "")
+            if isWanted { status.cause = cause }
             return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
         }
     }
 
     public mutating func onStarted(
-        _ id: TaskID, _ result: Result<ContainerStatus, Failure>, now: Instant, wallClock: Timestamp
+        _ id: TaskID, _ result: Result<ContainerStatus, Failure>, cause: TaskCause = .other, now: Instant,
+        wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .starting else { return [] }
         switch result {
@@ -293,9 +297,10 @@ public struct Agent: Sendable {
                 + (ports.isEmpty ? [] : [.awaitListener(id, ports)])
                 + reconcile(id, now: now, wallClock: wallClock)
         case .failure(let failure):
-            let status = TaskStatus(
+            var status = TaskStatus(
                 state: .failed, timestamp: wallClock, message: "starting", error: failure.description,
                 container: record.status.container)
+            status.cause = cause
             return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
         }
     }
@@ -349,6 +354,7 @@ public struct Agent: Sendable {
         case .unhealthy:
             status.isServing = false
             let line = output.split(whereSeparator: \.isNewline).last { !$0.allSatisfy(\.isWhitespace) }
+            status.cause = .unhealthy
             status.error = Agent.unhealthy + (line.map { ": \($0.prefix(AgentLimits.healthOutputCharacters))" } ?? "")
             return move(id, to: .stopping, status) + [stopDirective(record)]
         case .none, .starting:
@@ -372,15 +378,17 @@ public struct Agent: Sendable {
         let wasUnhealthy = record.status.container?.health == .unhealthy
         if wasUnhealthy {
             status.state = .failed
+            status.cause = .unhealthy
             let error = record.status.error
-            let output = error.hasPrefix(Agent.unhealthy) ? error.dropFirst(Agent.unhealthy.count) : ""
+            let output = record.status.cause == .unhealthy ? error.dropFirst(Agent.unhealthy.count) : ""
             status.error = "task: \(Agent.unhealthy) (exit \(exit.code))\(output)"
         } else if record.isWantedRunning, record.phase == .stopping {
-            status.error = record.status.error
+            (status.error, status.statedCause) = (record.status.error, record.status.statedCause)
         } else if record.isWantedRunning {
             status.state = exit.code == 0 ? .complete : .failed
             status.error = exit.code == 0 ? "" : "task: non-zero exit (\(exit.code))"
             if exit.wasOutOfMemory { status.error += ": out of memory" }
+            if exit.code != 0 { status.cause = exit.wasOutOfMemory ? .outOfMemory : .nonZeroExit }
         }
         return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
     }
@@ -413,6 +421,7 @@ public struct Agent: Sendable {
                 status.isServing = false
                 status.timestamp = wallClock
                 status.error = "stopped: no manager was heard of for \(record.task.stopsAfter?.description ?? "long")"
+                status.cause = .managersUnreachable
                 directives += move(id, to: .stopping, status) + [stopDirective(record)]
             }
             if failures[id]?.beginIfDue(now: now) == true {
@@ -449,6 +458,7 @@ extension Agent {
         if isEnding {
             guard record.phase == .running else { return [] }
             record.status.error = "stopped: its machine was shut down"
+            record.status.cause = .machineShutdown
             return withdraw(record, now: now, wallClock: wallClock)
         }
         switch (record.phase, record.isWantedRunning) {

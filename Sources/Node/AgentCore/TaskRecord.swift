@@ -61,6 +61,7 @@ public struct TaskRecord: Hashable, Sendable {
         status = TaskStatus(
             state: .failed, timestamp: wallClock, message: "lost",
             error: "the task's container is gone from its node", container: status.container)
+        status.cause = .containerLost
     }
 }
 

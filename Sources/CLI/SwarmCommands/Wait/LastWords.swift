@@ -70,13 +70,12 @@ enum LastWords {
     static func culprit(among tasks: [Docker.Task], after update: Docker.UpdateStatus?) -> Docker.Task? {
         let newestFirst = tasks.sorted { $0.CreatedAt > $1.CreatedAt }
         guard let update, update.isCanaryTakenBack else { return newestFirst.first { $0.Status.State == "failed" } }
-        // The message names a canary that has failed.
-        return tasks.first { update.Message?.contains("task \($0.ID)") == true }
+        return tasks.first { $0.ID == update.causeSubject }
             ?? newestFirst.first { $0.Canary == true }
     }
 }
 
 extension Docker.UpdateStatus {
     /// Whether the leader has taken a canary back. The message then gives the reason.
-    var isCanaryTakenBack: Bool { Message?.contains(CauseText.canaryTakenBack) == true }
+    var isCanaryTakenBack: Bool { cause == .canaryTakenBack }
 }

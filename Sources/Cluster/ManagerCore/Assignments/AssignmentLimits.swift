@@ -22,6 +22,8 @@ public enum AssignmentLimits {
     public static let statusTextBytes = 4_096
     /// Maximum length of the container id in a task status; Docker's ids have 64 bytes.
     public static let containerIDBytes = 128
+    /// The longest name or subject of a reported cause.
+    static let causeBytes = 64
     /// Statuses written by one transaction.
     public static let statusesPerTransaction = 200
     /// How long a task's stop is delayed for a node that has not confirmed that it no longer routes to the task. Longer

@@ -111,7 +111,7 @@ public struct Dispatcher: Sendable {
         guard let stored = tables.nodes[node] else {
             return [.close(id, reason: "node \(node) is not a member of this cluster: it was removed")]
         }
-        if let refusal = refusal(of: id, stored, marks, address, now: now) { return refusal }
+        if let refusal = refusal(of: id, stored, marks, address, tables, now: now) { return refusal }
         var directives: [Directive] = []
         if let old = sessionOfNode[node] {
             sessions[old] = nil
@@ -128,7 +128,7 @@ public struct Dispatcher: Sendable {
         var status = stored.status
         if status.state != .ready { status.since = wallClock }
         status.state = .ready
-        status.message = ""
+        (status.message, status.cause) = ("", nil)
         status.address = address
         session.registration = (status, description)
         sessions[id] = session
@@ -142,7 +142,7 @@ public struct Dispatcher: Sendable {
 
     /// Returns the directives that reject a possible clone's registration, or nil to accept the registration.
     private mutating func refusal(
-        of id: SessionID, _ node: Node, _ marks: SessionMarks, _ address: String, now: Instant
+        of id: SessionID, _ node: Node, _ marks: SessionMarks, _ address: String, _ tables: ClusterTables, now: Instant
     ) -> [Directive]? {
         guard let holder = sessionOfNode[node.id].flatMap({ sessions[$0] }) else {
             contests.end(node.id)
@@ -171,6 +171,8 @@ public struct Dispatcher: Sendable {
                 + "a copy; run `swarmctl leave --force` on it, then join it as a node of its own"
             var status = node.status
             status.message = "a second machine with \(CauseText.sharedIdentity), at \(address), is kept out"
+            status.cause = .sharedIdentity
+            status = status.storable(in: tables)
             let write = Directive.write([.observeNode(node.id, status, nil)])
             return [.fence(id, reason: reason)] + (status == node.status ? [] : [write])
         }
@@ -228,7 +230,7 @@ public struct Dispatcher: Sendable {
                 // task as lost.
                 guard !task.status.state.isTerminal || report.status.state == task.status.state else { return nil }
             #endif
-            return (report.task, report.status.bounded.timed(behind: task.status, now: wallClock))
+            return (report.task, report.status.bounded.storable(in: tables).timed(behind: task.status, now: wallClock))
         }
         return stride(from: 0, to: own.count, by: AssignmentLimits.statusesPerTransaction).map { start in
             let end = min(start + AssignmentLimits.statusesPerTransaction, own.count)
@@ -281,7 +283,7 @@ public struct Dispatcher: Sendable {
         assertSound(node)
         guard var status = tables.nodes[node]?.status, status.state != .down else { return directives }
         status.state = .down
-        status.message = "the node \(farewell.rawValue)"
+        (status.message, status.cause) = ("the node \(farewell.rawValue)", nil)
         status.since = wallClock
         directives.append(.write([.observeNode(node, status, nil)]))
         return directives
@@ -338,7 +340,7 @@ public struct Dispatcher: Sendable {
         }
         var directives: [Directive] = contests.expire(now: now).compactMap { node in
             guard var status = tables.nodes[node]?.status, status.state == .ready else { return nil }
-            status.message = ""
+            (status.message, status.cause) = ("", nil)
             return .write([.observeNode(node, status, nil)])
         }
         withdrawals.onTick(now: now)
@@ -353,7 +355,9 @@ public struct Dispatcher: Sendable {
             guard var status = tables.nodes[node]?.status, status.state != .down else { continue }
             let silence = status.state == .disconnected ? Dispatcher.strandedGrace : tables.heartbeatTimeout
             status.state = .down
-            status.message = "\(NodeStatus.heartbeatFailure): nothing heard for \(silence)"
+            status.message = "heartbeat failure: nothing heard for \(silence)"
+            status.cause = .heartbeatFailure
+            status = status.storable(in: tables)
             status.since = wallClock
             directives.append(.write([.observeNode(node, status, nil)]))
         }
@@ -378,7 +382,7 @@ struct ManagerList: Hashable, Sendable {
 
 extension Node {
     /// Whether a clone presents this node's identity. A ready node has a status message only in that case.
-    fileprivate var hasKnownCopy: Bool { status.state == .ready && !status.message.isEmpty }
+    fileprivate var hasKnownCopy: Bool { status.state == .ready && status.cause == .sharedIdentity }
 }
 
 /// Builds and sends the assignment messages for agents.

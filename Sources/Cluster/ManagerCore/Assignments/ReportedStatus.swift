@@ -7,6 +7,11 @@ extension TaskStatus {
         var status = self
         status.message = message.cut(to: AssignmentLimits.statusTextBytes)
         status.error = error.cut(to: AssignmentLimits.statusTextBytes)
+        status.statedCause = statedCause.map {
+            Cause(
+                name: $0.name.cut(to: AssignmentLimits.causeBytes),
+                subject: $0.subject.cut(to: AssignmentLimits.causeBytes))
+        }
         status.container?.containerID = container?.containerID.cut(to: AssignmentLimits.containerIDBytes) ?? ""
         return status
     }
@@ -26,5 +31,20 @@ extension TaskStatus {
         status.timestamp = !isByOtherClock ? timestamp : isNews ? now : stored.timestamp
         if runsOn, status.timestamp != stored.timestamp { status.container?.runningSince = stored.stateSince }
         return status
+    }
+}
+
+extension Change {
+    /// The report as nodes before 0.5.0 can read it.
+    var withoutCause: Change {
+        switch self {
+        case .observeTask(let id, var status):
+            status.cause = nil
+            return .observeTask(id, status)
+        case .observeNode(let id, var status, let description):
+            status.cause = nil
+            return .observeNode(id, status, description)
+        case .create, .update, .delete: return self
+        }
     }
 }

@@ -274,7 +274,9 @@ public struct LeaderDuties: Sendable {
         if (refusal as? Failure)?.code == .invalidArgument {
             return observations.onRefused(underWay).map(RefusedReports.givenUp) ?? .nothingLost
         }
-        observations.putBack(underWay)
+        // An older node may have joined since the reports were queued.
+        let isUnreadable = (refusal as? Failure)?.code == .failedPrecondition
+        observations.putBack(isUnreadable ? underWay.map(\.withoutCause) : underWay)
         return .comesAgain(after: LeaderLimits.reportRetry)
     }
 }

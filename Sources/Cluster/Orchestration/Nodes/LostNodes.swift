@@ -3,11 +3,8 @@ public import ClusterState
 import Primitives
 
 extension NodeStatus {
-    /// The beginning of the message of a node that has stopped sending heartbeats.
-    public static let heartbeatFailure = "heartbeat failure"
-
     /// Whether the node is down without having said goodbye, so that its containers may still run.
-    public var isUnheard: Bool { state == .down && message.hasPrefix(NodeStatus.heartbeatFailure) }
+    public var isUnheard: Bool { state == .down && cause == .heartbeatFailure }
 }
 
 extension Node {

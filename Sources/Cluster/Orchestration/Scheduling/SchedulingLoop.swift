@@ -46,7 +46,7 @@ public struct SchedulingLoop: ControlLoop {
         var release = VolumeRelease(tables)
         return tasks.filter { task in
             if let text = release.delay(of: task) {
-                batch.explain(task, text, now: now)
+                batch.explain(task, text, Cause(TaskCause.volumeInUse).storable(in: tables), now: now)
                 return false
             }
             guard let pause = AttemptPause(before: task, tables, now: now) else { return true }
@@ -233,7 +233,7 @@ struct SchedulingRound {
     /// Why the task would wait if it were scheduled now; nil if it would get a node.
     func lackOfRoom(for task: ClusterTask) -> String? {
         if task.nodeID == nil, let index = tables.home(of: task).flatMap({ indexes[$0] }) {
-            return tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index))
+            return tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index))?.text
         }
         let hasPlace = loads.indices.contains { index in
             (task.nodeID == nil || task.nodeID == loads[index].node.id) && obstacle(to: task, index) == nil
@@ -304,7 +304,7 @@ struct SchedulingRound {
     private mutating func placeAtHome(_ task: ClusterTask) -> Bool {
         guard let index = homes[task.id].flatMap({ indexes[$0] }) else { return false }
         if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index)) {
-            batch.explain(task, reason, now: now)
+            batch.explain(task, reason.text, reason.cause?.storable(in: tables), now: now)
         } else {
             assign(task, to: index)
         }
@@ -319,7 +319,8 @@ struct SchedulingRound {
             guard task.preferredNode == nil, isHeldByPredecessor(index, of: task, obstacle) else { return false }
             let name = loads[index].node.hostname
             let text = "its volumes are on node \(name), which \(obstacle) until the task before it has ended"
-            batch.explain(task, text, now: now)
+            batch.explain(
+                task, text, Cause(TaskCause.volumeNodeUnavailable, subject: name).storable(in: tables), now: now)
             return true
         }
         // Avoid a node on which this version keeps failing; other nodes may work.
@@ -394,6 +395,7 @@ struct SchedulingRound {
             $0.status.timestamp = now
             $0.status.message = "scheduler assigned task to node"
             $0.status.error = ""
+            $0.status.cause = nil
             $0.genericResources = resources
             $0.dataTime = dataTime
         }
@@ -447,12 +449,13 @@ extension ClusterTables {
 extension ChangeBatch {
     /// Records why a task is pending, only if the reason changed. Changes of the free amounts are rate-limited, since
     /// every task affects them.
-    fileprivate mutating func explain(_ task: ClusterTask, _ text: String, now: Timestamp) {
+    fileprivate mutating func explain(_ task: ClusterTask, _ text: String, _ cause: Cause? = nil, now: Timestamp) {
         guard task.status.error != text, !isFull else { return }
         let isFresh = now < task.meta.updatedAt.past(at: now) + OrchestrationLimits.shortageInterval
         if isFresh, PlacementExplanation.isSame(task.status.error, text) { return }
         var task = task
         task.status.error = text
+        task.status.statedCause = cause
         add(.update(task))
     }
 }

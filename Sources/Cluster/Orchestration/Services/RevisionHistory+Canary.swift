@@ -35,6 +35,6 @@ extension Service {
     /// The spec that serves while a canary is tested, and after one was taken back; otherwise nil.
     fileprivate var provenSpec: ServiceSpec? {
         if isTestingCanary { return previousSpec }
-        return previousSpec == nil && update?.message.contains(UpdatePass.takenBack) == true ? spec : nil
+        return previousSpec == nil && update?.cause == .canaryTakenBack ? spec : nil
     }
 }

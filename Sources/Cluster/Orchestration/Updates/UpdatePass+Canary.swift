@@ -43,9 +43,9 @@ extension UpdatePass {
         }
         // Also after the monitoring period, and whatever the failure action.
         if let failure = progress.failures.first?.failure {
-            return rollBack(UpdatePass.reason(failure.task, failure.why))
+            return rollBack(UpdatePass.reason(failure.task, failure.why), failed: failure.task.id)
         } else if let task = tables.tasks(of: service.id).filter(service.hasFailedUpdate).min(by: { $0.id < $1.id }) {
-            return rollBack(UpdatePass.reason(task, task.status.error))
+            return rollBack(UpdatePass.reason(task, task.status.error), failed: task.id)
         }
         let missing = rule.tasks(among: progress.wanted) - canaries.count
         for slot in progress.slots.filter({ $0.isUntouched && $0.isOutdatedServing }).prefix(max(0, missing)) {

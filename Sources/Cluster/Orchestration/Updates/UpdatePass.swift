@@ -68,12 +68,13 @@ struct UpdatePass {
         let reason =
             UpdatePass.reason(failure.task, failure.why)
             + (slot.isBeingPrepared && failure.task.status.state.isTerminal ? "; the old task runs on" : "")
+        let cause = Cause(UpdateCause.taskFailed, subject: failure.task.id.description)
         if service.isRollingBack {
-            write(.rollbackPaused, "rollback paused \(reason)")
+            write(.rollbackPaused, "rollback paused \(reason)", cause: cause)
         } else if config.failureAction == .rollback {
-            rollBack(reason)
+            rollBack(reason, failed: failure.task.id)
         } else {
-            write(.paused, "update paused \(reason)")
+            write(.paused, "update paused \(reason)", cause: cause)
         }
         return true
     }
@@ -82,13 +83,17 @@ struct UpdatePass {
         "due to failure or early termination of task \(task.id)" + (why.isEmpty ? "" : ": \(why)")
     }
 
-    mutating func rollBack(_ reason: String) {
+    mutating func rollBack(_ reason: String, failed task: TaskID? = nil) {
+        let subject = task?.description ?? ""
         do throws(Failure) {
             let event = service.isTestingCanary ? UpdatePass.takenBack : "update rolled back"
-            let restored = try ServiceUpdates.rolledBack(service, in: tables, now: now, message: "\(event) \(reason)")
+            var restored = try ServiceUpdates.rolledBack(service, in: tables, now: now, message: "\(event) \(reason)")
+            let kind: UpdateCause = service.isTestingCanary ? .canaryTakenBack : .taskFailed
+            restored.update?.statedCause = Cause(kind, subject: subject).storable(in: tables)
             batch.add(.update(.service(restored), bySpec: true))
         } catch {
-            write(.paused, "update paused \(reason); no rollback: \(error.message)")
+            let cause = Cause(task == nil ? UpdateCause.other : .taskFailed, subject: subject)
+            write(.paused, "update paused \(reason); no rollback: \(error.message)", cause: cause)
             // Canaries would become ordinary tasks, and take their full share.
             for task in progress.slots.flatMap(\.current) where task.isCanary { batch.add(.update(task.dropped)) }
         }
@@ -352,7 +357,7 @@ struct UpdatePass {
         }
         if service.isRollingBack {
             // A canary's rollback completes at once, and no task shows its reason.
-            let reason = service.update.flatMap { $0.message.hasPrefix(UpdatePass.takenBack) ? ": " + $0.message : nil }
+            let reason = service.update.flatMap { $0.cause == .canaryTakenBack ? ": " + $0.message : nil }
             write(.rollbackCompleted, "rollback completed" + (reason ?? ""), completedAt: now)
         } else {
             write(.completed, "update completed", completedAt: now)
@@ -364,13 +369,15 @@ struct UpdatePass {
         slot.current.contains { $0.serviceVersion == service.taskVersion }
     }
 
+    /// - Parameter cause: if nil, a rollback keeps the cause that it has.
     mutating func write(
         _ state: UpdateState, _ message: String, startedAt: Timestamp? = nil, completedAt: Timestamp? = nil,
-        isCanary: Bool = false
+        isCanary: Bool = false, cause: Cause? = nil
     ) {
-        let status = UpdateStatus(
+        var status = UpdateStatus(
             state: state, startedAt: startedAt ?? service.update?.startedAt ?? now, completedAt: completedAt,
             message: message, isCanary: isCanary)
+        status.statedCause = (cause ?? (service.isRollingBack ? service.update?.knownCause : nil))?.storable(in: tables)
         var updated = service
         updated.update = status
         // The state distinguishes rollbacks from updates, so a new message must not change it.

@@ -69,14 +69,18 @@ extension ClusterTables {
     }
 
     /// Why the task cannot be assigned to its home yet; nil if it can.
-    func reasonToWait(_ task: ClusterTask, for home: Node, _ obstacle: PlacementObstacle?) -> String? {
+    func reasonToWait(_ task: ClusterTask, for home: Node, _ obstacle: PlacementObstacle?) -> (
+        text: String, cause: Cause?
+    )? {
         let coming = transfer(leading: task).flatMap { $0.phase.isSending ? $0 : nil }
         if let coming, nodes[coming.source] == nil {
-            return "its standby copy on node \(home.hostname) takes over once the task on the removed node "
+            let text =
+                "its standby copy on node \(home.hostname) takes over once the task on the removed node "
                 + "must have stopped"
+            return (text, nil)
         }
         guard let obstacle else { return nil }
-        if coming != nil { return "its volumes are moving to node \(home.hostname), which \(obstacle)" }
+        if coming != nil { return ("its volumes are moving to node \(home.hostname), which \(obstacle)", nil) }
         var text = "its volumes are on node \(home.hostname), which \(obstacle)"
         if home.status.state == .ready { text += "; `swarmctl volume move` takes them to another node" }
         if services[task.serviceID]?.spec.standbyInterval != nil {
@@ -86,7 +90,7 @@ extension ClusterTables {
         } else if services[task.serviceID]?.spec.isSticky != true {
             text += "; with the label \(SlotHomes.label)=false it starts elsewhere, on empty ones"
         }
-        return text
+        return (text, Cause(TaskCause.volumeNodeUnavailable, subject: home.hostname))
     }
 
     /// The node that a replica returns to, as long as it fits there.

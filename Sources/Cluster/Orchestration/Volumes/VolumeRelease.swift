@@ -3,8 +3,6 @@ import ClusterState
 
 /// Delays a task whose volume has new options: a node changes them only while no task has the volume mounted.
 struct VolumeRelease {
-    private static let prefix = "waiting until no task uses the former options of volume "
-
     private let tables: ClusterTables
     /// The stopping tasks, looked up when the first task needs them.
     private var stopping: [ClusterTask]?
@@ -19,10 +17,10 @@ struct VolumeRelease {
         stopping = others
         let names = others.filter { task.nodeID == nil || $0.nodeID == task.nodeID }
             .compactMap { task.spec.volume(redefinedSince: $0.spec) }
-        return names.min().map { VolumeRelease.prefix + $0 }
+        return names.min().map { "waiting until no task uses the former options of volume \($0)" }
     }
 
-    static func isAwaited(by task: ClusterTask) -> Bool { task.status.error.hasPrefix(prefix) }
+    static func isAwaited(by task: ClusterTask) -> Bool { task.status.cause == .volumeInUse }
 }
 
 extension TaskSpec {

@@ -62,6 +62,7 @@ public struct SoleManager: Sendable {
             }
             var status = worker.status
             status.state = .disconnected
+            status.cause = nil
             status.message =
                 "it may not know this manager's address: if it does not return, `swarmctl join --renew TOKEN` on it"
             status.since = now

@@ -48,19 +48,17 @@ extension Docker.NodeStatus {
     /// - Parameter now: the time against which the certificate's expiry is checked.
     public init(of node: ClusterModel.Node, now: Primitives.Timestamp) {
         State = node.status.state.dockerName
-        Message = Docker.NodeStatus.message(of: node, now: now).nonEmpty
+        Message = node.status.message.nonEmpty
         Addr = node.status.address.nonEmpty
         Since = node.status.state == .down && node.status.since != .zero ? node.status.since.rfc3339 : nil
-    }
-
-    /// The node's status message, with instructions for rejoining if its certificate has expired.
-    private static func message(of node: ClusterModel.Node, now: Primitives.Timestamp) -> String {
+        statedCause = node.status.knownCause
         guard node.status.state != .ready, let end = node.description?.certificate?.expiresAt, end != .zero, end < now
-        else { return node.status.message }
+        else { return }
+        cause = .certificateExpired
         let lapse =
             "its \(CauseText.certificateExpired) at \(end.rfc3339): run `swarmctl join --renew TOKEN` on it, unless it is a manager that still "
             + "has its state"
-        return node.status.message.isEmpty ? lapse : "\(node.status.message); \(lapse)"
+        Message = node.status.message.isEmpty ? lapse : "\(node.status.message); \(lapse)"
     }
 }
 
@@ -146,6 +144,8 @@ extension Docker.TaskStatus {
         let note = task.dataTime.map { Self.dataTimePrefix + $0.rfc3339 }
         Message = note.map { status.message.isEmpty ? $0 : "\(status.message); \($0)" } ?? status.message.nonEmpty
         Err = status.error.nonEmpty
+        statedCause = status.knownCause
+        DataTime = task.dataTime?.rfc3339
         ContainerStatus = status.container.map { container in
             Docker.ContainerStatus(
                 ContainerID: container.containerID, PID: container.pid, ExitCode: container.exitCode ?? 0,

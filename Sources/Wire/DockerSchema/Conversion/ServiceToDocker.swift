@@ -45,6 +45,7 @@ extension Docker.UpdateStatus {
         StartedAt = update.startedAt.rfc3339
         CompletedAt = update.completedAt?.rfc3339
         Message = update.message
+        statedCause = update.knownCause
         Canary = update.isCanary ? true : nil
     }
 }

@@ -22,6 +22,7 @@ extension Docker {
     public struct Created: Codable, Hashable, Sendable {
         public var ID: String
         public var Warnings: [String]?
+        public var WarningCauses: [String]?
         /// Not in Docker's API: the service's version after this change. Older daemons omit it.
         public var Version: ObjectVersion?
         public init(ID: String, Warnings: [String]? = nil, Version: ObjectVersion? = nil) {
@@ -35,6 +36,7 @@ extension Docker {
             var container = encoder.container(keyedBy: CodingKeys.self)
             try container.encode(ID, forKey: .ID)
             try container.encode(Warnings, forKey: .Warnings)
+            try container.encodeIfPresent(WarningCauses, forKey: .WarningCauses)
             try container.encodeIfPresent(Version, forKey: .Version)
         }
     }
@@ -42,6 +44,7 @@ extension Docker {
     /// The response to updating a service.
     public struct Updated: Codable, Hashable, Sendable {
         public var Warnings: [String]?
+        public var WarningCauses: [String]?
         /// See ``Created/Version``.
         public var Version: ObjectVersion?
         public init(Warnings: [String]? = nil, Version: ObjectVersion? = nil) {
@@ -53,6 +56,7 @@ extension Docker {
         public func encode(to encoder: any Encoder) throws {
             var container = encoder.container(keyedBy: CodingKeys.self)
             try container.encode(Warnings, forKey: .Warnings)
+            try container.encodeIfPresent(WarningCauses, forKey: .WarningCauses)
             try container.encodeIfPresent(Version, forKey: .Version)
         }
     }

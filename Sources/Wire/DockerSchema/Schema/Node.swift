@@ -103,6 +103,7 @@ extension Docker {
         public var Addr: String?
         /// When the node went down; nil in other states. Not in Docker.
         public var Since: String?
+        public var Cause: StatusCause?
     }
 
     public struct ManagerStatus: Codable, Hashable, Sendable {

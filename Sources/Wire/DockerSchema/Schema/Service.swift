@@ -186,6 +186,7 @@ extension Docker {
         public var Message: String?
         /// Not in Docker's API: true while the update tests a canary, otherwise nil.
         public var Canary: Bool?
+        public var Cause: StatusCause?
     }
 
     /// The response to `POST /services/{id}/rebalance`, which Docker does not have. Lists the first tasks to be moved.

@@ -28,6 +28,9 @@ extension Docker {
         public var State: String
         public var Message: String?
         public var Err: String?
+        public var Cause: StatusCause?
+        /// Not in Docker's API: see ``dataTime``.
+        public var DataTime: String?
         public var ContainerStatus: ContainerStatus?
         public var PortStatus: PortStatus?
     }

@@ -1,0 +1,74 @@
+// Programs decide by these causes, and people read the text beside them. The raw values are stored and are part of the
+// API, so they cannot change. A new case needs no `StoredFeature`: older programs keep its name and read it as `other`.
+
+/// Why a task waits or has ended.
+public enum TaskCause: String, CauseKind {
+    /// Other tasks still mount one of its volumes with the former options.
+    case volumeInUse = "volume-in-use"
+    /// The node with its volumes cannot take it. The subject is that node's hostname.
+    case volumeNodeUnavailable = "volume-node-unavailable"
+    /// Its program has yet to listen at a port.
+    case awaitingListener = "awaiting-listener"
+
+    /// The spec and the image do not describe a container that a node could create.
+    case invalidSpec = "invalid-spec"
+    /// The image lacks the program, the user or the working directory, or the program is not executable.
+    case cannotExecute = "cannot-execute"
+    case imageUnavailable = "image-unavailable"
+    case unhealthy
+    case outOfMemory = "out-of-memory"
+    case nonZeroExit = "non-zero-exit"
+
+    /// A restarted swarmd found neither the container nor its exit status, as after a power cut.
+    case containerLost = "container-lost"
+    case machineShutdown = "machine-shutdown"
+    /// The node stopped the task because it had no contact to a manager.
+    case managersUnreachable = "managers-unreachable"
+    case other
+
+    /// Whether every further task with the same spec and image fails too, on every node.
+    public var isPermanent: Bool { [.invalidSpec, .cannotExecute].contains(self) }
+
+    /// Whether the task ended because of its machine, which says nothing about its program.
+    public var isMachineLoss: Bool { [.containerLost, .machineShutdown, .managersUnreachable].contains(self) }
+}
+
+/// Why the leader paused an update or rolled it back. The subject, if any, is the id of the task that failed.
+public enum UpdateCause: String, CauseKind {
+    case taskFailed = "task-failed"
+    case canaryTakenBack = "canary-taken-back"
+    case other
+}
+
+/// Why a node is down or needs attention.
+public enum NodeCause: String, CauseKind {
+    case heartbeatFailure = "heartbeat-failure"
+    /// A second machine with the node's identity is kept out.
+    case sharedIdentity = "shared-identity"
+    /// Never stored: the API derives it from the time.
+    case certificateExpired = "certificate-expired"
+    case other
+}
+
+/// Why the daemon warns about a service that it has accepted.
+public enum WarningCause: String, CauseKind {
+    case noVirtualIP = "no-virtual-ip"
+    case other
+}
+
+/// Why the last attempt to get a certificate failed.
+public enum CertificateCause: String, CauseKind {
+    case httpValidation = "http-validation"
+    case other
+}
+
+/// Why the daemon refused a request.
+public enum RefusalCause: String, CauseKind {
+    case unknownRoute = "unknown-route"
+    case staleVersion = "stale-version"
+    /// The subject is the requested name.
+    case noSuchContainer = "no-such-container"
+    case nodeNotDown = "node-not-down"
+    case imageOnOneManager = "image-on-one-manager"
+    case other
+}
