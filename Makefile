@@ -5,7 +5,6 @@ SHELL := /bin/bash
 
 RELEASE := .build/release
 SWIFT_RELEASE := Tests/scripts/build.sh
-SIMULATOR_RELEASE := CORE_ONLY=1 swift build -c release --scratch-path .build/core
 SEEDS ?= 1000
 FIRST ?= 1
 LAB_DIR ?= /run/swarm-demo
@@ -74,7 +73,12 @@ build: ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf
 	    echo "some of these libraries are missing: $(LIBRARIES); on Debian install them with: sudo make deps" >&2; exit 1; }
 	@[ -d /usr/share/nodejs/xterm/lib ] || { \
 	    echo "xterm.js is missing, which the dashboard's shell uses; on Debian install it with: sudo make deps" >&2; exit 1; }
-	PROGRAMS_ONLY=1 $(SWIFT_RELEASE)
+	$(SWIFT_RELEASE)
+
+.PHONY: clean
+clean: ## Remove .build, and the compiled objects that all checkouts share.
+	Tests/scripts/mirror.py --clean
+	rm -rf --one-file-system .build
 
 .PHONY: package
 package: deps build ## Make a Debian package and an archive of the programs, in .build/packages.
@@ -157,8 +161,8 @@ test-storage: storage-deps build ## Run the manual's examples of NFS, CIFS and a
 
 .PHONY: simulate
 simulate: ## Simulate SEEDS (1000) faulty clusters from seed FIRST (1) on.
-	$(SIMULATOR_RELEASE) --product simulator
-	@.build/core/release/simulator --seeds $(SEEDS) --first $(FIRST)
+	$(SWIFT_RELEASE) --product simulator
+	@$(RELEASE)/simulator --seeds $(SEEDS) --first $(FIRST)
 
 .PHONY: simulate-mutants
 simulate-mutants: ## Check that the simulator finds each deliberate bug.

@@ -11,8 +11,7 @@ import Testing
 /// If a model change makes recorded bytes unreadable, the change is wrong: clusters could not be upgraded. If a new
 /// encoding of the same values is intended, `RECORD=1` in the environment appends it and never changes existing lines.
 @Suite struct GoldenBytesTests {
-    private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appendingPathComponent("testdata/golden-bytes.txt")
+    private static let file = URL(fileURLWithPath: "Tests/ClusterMessagesTests/testdata/golden-bytes.txt").absoluteURL
 
     /// Each line has a name and the bytes in base64. The last line for a name is the current encoding.
     private static func recorded(_ name: String) throws -> [[UInt8]] {

@@ -21,8 +21,7 @@ struct ProtocolFile {
 
     /// All files in `Protocols/` except those of other projects.
     static func all() throws -> ProtocolFile {
-        let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent(
-            "../../Protocols")
+        let folder = URL(fileURLWithPath: "Protocols").absoluteURL
         var file = ProtocolFile()
         for name in try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted()
         where name.hasSuffix(".proto") && name != "buildkit.proto" {

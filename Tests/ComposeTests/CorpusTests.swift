@@ -17,8 +17,7 @@ import Testing
     ]
 
     private static var folder: URL? {
-        let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent()
+        let root = URL(fileURLWithPath: FileManager.default.currentDirectoryPath)
         let named = ProcessInfo.processInfo.environment["COMPOSE_CORPUS"].map { URL(fileURLWithPath: $0) }
         let folder = named ?? root.appendingPathComponent("../shared/compose-corpus").standardizedFileURL
         return FileManager.default.fileExists(atPath: folder.path) ? folder : nil

@@ -5,8 +5,7 @@ import Testing
 
 /// The stacks that come with the project.
 @Suite struct DeployedStackTests {
-    private static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appendingPathComponent("../../deploy").standardizedFileURL
+    private static let folder = URL(fileURLWithPath: "deploy").absoluteURL
 
     @Test func `Prometheus and Grafana can be deployed as they are`() throws {
         let file = Self.folder.appendingPathComponent("observe/compose.yml")

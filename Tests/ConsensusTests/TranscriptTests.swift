@@ -3,8 +3,7 @@ import Testing
 
 /// Golden transcripts. `REWRITE=1` in the environment regenerates them; review the diff afterwards.
 @Suite struct TranscriptTests {
-    static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent(
-        "testdata")
+    static let directory = URL(fileURLWithPath: "Tests/ConsensusTests/testdata").absoluteURL
 
     static var names: [String] {
         let files = try? FileManager.default.contentsOfDirectory(atPath: directory.path)

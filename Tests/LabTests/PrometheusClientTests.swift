@@ -85,8 +85,7 @@ extension ClientTests {
             try swarmctl("network", "rm", "watched")
         }
 
-        private static let observe = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .appendingPathComponent("../../deploy/observe").standardizedFileURL.path
+        private static let observe = URL(fileURLWithPath: "deploy/observe").absoluteURL.path
 
         /// Collects the queries in a dashboard's JSON, recursively.
         private static func queries(in value: Any) -> [String] {

@@ -21,7 +21,7 @@ import Testing
 
     private func run(_ name: String) throws {
         let program = try #require(Self.program())
-        let script = #filePath.split(separator: "/").dropLast().reduce("") { $0 + "/" + $1 } + "/" + name
+        let script = "Tests/NodeNetworkTests/" + name
         let command =
             "exec unshare --mount --net --pid --fork --kill-child --mount-proc python3 '\(script)' '\(program)' 2>&1"
         let pipe = try #require(popen(command, "r"))

@@ -11,8 +11,7 @@ import Testing
 /// Compose files must mean the same here as to Docker's client. Tests/docker-stacks has its results and the intended
 /// differences. The inputs are our own files and the real-world Docker Swarm files in ../shared.
 @Suite struct DockerStackTests {
-    private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent()
+    private static let root = URL(fileURLWithPath: FileManager.default.currentDirectoryPath)
 
     private static func files(in folder: String) -> [URL] {
         let folder = root.appendingPathComponent(folder).standardizedFileURL

@@ -5,8 +5,7 @@ import Testing
 
 /// The dashboard and alerts in `deploy/observe` query only metrics that exist.
 @Suite struct ObserveTests {
-    private static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appendingPathComponent("../../deploy/observe").standardizedFileURL
+    private static let folder = URL(fileURLWithPath: "deploy/observe").absoluteURL
 
     /// Returns all values of this key, at any depth.
     private static func texts(named key: String, in value: Any) -> [String] {

@@ -9,20 +9,21 @@ set -eu
 cd "$(dirname "$0")/../.."
 kind=${1:?lab, unit or unoptimized}
 tree=.build/release
+options=()
 if [ "$kind" = unoptimized ]; then
     tree=.build/unoptimized/release
-    Tests/scripts/build.sh --scratch-path .build/unoptimized -Xswiftc -Onone -Xswiftc -assert-config -Xswiftc Debug \
-        -Xcc -O0 --product swarmPackageTests
+    options=(--scratch-path .build/unoptimized -Xswiftc -Onone -Xswiftc -assert-config -Xswiftc Debug -Xcc -O0)
 else
-    TESTS=$kind Tests/scripts/build.sh --product swarmPackageTests
-    # The benchmarks, which no test depends on. SwiftPM may reuse the plan above, which has all programs of the dependencies.
-    [ "$kind" = lab ] || TESTS=$kind Tests/scripts/build.sh --disable-build-manifest-caching
+    export TESTS=$kind
 fi
+results=(--fetch $tree/swarmPackageTests.xctest ".build/test/$kind.xctest")
+if [ "$kind" != lab ]; then
+    for name in simulator network-node overlay-bench 'swarm_*.resources'; do results+=(--fetch "$tree/$name" .build/test/); done
+fi
+Tests/scripts/mirror.py "${results[@]}" -- "${options[@]}" --product swarmPackageTests
+# The benchmarks, which no test depends on. SwiftPM may reuse the plan above, which has all programs of the dependencies.
+[ "$kind" != unit ] || Tests/scripts/mirror.py --fetch "$tree/*-bench" .build/release/ -- --disable-build-manifest-caching
 
-mkdir -p .build/test
-# A copy, because all kinds are linked to one file.
-cp --remove-destination $tree/swarmPackageTests.xctest ".build/test/$kind.xctest"
-[ "$kind" = lab ] || ln -f $tree/{simulator,network-node,overlay-bench} .build/test/
 for program in swarmd swarmctl container-init; do
     if [ ! -e .build/release/$program ]; then
         echo "tests that start $program need: make build" >&2

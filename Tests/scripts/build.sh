@@ -1,30 +1,13 @@
 #!/bin/bash
-# build.sh OPTION...: `swift build` in .build/release. Programs, tests and benchmarks all use these options, so that each
-# module is compiled once. Package.swift says how each module is optimized and linked.
-#
-# Debug information takes a twentieth of the time, and installed programs are stripped; DEBUG_INFO=dwarf adds it. XCTest
-# is off, because finding its tests needs an index of all sources.
+# build.sh [--product PROGRAM]: builds the three installed programs, or this one, into .build/release.
 set -eu
 cd "$(dirname "$0")/../.."
-options=(-c release --disable-xctest -debug-info-format "${DEBUG_INFO:-none}")
-
-# BoringSSL's 526 C++ files spend two fifths of their time on the same standard headers, so these are compiled once.
-# Clang refuses the result unless its options are those of the files, which are known only for Swift 6.3's own Clang.
-precompile_headers() {
-    local info header
-    header=$(pwd -P)/.build/standard-headers
-    info=$(swift -print-target-info)
-    [[ $info == *"Swift version 6.3"* && -z ${CC:-} && " $* " != *" -Xcc "* ]] || return 0
-    field() { sed -n "s/.*\"$1\": \"\(.*\)\".*/\1/p" <<<"$info"; }
-    mkdir -p .build
-    [ -e "$header.hh" ] ||
-        printf '#include <%s>\n' algorithm array atomic functional memory optional string string_view utility >"$header.hh"
-    # Compile it each time: it is invalid once the system's headers have changed.
-    "$(field runtimeResourcePath)/../../bin/clang" -target "$(field triple)" -O2 -fblocks -fPIC -std=c++17 \
-        -fpch-instantiate-templates -x c++-header "$header.hh" -o "$header.$$" || return 0
-    if cmp -s "$header.$$" "$header.pch"; then rm "$header.$$"; else mv "$header.$$" "$header.pch"; fi
-    options+=(-Xcxx -include-pch -Xcxx "$header.pch")
-}
-
-precompile_headers "$@"
-exec swift build "${options[@]}" "$@"
+if [ $# = 0 ]; then
+    export PROGRAMS_ONLY=1
+    programs=(swarmd swarmctl container-init)
+else
+    programs=("${2:?usage: build.sh [--product PROGRAM]}")
+fi
+results=()
+for program in "${programs[@]}"; do results+=(--fetch ".build/release/$program" .build/release/); done
+exec Tests/scripts/mirror.py "${results[@]}" -- "$@"
