@@ -25,10 +25,12 @@ public struct Revision: Hashable, Sendable {
     public var services: [ServiceSpec]
     /// Sorted names of the stack's other services. They are unchanged in the next revision, which holds their specs.
     public var unchanged: [String]
+    /// Sorted names of the services whose version in this revision has failed.
+    public var failed: [String]
 
     public init(
         id: RevisionID, meta: Meta = Meta(), subject: Subject, number: UInt64, since: Timestamp,
-        services: [ServiceSpec], unchanged: [String] = []
+        services: [ServiceSpec], unchanged: [String] = [], failed: [String] = []
     ) {
         self.id = id
         self.meta = meta
@@ -37,6 +39,7 @@ public struct Revision: Hashable, Sendable {
         self.since = since
         self.services = services
         self.unchanged = unchanged
+        self.failed = failed
     }
 }
 
@@ -52,7 +55,9 @@ extension Revision: StructMessage {
         try coder.field(6, "since", &since)
         try coder.list(7, "services", &services)
         try coder.list(8, "unchanged", &unchanged)
+        try coder.list(9, "failed", &failed)
         coder.uses(.revision, if: true)
+        coder.uses(.failedRevision, if: !failed.isEmpty)
     }
 }
 
@@ -74,12 +79,21 @@ extension Revision.Subject: Choice {
 }
 
 extension ServiceSpec {
-    /// Whether a rollback between the two specs would change nothing. Ignores forced updates, registry credentials, and
-    /// the replica count chosen by autoscaling.
+    /// Whether a rollback between the two specs would change nothing. Ignores forced updates, registry credentials, the
+    /// folder label, and the replica count chosen by autoscaling.
     public func isSameRevision(as other: ServiceSpec) -> Bool { self == other || revised == other.revised }
 
-    private var revised: ServiceSpec {
+    /// The label in which swarmctl records the folder that a stack is deployed from.
+    public static let folderLabel = "swarm.stack.folder"
+
+    public var withoutFolder: ServiceSpec {
         var result = self
+        result.labels[ServiceSpec.folderLabel] = nil
+        return result
+    }
+
+    private var revised: ServiceSpec {
+        var result = withoutFolder
         result.task.forceUpdate = 0
         result.task.namesSlotsAfterNodes = false
         result.task.container.registryAuth = nil

@@ -51,6 +51,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     case frontDoor
     /// The ports at which tasks listen, and a start period without a readiness probe.
     case listeningPort
+    case failedRevision
     /// The ``Cause`` of a status.
     case cause
 
@@ -112,9 +113,10 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .stableName: "a service with two virtual IPs in a network"
         case .volumeTransfer: "a move or standby copy of a volume"
         case .backupRepository: "a repository for backups"
+        case .failedRevision: "a revision that is marked as failed"
         case .frontDoor: "the front door for HTTP"
         case .cause: "the cause of a status"
-        case .listeningPort: "a start period without a readiness probe"
+        case .failedRevision, .listeningPort: "a start period without a readiness probe"
         }
     }
 }

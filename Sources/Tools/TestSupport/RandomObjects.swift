@@ -29,7 +29,7 @@ public struct RandomObjects: Sendable {
     public mutating func revision() -> Revision {
         Revision(
             id: id(), meta: meta(), subject: flag() ? .service(id()) : .stack(text()), number: number(),
-            since: timestamp(), services: list { $0.serviceSpec() }, unchanged: texts())
+            since: timestamp(), services: list { $0.serviceSpec() }, unchanged: texts(), failed: texts())
     }
 
     public mutating func cluster() -> Cluster {

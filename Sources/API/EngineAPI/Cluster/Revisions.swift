@@ -33,13 +33,36 @@ enum StackRoute: SubjectRoute {
 extension EngineAPI {
     func serviceRevisions(_ name: String) async throws -> Response {
         let tables = try await tablesWithRevisions()
-        return try Reply.json(RevisionHistory(of: try Lookup.service(name, in: tables), in: tables).json)
+        let service = try Lookup.service(name, in: tables)
+        let outcome = VersionOutcome(of: service, in: tables, now: cluster.now())
+        return try Reply.json(RevisionHistory(of: service, in: tables, outcome: outcome).json)
+    }
+
+    /// Stores in the histories whether the service's version has failed, before a change erases the evidence.
+    ///
+    /// The marks have transactions of their own, because a stack's revision may fill one.
+    func recordOutcome(of service: Service, in tables: ClusterTables, isReplaced: Bool) async {
+        let now = cluster.now()
+        func steps(_ tables: ClusterTables) -> [[Change]] {
+            guard let service = tables.services[service.id] else { return [] }
+            let outcome = VersionOutcome(of: service, in: tables, now: now, isReplaced: isReplaced)
+            let marks = RevisionHistory.changes(recording: outcome, of: service, in: tables, id: freshRevisionID)
+            return marks.isEmpty ? [] : StackRollback.steps(services: [], history: marks, in: tables)
+        }
+        if steps(tables).isEmpty { return }
+        // A lost mark must not prevent the repair of a service. The change itself reports a cluster that cannot write.
+        try? await writeInSteps { tables, _ in steps(tables) }
     }
 
     fileprivate func stackRevisions(_ name: String) async throws -> Response {
-        let history = RevisionHistory(ofStack: name, in: try await tablesWithRevisions(), now: cluster.now())
+        let tables = try await tablesWithRevisions()
+        let history = RevisionHistory(ofStack: name, in: tables, now: cluster.now())
         guard !history.entries.isEmpty else { throw Failure(.notFound, "stack \(name) not found") }
-        return try Reply.json(history.json)
+        let target = try? RevisionHistory(ofStack: name, in: tables, now: cluster.now(), isReplaced: true)
+            .rollbackTarget(of: tables.services(ofStack: name), "stack \(name)")
+        var revisions = history.json
+        for index in revisions.indices { revisions[index].RollbackTarget = revisions[index].Number == target?.number }
+        return try Reply.json(revisions)
     }
 
     /// Records the stack's current state as a revision.
@@ -65,7 +88,7 @@ extension EngineAPI {
         return Reply.empty(.noContent)
     }
 
-    /// Rolls back to revision `to`, by default the latest one that differs from the current state. With `forget`, later
+    /// Rolls back to revision `to`, by default `RevisionHistory.rollbackTarget`. With `forget`, later
     /// revisions are deleted, so that a failed deployment cannot become a rollback target.
     fileprivate func stackRollback(_ name: String, _ exchange: Exchange) async throws -> Response {
         let asked = try exchange.query["to"].map { text throws(Failure) in
@@ -76,15 +99,17 @@ extension EngineAPI {
         }
         let forgets = exchange.query.flag("forget")
         let now = cluster.now()
+        let before = try await managerTables()
+        for service in before.services(ofStack: name) { await recordOutcome(of: service, in: before, isReplaced: true) }
         var plan: (target: RevisionHistory.Entry, history: RevisionHistory)?
         try await writeInSteps { tables, hasBegun in
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
             // A stack that is half rolled back is no revision, and does not choose another target.
             let begun = hasBegun ? plan : nil
-            var history = begun?.history ?? RevisionHistory(ofStack: name, in: tables, now: now)
+            var history = begun?.history ?? RevisionHistory(ofStack: name, in: tables, now: now, isReplaced: true)
             let target =
                 try begun?.target ?? asked.map { try history.target($0, of: "stack \(name)") }
-                ?? history.previous(of: tables.services(ofStack: name), "stack \(name)")
+                ?? history.rollbackTarget(of: tables.services(ofStack: name), "stack \(name)")
             let services = try StackRollback.changes(
                 of: name, to: target.services, forgets: forgets,
                 message: "rolled back to revision \(target.number) of stack \(name)", in: tables, now: now,
@@ -165,8 +190,10 @@ extension RevisionHistory {
     /// Newest first.
     var json: [Docker.Revision] {
         entries.reversed().map { entry in
-            Docker.Revision(
+            var revision = Docker.Revision(
                 Number: entry.number, Since: entry.since.rfc3339, Services: entry.services.map(Docker.ServiceSpec.init))
+            revision.Failed = entry.failed.isEmpty ? nil : entry.failed.sorted()
+            return revision
         }
     }
 }

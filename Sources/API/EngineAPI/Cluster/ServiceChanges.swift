@@ -78,7 +78,11 @@ enum ServiceChanges {
         _ service: Service, to revision: String, in tables: ClusterTables, now: Timestamp
     ) throws(Failure) -> Service {
         let now = tables.startOfRun(of: service.spec, at: now)
-        guard let number = UInt64(revision) else {
+        var number = UInt64(revision)
+        if revision == "previous" {
+            number = try RevisionHistory.substitute(forPreviousSpecOf: service, in: tables, now: now)
+        }
+        guard let number else {
             guard revision == "previous" else {
                 throw Failure(
                     .invalidArgument, "rollback: \"\(revision)\" is neither \"previous\" nor the number of a revision")

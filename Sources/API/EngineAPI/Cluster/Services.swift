@@ -66,6 +66,8 @@ extension Service: UpdatableKind {
         let version = try exchange.query.version()
         // Docker's CLI 29 sends `none` with every update.
         if let rollback = exchange.query["rollback"], !["", "none"].contains(rollback) {
+            let before = try await api.managerTables()
+            await api.recordOutcome(of: try Lookup.service(name, in: before), in: before, isReplaced: true)
             let now = api.cluster.now()
             let written = try await api.write { tables in
                 let service = try Lookup.service(name, in: tables)
@@ -121,6 +123,7 @@ extension Service: UpdatableKind {
         if spec.task.container.imageNames != current.spec.task.container.imageNames {
             warnings += await api.shareImages(of: spec)
         }
+        await api.recordOutcome(of: current, in: tables, isReplaced: !spec.isSameVersion(as: current.spec))
         let written = try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
             try EngineAPI.checkVersion(version, service.meta, "service \(service.spec.name)")

@@ -12,6 +12,8 @@ public struct RevisionHistory: Sendable {
         public var since: Timestamp
         /// Ordered by name.
         public var services: [ServiceSpec]
+        /// Names of the services whose version has failed; see ``VersionOutcome``.
+        public var failed: Set<String> = []
 
         /// A stack's initial state, without services.
         public static let beginning = Entry(number: 0, since: .zero, services: [])
@@ -24,7 +26,7 @@ public struct RevisionHistory: Sendable {
 
     public let subject: Revision.Subject
     /// Oldest first.
-    public private(set) var entries: [Entry] = []
+    public internal(set) var entries: [Entry] = []
 
     public init(of subject: Revision.Subject, in tables: ClusterTables) {
         self.subject = subject
@@ -34,7 +36,9 @@ public struct RevisionHistory: Sendable {
             let services = revision.services + revision.unchanged.compactMap { next[$0] }
             next = Dictionary(services.map { ($0.name, $0) }) { first, _ in first }
             entries.append(
-                Entry(number: revision.number, since: revision.since, services: services.sorted { $0.name < $1.name }))
+                Entry(
+                    number: revision.number, since: revision.since, services: services.sorted { $0.name < $1.name },
+                    failed: Set(revision.failed)))
         }
         entries.reverse()
     }
@@ -60,6 +64,8 @@ public struct RevisionHistory: Sendable {
         var stored = Dictionary(revisions.map { ($0.number, $0) }) { _, last in last }
         let doubles = revisions.filter { stored[$0.number]?.id != $0.id }
         var changes: [Change] = []
+        let storesFailures =
+            entries.contains { !$0.failed.isEmpty } && StoredFeature.refusal(of: [.failedRevision], in: tables) == nil
         for (index, entry) in entries.enumerated() {
             let next = index + 1 < entries.count ? entries[index + 1].services : []
             let isUnchanged = { (spec: ServiceSpec) in
@@ -71,6 +77,7 @@ public struct RevisionHistory: Sendable {
                 ?? Revision(id: id(), subject: subject, number: entry.number, since: entry.since, services: [])
             revision.services = entry.services.filter { !isUnchanged($0) }
             revision.unchanged = entry.services.filter(isUnchanged).map(\.name)
+            revision.failed = storesFailures ? entry.failed.sorted() : []
             if known == nil {
                 changes.append(.create(.revision(revision)))
             } else if known != revision {
@@ -104,16 +111,21 @@ extension RevisionHistory {
     }
 
     /// A stack's history including its current specs, even if no revision is stored yet.
-    public init(ofStack name: String, in tables: ClusterTables, now: Timestamp) {
+    ///
+    /// - Parameter isReplaced: whether a rollback is about to replace the current specs.
+    public init(ofStack name: String, in tables: ClusterTables, now: Timestamp, isReplaced: Bool = false) {
         self.init(of: .stack(name), in: tables)
-        note(tables.services(ofStack: name).map(\.spec), since: now)
+        let outcomes = tables.services(ofStack: name).map {
+            VersionOutcome(of: $0, in: tables, now: now, isReplaced: isReplaced)
+        }
+        note(outcomes: outcomes, since: now)
     }
 }
 
 extension Service {
     /// When the current spec took effect, if no revision records it: automatic and stack rollbacks create none. The
     /// service is also written as the rollback progresses, which is not a spec change.
-    fileprivate var changedAt: Timestamp {
+    var changedAt: Timestamp {
         switch update?.state {
         case .rollbackStarted, .rollbackPaused, .rollbackCompleted: update?.startedAt ?? meta.updatedAt
         case .updating, .paused, .completed, nil: meta.updatedAt

@@ -1,0 +1,157 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// The result of a service's present version, as far as its update status and tasks tell.
+///
+/// The next change of the service erases this evidence, so the proposer of a change first stores it in the histories.
+public struct VersionOutcome: Sendable {
+    enum Verdict: Sendable {
+        case noFailure
+        /// The update to this version, or its run as a job, has failed.
+        case failed
+        /// No task stays up, and no update has judged the version. The cause may be in another service.
+        case failing
+    }
+
+    let spec: ServiceSpec
+    let verdict: Verdict
+    /// The version that an automatic rollback has replaced with the present one.
+    let takenBack: ServiceSpec?
+
+    /// - Parameter isReplaced: whether another version is about to replace this one, which ends its update.
+    public init(of service: Service, in tables: ClusterTables, now: Timestamp, isReplaced: Bool = false) {
+        spec = service.spec
+        verdict = Self.verdict(on: service, tables, now, isReplaced)
+        // An automatic rollback leaves no previous spec, and stores no revision.
+        let hasRolledBack =
+            service.previousSpec == nil && (service.isRollingBack || service.update?.state == .rollbackCompleted)
+        let last = hasRolledBack ? tables.revisions(of: .service(service.id)).last?.services.first : nil
+        takenBack = last?.isSameVersion(as: service.spec) == false ? last : nil
+    }
+
+    private static func verdict(
+        on service: Service, _ tables: ClusterTables, _ now: Timestamp, _ isReplaced: Bool
+    ) -> Verdict {
+        // A forced restart that fails says nothing against a version that ran before it.
+        let isRestart = service.previousSpec?.isSameVersion(as: service.spec) == true
+        if service.spec.mode.isJob {
+            guard service.spec.schedule == nil, JobProgress(service, in: tables).failure != nil else {
+                return .noFailure
+            }
+            return isRestart ? .failing : .failed
+        }
+        if service.isUpdatePaused { return isRestart ? .noFailure : .failed }
+        let hasPassed = service.update != nil && !service.isRollingOut && service.spec.update.failureAction != .continue
+        if hasPassed { return .noFailure }
+        let tasks = tables.tasks(of: service.id).filter { $0.serviceVersion == service.taskVersion }
+        let monitor = service.updateConfig.monitor
+        let hasCrashed = tasks.contains(where: \.hasFailed)
+        let works = tasks.contains { task in
+            task.status.state == .complete
+                || task.status.isServing && (!hasCrashed || task.status.timestamp + monitor <= now)
+        }
+        if works { return .noFailure }
+        guard service.isRollingOut, let start = service.update?.startedAt else {
+            // Tasks that were shut down have run until a drain, a scale-down or sleep.
+            return hasCrashed && !tasks.contains { $0.status.state == .shutdown } ? .failing : .noFailure
+        }
+        return isReplaced && !isRestart && !tasks.isEmpty && start + monitor <= now ? .failed : .noFailure
+    }
+}
+
+extension RevisionHistory {
+    /// A service's history including its current spec, with up-to-date marks of failure.
+    public init(of service: Service, in tables: ClusterTables, outcome: VersionOutcome) {
+        self.init(of: .service(service.id), in: tables)
+        note(outcomes: [outcome], since: entries.isEmpty ? service.meta.createdAt : service.changedAt)
+    }
+
+    /// Appends the services' present specs as ``note(_:since:)`` does, and marks the revisions that their outcomes
+    /// concern.
+    mutating func note(outcomes: [VersionOutcome], since: Timestamp) {
+        for outcome in outcomes { mark(outcome, isPresent: false) }
+        note(outcomes.map(\.spec), since: since)
+        for outcome in outcomes { mark(outcome, isPresent: true) }
+    }
+
+    /// Updates a service's mark in the newest revision. Earlier revisions keep theirs: a version that fails today may
+    /// have worked then.
+    ///
+    /// - Parameter isPresent: whether all services are as in that revision.
+    private mutating func mark(_ outcome: VersionOutcome, isPresent: Bool) {
+        guard let last = entries.indices.last else { return }
+        let name = outcome.spec.name
+        if let takenBack = outcome.takenBack, entries[last].has(takenBack) { entries[last].failed.insert(name) }
+        guard entries[last].has(outcome.spec) else { return }
+        switch outcome.verdict {
+        case .noFailure: if isPresent { entries[last].failed.remove(name) }
+        case .failed: entries[last].failed.insert(name)
+        case .failing:
+            let hasWorked = entries.dropLast().contains { $0.has(outcome.spec) && !$0.failed.contains(name) }
+            if isPresent, !hasWorked { entries[last].failed.insert(name) }
+        }
+    }
+
+    /// The changes that store a service's outcome in its history and in that of its stack; empty if they have it, or
+    /// while some node cannot read it.
+    public static func changes(
+        recording outcome: VersionOutcome, of service: Service, in tables: ClusterTables, id: () -> RevisionID
+    ) -> [Change] {
+        let subjects: [Revision.Subject] = [.service(service.id)] + (service.spec.stack.map { [.stack($0)] } ?? [])
+        let isMarked = subjects.contains { tables.revisions(of: $0).last?.failed.contains(service.spec.name) == true }
+        guard isMarked || outcome.verdict != .noFailure || outcome.takenBack != nil,
+            StoredFeature.refusal(of: [.failedRevision], in: tables) == nil
+        else { return [] }
+        let own = RevisionHistory(of: service, in: tables, outcome: outcome).changes(in: tables, id: id)
+        guard let name = service.spec.stack else { return own }
+        // The stack gets no revision here, because it may be in the middle of a deployment.
+        var stack = RevisionHistory(of: .stack(name), in: tables)
+        let isPresent = stack.entries.last?.isSame(as: tables.services(ofStack: name).map(\.spec)) == true
+        stack.mark(outcome, isPresent: isPresent)
+        return own + stack.changes(in: tables, id: id)
+    }
+
+    /// The target of a rollback without a number: ``previous(of:_:)``, or if that has failed, the last revision before
+    /// it that has not. If all have failed, none is skipped.
+    ///
+    /// - Throws: ``Failure`` `failedPrecondition` if there is none, or the services already are as in that revision.
+    public func rollbackTarget(of services: [Service], _ subject: String) throws(Failure) -> Entry {
+        let nearest = try previous(of: services, subject)
+        if nearest.failed.isEmpty || entries.allSatisfy({ !$0.failed.isEmpty }) { return nearest }
+        let working = entries.last { $0.number < nearest.number && $0.failed.isEmpty }
+        if let working, !working.isSame(as: entries.last?.services ?? []) { return working }
+        let rest = working.map { "it already is as in revision \($0.number)" } ?? "no earlier one has worked"
+        throw Failure(
+            .failedPrecondition,
+            "nothing was rolled back: revision \(nearest.number) of \(subject) has failed, and \(rest); "
+                + "choose a revision with swarmctl's --to")
+    }
+
+    /// The revision that a service's rollback without a number restores in place of a previous spec that has failed;
+    /// nil if the previous spec is restored.
+    public static func substitute(
+        forPreviousSpecOf service: Service, in tables: ClusterTables, now: Timestamp
+    ) throws(Failure) -> UInt64? {
+        guard let previous = service.previousSpec, !previous.isSameVersion(as: service.spec) else { return nil }
+        let history = RevisionHistory(
+            of: service, in: tables, outcome: VersionOutcome(of: service, in: tables, now: now))
+        guard history.entries.last(where: { $0.has(previous) })?.failed.isEmpty == false else { return nil }
+        return try history.rollbackTarget(of: [service], "service \(service.spec.name)").number
+    }
+}
+
+extension RevisionHistory.Entry {
+    fileprivate func has(_ version: ServiceSpec) -> Bool {
+        services.contains { $0.name == version.name && $0.isSameVersion(as: version) }
+    }
+}
+
+extension ServiceSpec {
+    /// Whether both specs make the same tasks, except for forced updates.
+    public func isSameVersion(as other: ServiceSpec) -> Bool {
+        var own = self
+        own.task.forceUpdate = other.task.forceUpdate
+        return !ServiceUpdates.taskVersionChanges(own, other)
+    }
+}
