@@ -66,7 +66,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository,
             .frontDoor:
             EngineVersion(0, 3, 0)
-        case .cause, .listeningPort:
+        case .cause, .listeningPort, .failedRevision:
             EngineVersion(0, 5, 0)
         }
     }
@@ -116,7 +116,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .failedRevision: "a revision that is marked as failed"
         case .frontDoor: "the front door for HTTP"
         case .cause: "the cause of a status"
-        case .failedRevision, .listeningPort: "a start period without a readiness probe"
+        case .listeningPort: "a start period without a readiness probe"
         }
     }
 }
