@@ -5,6 +5,16 @@ import Testing
 /// Where variables come from: the caller, `.env`, `env_file`, `label_file`.
 @Suite struct EnvironmentTests {
     /// Like Docker's `-e KEY`: a name without a value unsets the image's value.
+    @Test func printedFilesNeedNeitherEnvFilesNorTheirVariables() throws {
+        let text = webFile(
+            "env_file: [a.env, {path: none, required: false}]\nenvironment: [B=own, UNSET]\nlabel_file: a.env")
+        let files = ["/srv/stack/a.env": "A=db://${PW}@db\nB=1\nC='$x=\n'\nD=010\n"]
+        let printed = try loader(environment: ["PW": "se$cret"], files: files).mergedText(composeFiles([text]))
+        let direct = try load(text, environment: ["PW": "se$cret"], files: files)
+        #expect(try load(printed).services == direct.services, "\(printed)")
+        #expect(try loader().mergedText(composeFiles([text])).contains("env_file"))
+    }
+
     @Test func aVariableWithoutAValueIsUnsetInTheContainer() throws {
         let text = webFile("env_file: a.env\nenvironment: [KEY, SET, EMPTY=, FILE]")
         let plan = try load(text, environment: ["SET": "1"], files: ["/srv/stack/a.env": "FILE=f\nOTHER=o"])

@@ -10,6 +10,11 @@ import Testing
                 == ["compose.yml:4: services.web.\(key) is ignored; did you mean the service's key \(meant)?"])
     }
 
+    @Test(arguments: ["x-scheduler: cron", "volumes: [{type: tmpfs, target: /t, tmpfs: {mode: 444}}]"])
+    func aSettingThatIsAppliedAsWrittenGetsAHint(setting: String) throws {
+        #expect(try load(webFile(setting)).warnings.map(\.cause) == [.hint])
+    }
+
     @Test func unsupportedKeysAreNamedWithFileAndLine() throws {
         let text = """
             version: "3.8"

@@ -76,9 +76,8 @@ import Testing
             """
         let loader = ComposeLoader(stack: "s", environment: [:], folder: "/", readFile: { _ in [] })
         let plan = try loader.load([ComposeFile(name: "compose.yml", bytes: Array(text.utf8))])
-        let loss = StackDeployment.loss(by: plan, [spec("s_web", ["swarm.http": "a.test"])])
-        #expect((loss != nil) == isRefused)
-        #expect(StackDeployment.loss(by: plan, []) == nil)
+        #expect(refusesLossOfHost(plan) == isRefused)
+        #expect(StackLoss.all(by: plan, of: []).isEmpty)
     }
 
     @Test(arguments: [
@@ -89,6 +88,11 @@ import Testing
         let text = "services: {web: {image: web, \(settings)}}"
         let loader = ComposeLoader(stack: "s", environment: [:], folder: "/", readFile: { _ in [] })
         let plan = try loader.load([ComposeFile(name: "compose.yml", bytes: Array(text.utf8))])
-        #expect((StackDeployment.loss(by: plan, [spec("s_web", ["swarm.http": "a.test"])]) != nil) == isRefused)
+        #expect(refusesLossOfHost(plan) == isRefused)
+    }
+
+    private func refusesLossOfHost(_ plan: StackPlan) -> Bool {
+        let deployed = Docker.ServiceSpec(spec("s_web", ["swarm.http": "a.test"]))
+        return StackLoss.all(by: plan, of: [deployed]).contains { $0.cause(in: plan) != nil }
     }
 }

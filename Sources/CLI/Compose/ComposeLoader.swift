@@ -67,6 +67,10 @@ public struct ComposeLoader: Sendable {
             loader: loader, project: project, stack: try loader.stackName(project.root), isPartial: false)
         var plan = try reader.read(project.root)
         plan.nameSource = source
+        plan.nearMisses = try NearMissSearch(
+            project.root, stack: plan.name, volumes: reader.volumes.mapValues { $0.name },
+            budget: reader.diagnostics.budget
+        ).found
         return plan
     }
 
@@ -87,10 +91,12 @@ public struct ComposeLoader: Sendable {
         if try project.root.members().allSatisfy({ ["version", "name"].contains($0.key) || $0.element.isNull }) {
             let names = files.map(\.name).joined(separator: ", ")
             faults.append(
-                ComposeWarning("there is nothing to deploy: add services under services:", at: Place(file: names)))
+                ComposeWarning(
+                    "there is nothing to deploy: add services under services:", at: Place(file: names), cause: .hint))
             if root.isNull { root.content = .map([]) }
         }
         try ComposeSpelling.complete(&root, from: loader.environment)
+        try InlinedFiles.inline(in: &root, from: plan, except: reader.diagnostics.unreadFiles)
         return MergedFiles(text: root.yaml, warnings: plan.warnings + faults)
     }
 

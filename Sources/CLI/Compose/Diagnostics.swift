@@ -38,6 +38,15 @@ public struct ComposeError: Error, Hashable, Sendable, CustomStringConvertible {
 
 /// A setting that is ignored, or applied differently than requested.
 public struct ComposeWarning: Hashable, Sendable, CustomStringConvertible {
+    public enum Cause: Hashable, Sendable {
+        /// A setting is not applied as it is written.
+        case setting
+        /// The files are applied as they are written, but may be meant differently. It does not count for `--strict`.
+        case hint
+        /// The settings for another proxy ask for routes, and the service of this name does not get them.
+        case refusedRoutes(service: String)
+    }
+
     /// Warnings of the same kind are printed as one line.
     enum Kind: Hashable, Sendable {
         /// The message without the service's name.
@@ -61,13 +70,15 @@ public struct ComposeWarning: Hashable, Sendable, CustomStringConvertible {
     public var place: Place
     /// A single line, without the position.
     public var message: String
+    public var cause: Cause
     var kind: Kind
     /// The variable that the warning is about, if any.
     var subject = ""
 
-    public init(_ message: String, at place: Place) {
+    public init(_ message: String, at place: Place, cause: Cause = .setting) {
         self.message = message.asShortLine
         self.place = place
+        self.cause = cause
         kind = .like(WarningSummary.general(self.message))
     }
 
@@ -90,6 +101,8 @@ struct Diagnostics {
     var budget = ComposeBudget()
     /// By service name; see ``StackPlan/interpretedLines``.
     var interpretedLines: [String: [InterpretedLine]] = [:]
+    /// The settings with a required file that could not be read, such as `services.web.env_file`.
+    var unreadFiles: Set<String> = []
     private(set) var warnings: [ComposeWarning] = []
     private var seen: Set<ComposeWarning> = []
     /// By service name; see ``StackPlan/logFaults``.
@@ -97,7 +110,9 @@ struct Diagnostics {
 
     mutating func note(_ fault: ComposeError, inLogDriverOf service: String) { logFaults[service] = fault }
 
-    mutating func warn(_ message: String, at place: Place) { add(ComposeWarning(message, at: place)) }
+    mutating func warn(_ message: String, at place: Place, cause: ComposeWarning.Cause = .setting) {
+        add(ComposeWarning(message, at: place, cause: cause))
+    }
 
     mutating func warn(_ message: String, at place: Place, kind: ComposeWarning.Kind, of subject: String) {
         var warning = ComposeWarning(message, at: place)

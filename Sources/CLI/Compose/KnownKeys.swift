@@ -9,8 +9,23 @@ enum KnownKeys {
         let keys = keys(below: parent(of: field.path)) ?? []
         guard !keys.contains(field.key) else { return "" }
         if keys == service, nested["deploy"]?.contains(field.key) == true { return "; it belongs below deploy" }
-        let near = Misspelling.near(field.key, among: keys)
+        var near = Misspelling.near(field.key, among: keys)
+        if near.isEmpty { near = meanings(of: field.key, among: keys == service ? ofService : keys) }
         return near.count == 1 ? "; did you mean \(near[0])?" : ""
+    }
+
+    /// The known keys that `key` nearly spells, in any letter case and with any separators.
+    static func meanings(of key: String, among known: [String]) -> [String] {
+        // `x-ports` turns a setting off on purpose. The prefix must not count towards the length that allows two typos.
+        let isExtension = key.lowercased().hasPrefix("x-")
+        func letters(_ text: String) -> String {
+            String(text.dropFirst(isExtension ? 2 : 0)).lowercased().filter { $0.isLetter || $0.isNumber }
+        }
+        let word = letters(key)
+        let candidates = known.filter { !isExtension || $0.hasPrefix("x-") }
+        let near = candidates.filter { !Misspelling.near(word, among: [letters($0)]).isEmpty }
+        let equal = near.filter { letters($0) == word }
+        return equal.isEmpty ? near : equal
     }
 
     private static func parent(of path: String) -> String {
@@ -19,7 +34,7 @@ enum KnownKeys {
 
     /// - Parameter path: the path of a map, such as `services.web.volumes[0]`.
     /// - Returns: nil if the keys are user-defined or not listed here.
-    fileprivate static func keys(below path: String) -> [String]? {
+    static func keys(below path: String) -> [String]? {
         if path.isEmpty { return sections }
         let parts = path.split(separator: ".", omittingEmptySubsequences: false).map { part in
             part.hasSuffix("]") ? part.prefix { $0 != "[" } + "[]" : String(part)
@@ -72,8 +87,7 @@ enum KnownKeys {
         "x-schedule", "x-sleep", "x-sticky",
     ]
 
-    /// The end of the warning about a key that is probably meant as `key` of its service.
-    static func advice(meaning key: String) -> String { " is ignored; did you mean the service's key \(key)?" }
+    static let ofService = service + extensions
 
     private static let update = ["delay", "failure_action", "max_failure_ratio", "monitor", "order", "parallelism"]
     private static let file = ["gid", "mode", "source", "target", "uid"]
@@ -155,13 +169,10 @@ extension Diagnostics {
         let members = try service.members() + ((try? service["deploy"]?.members()) ?? [])
         let fields = members.filter { $0.key.hasPrefix("x-") }
         guard !fields.isEmpty else { return }
-        // The prefix must not count towards the length that allows two typos.
-        let missing = KnownKeys.extensions.filter { service[$0] == nil }.map { String($0.dropFirst(2)) }
+        let missing = KnownKeys.extensions.filter { service[$0] == nil }
         for field in fields {
-            guard let near = Misspelling.near(field.key.dropFirst(2).lowercased(), among: missing).first else {
-                continue
-            }
-            warn(field.path + KnownKeys.advice(meaning: "x-" + near), at: field.keyPlace)
+            guard let near = KnownKeys.meanings(of: field.key, among: missing).first else { continue }
+            warn("\(field.path) is ignored; did you mean the service's key \(near)?", at: field.keyPlace, cause: .hint)
         }
     }
 

@@ -23,6 +23,7 @@ public struct StackPlan: Hashable, Sendable {
     public var nameSource = StackNameSource.argument
     /// By service name, each list sorted by variable.
     public var interpretedLines: [String: [InterpretedLine]] = [:]
+    public var nearMisses: [NearMiss] = []
 }
 
 /// A line of an `env_file` whose value differs from its text, which `docker stack deploy` passes on unchanged.

@@ -230,7 +230,7 @@ import Testing
             let both = Self.small + "\n  old: {image: \"web:1\"}"
             #expect(try await ComposeFolder().stack("deploy", both, "--detach", on: engine).status == 0)
             let preview = try await client.preview(DashboardStackDraft(name: "app", compose: Self.small))
-            #expect(preview.text.hasSuffix("Not in the text, but kept: app_old\n"), "\(preview)")
+            #expect(preview.text.contains("but kept without --prune: service app_old\n"), "\(preview)")
             _ = try await lines(try await client.deploy(try await previewed(Self.small, client)))
             #expect(try await names(engine) == ["app_old", "app_web"])
             _ = try await lines(try await client.deploy(try await previewed(Self.small, prune: true, client)))

@@ -9,6 +9,8 @@ enum ReplacedProxy: String {
 
 /// A service's settings for a ``ReplacedProxy``.
 protocol ProxySettings {
+    /// Whether they ask for routes. ``translate()`` refuses settings that do not.
+    var isEnabled: Bool { get }
     /// The hosts that they name, in lower case, even if ``translate()`` refuses them.
     var hosts: [String] { get }
     /// The routers that may guard hosts that they do not name. ``translate()`` refuses settings that have one.
@@ -18,6 +20,10 @@ protocol ProxySettings {
 
     /// - Throws: ``Failure``, naming what is not understood.
     func translate() throws(Failure) -> ProxyTranslation
+}
+
+extension ProxySettings {
+    var isEnabled: Bool { true }
 }
 
 /// A router that may take requests for any host, and so may guard a part of another service.

@@ -16,6 +16,8 @@ extension StackReader {
         var hosts: Set<String>
         var hostlessRouters: [HostlessRouter]
         var entrypoints: Set<String>
+        /// The cause of the warning if the service is not published.
+        var cause: ComposeWarning.Cause
         var translation = ProxyTranslation()
         var labels: [String: String] = [:]
         var refusal: String?
@@ -32,11 +34,12 @@ extension StackReader {
             let (path, place) = (candidate.field.path, candidate.field.keyPlace)
             let ofHosts = candidate.hosts.sorted().lazy.compactMap { Self.refusal(of: $0, byHost[$0]?.map(\.1) ?? []) }
             if let refusal = candidate.refusal ?? ofHosts.first {
-                diagnostics.warn("\(path)\(StackPlan.notPublished)\(refusal); write x-http for it", at: place)
+                diagnostics.warn(
+                    "\(path) is not published: \(refusal); write x-http for it", at: place, cause: candidate.cause)
                 continue
             }
             if let refusal = Self.refusal(of: candidate, byRoutersOf: candidates) {
-                diagnostics.warn("\(path)\(StackPlan.notPublished)\(refusal)", at: place)
+                diagnostics.warn("\(path) is not published: \(refusal)", at: place, cause: candidate.cause)
                 continue
             }
             for note in candidate.translation.notes { diagnostics.warn("\(path): \(note)", at: place) }
@@ -69,7 +72,8 @@ extension StackReader {
             guard let settings else { continue }
             var candidate = Candidate(
                 index: index, field: field, hosts: Set(settings.hosts), hostlessRouters: settings.hostlessRouters,
-                entrypoints: settings.entrypoints)
+                entrypoints: settings.entrypoints,
+                cause: settings.isEnabled ? .refusedRoutes(service: service.spec.name) : .setting)
             do throws(Failure) {
                 candidate.translation = try settings.translate()
                 candidate.labels = try candidate.translation.labels(secret: secretName)
@@ -99,19 +103,5 @@ extension StackReader {
         // Traefik chooses among paths differently: `/admin` also matches `/admin.php`, and the longest rule wins.
         let routes = sharers.flatMap(\.translation.routes).filter { $0.hosts.contains(host) }
         return Set(routes.map(\.route.users)).count > 1 ? "a login guards only a part of \(host)" : nil
-    }
-}
-
-extension StackPlan {
-    fileprivate static let notPublished = " is not published: "
-
-    /// The warning that a service has no routes although its settings for another proxy, or a misspelt `x-http`, ask for
-    /// them; nil if there is none.
-    public func refusedRoutes(of service: ServicePlan) -> String? {
-        let prefix = "services.\(service.key)\(StackPlan.notPublished)"
-        return warnings.map(\.message).first {
-            $0.hasPrefix(prefix) && !$0.hasPrefix(prefix + TraefikLabels.notEnabled)
-                || $0.hasPrefix("services.\(service.key).") && $0.hasSuffix(KnownKeys.advice(meaning: "x-http"))
-        }
     }
 }

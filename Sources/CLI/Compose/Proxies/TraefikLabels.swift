@@ -8,7 +8,7 @@ struct TraefikLabels: ProxySettings {
         var path: String?
     }
 
-    private var isEnabled = false
+    private(set) var isEnabled = false
     /// Settings by the name of their router, service or middleware. Keys are in lower case, as Traefik ignores case.
     private var routers: [String: [String: String]] = [:]
     private var services: [String: [String: String]] = [:]
@@ -17,7 +17,6 @@ struct TraefikLabels: ProxySettings {
     private var tcpRouters: [String: [String: String]] = [:]
     private var unknownLabels: [String] = []
 
-    static let notEnabled = "traefik.enable is not true"
     private static let plainEntrypoints: Set<String> = ["web", "http"]
     private static let secureEntrypoints: Set<String> = ["websecure", "web-secure", "https"]
     /// The lowest priority of a router that is translated: by default, it is the length of the rule.
@@ -92,7 +91,7 @@ struct TraefikLabels: ProxySettings {
     }
 
     func translate() throws(Failure) -> ProxyTranslation {
-        guard isEnabled else { throw Self.refusal(Self.notEnabled) }
+        guard isEnabled else { throw Self.refusal("traefik.enable is not true") }
         if let name = unknownLabels.min() { throw Self.refusal("traefik.\(name) is not understood") }
         var translation = ProxyTranslation()
         for (name, router) in routers.sorted(by: { $0.key < $1.key }) where !isReplacedByRedirect(router) {

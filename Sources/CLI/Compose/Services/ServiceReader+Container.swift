@@ -64,7 +64,8 @@ extension ServiceReader {
         }
         // Not an error, because the managers accept the values that a service already has.
         if let fault = spec.task.container.dns.fault, fault != earlierFault {
-            stack.diagnostics.warn("\(field.path): \(fault); new DNS settings with it are refused", at: field.place)
+            stack.diagnostics.warn(
+                "\(field.path): \(fault); new DNS settings with it are refused", at: field.place, cause: .hint)
         }
         return true
     }

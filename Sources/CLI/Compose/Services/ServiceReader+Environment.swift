@@ -49,7 +49,7 @@ extension ServiceReader {
             }
         }
         guard let path else { throw item.error("has no path") }
-        guard let file = try text(ofFile: path, isRequired: isRequired) else { return ([:], [:]) }
+        guard let file = try text(ofFile: path, in: "env_file", isRequired: isRequired) else { return ([:], [:]) }
         let outside = stack.environment(at: path.place)
         guard isRaw else {
             return try DotEnvironment.read(
@@ -71,7 +71,7 @@ extension ServiceReader {
     mutating func containerLabels() throws(ComposeError) -> [String: String] {
         var labels: [String: String] = [:]
         for item in try service["label_file"]?.itemsOrSelf() ?? [] {
-            guard let file = try text(ofFile: item, isRequired: true) else { continue }
+            guard let file = try text(ofFile: item, in: "label_file", isRequired: true) else { continue }
             let found = try DotEnvironment.parse(
                 file.text, file: file.name, environment: stack.environment(at: item.place),
                 diagnostics: &stack.diagnostics)
@@ -101,13 +101,16 @@ extension ServiceReader {
 
     /// - Returns: nil if the file cannot be read, and either is not required or the stack is only printed.
     private mutating func text(
-        ofFile path: Field, isRequired: Bool
+        ofFile path: Field, in key: String, isRequired: Bool
     ) throws(ComposeError) -> (name: String, text: String)? {
         let file: (name: String, bytes: [UInt8])
         do throws(ComposeError) {
             file = try stack.contents(of: try path.nonEmptyText(), namedBy: path)
         } catch {
-            if isRequired { try stack.miss(error) }
+            if isRequired {
+                try stack.miss(error)
+                stack.diagnostics.unreadFiles.insert("\(service.path).\(key)")
+            }
             return nil
         }
         guard file.bytes.count <= ComposeLimits.fileBytes else {

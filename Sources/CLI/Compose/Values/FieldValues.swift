@@ -76,7 +76,7 @@ extension Field {
         {
             diagnostics.warn(
                 "\(path) \(scalar.text) is a decimal number and means the mode 0\(String(value, radix: 8)): "
-                    + "write 0\(scalar.text) for an octal one", at: place)
+                    + "write 0\(scalar.text) for an octal one", at: place, cause: .hint)
         }
         return value
     }

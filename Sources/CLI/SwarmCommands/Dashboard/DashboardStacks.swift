@@ -142,8 +142,6 @@ extension EngineClient {
             let preview = try await deployment.preview(prunes: draft.prunes)
             try preview.print(asJSON: false)
             for line in deployment.caveats(of: preview) { Console.line(line) }
-            let kept = deployment.surplusServices.compactMap(\.Spec.Name)
-            if !kept.isEmpty { Console.line("Not in the text, but kept: \(kept.joined(separator: ", "))") }
             return !preview.hasChanges
         }
         return DashboardStackPreview(

@@ -23,7 +23,7 @@ struct ComposeOptions: ParsableArguments {
             valueName: "name"))
     var profile: [String] = []
 
-    @Flag(help: "Fail if there are warnings about the files, and change nothing") var strict = false
+    @Flag(help: "Fail if there are warnings about the files, except for hints, and change nothing") var strict = false
 
     /// - Throws: ``CommandFailure`` with file, line and column.
     func plan(stack: String?) throws -> StackPlan {
@@ -47,8 +47,9 @@ struct ComposeOptions: ParsableArguments {
     /// - Throws: ``CommandFailure`` for a warning under `--strict`.
     func report(_ warnings: [ComposeWarning], strictly refusal: String) throws {
         warnings.print()
-        guard !strict || warnings.isEmpty else {
-            let count = warnings.count == 1 ? "1 warning" : "\(warnings.count) warnings"
+        let faults = warnings.count { $0.cause != .hint }
+        guard !strict || faults == 0 else {
+            let count = faults == 1 ? "1 warning" : "\(faults) warnings"
             throw CommandFailure("\(refusal), because of \(count) and --strict")
         }
     }

@@ -26,6 +26,8 @@ struct StackDeploy: EngineCommand {
             Services wait for those in `depends_on`. Images with a `build` section are built on this manager if they do not \
             exist, and pushed to the registry in their name.
 
+            Warnings name the volumes, host names and ports that services lose, and the services that are not in the files.
+
             A renamed service that writes to a volume needs --prune, which stops the old service before the new one starts.
 
             If you interrupt a deployment with Ctrl-C, nothing is undone, and the command shows how to continue or go back.
@@ -73,6 +75,7 @@ struct StackDeploy: EngineCommand {
             undoes: onFailure == .rollback)
         deployment.runsJobs = runJobs
         deployment.buildsAll = build
+        deployment.overrides = target.review.overrides
         if dryRun {
             let preview = try await deployment.preview(prunes: target.prune)
             try preview.print(asJSON: json)

@@ -5,29 +5,15 @@ import DockerSchema
 extension StackDeployment {
     /// Refuses hosts and ports that would conflict once the stack is deployed, and says what the routes will cause.
     func checkRoutes(prunes: Bool) async throws {
+        if let conflict = routeConflict(prunes: prunes) { throw CommandFailure("nothing was changed: \(conflict)") }
+        try await engine.announceRoutes(of: plan.services.map(\.spec))
+    }
+
+    func routeConflict(prunes: Bool) -> String? {
         let specs = plan.services.map(\.spec)
         let replaced = Set(specs.map(\.name) + (prunes ? surplusServices.compactMap(\.Spec.Name) : []))
         let deployed = objects.services.map { ServiceSpec(routesOf: $0.Spec) }
-        let others = deployed.filter { !replaced.contains($0.name) }
-        if let conflict = StackDeployment.conflict(among: specs, others) ?? StackDeployment.loss(by: plan, deployed) {
-            throw CommandFailure("nothing was changed: \(conflict)")
-        }
-        try await engine.announceRoutes(of: specs)
-    }
-
-    /// Names a served host that the plan takes away only because the service's settings are not understood.
-    static func loss(by plan: StackPlan, _ deployed: [ServiceSpec]) -> String? {
-        let kept = Set(plan.services.flatMap(\.spec.httpClaims).map(\.description))
-        for service in plan.services where !service.spec.hasRoutes {
-            let claims = deployed.first { $0.name == service.spec.name }?.httpClaims ?? []
-            guard let lost = claims.first(where: { !kept.contains($0.description) }),
-                let reason = plan.refusedRoutes(of: service)
-            else { continue }
-            let sentence = reason.hasSuffix("?") ? reason : reason + "."
-            return
-                "\(lost) would no longer be served, because \(sentence) To give the host up, write `x-http: []` there"
-        }
-        return nil
+        return StackDeployment.conflict(among: specs, deployed.filter { !replaced.contains($0.name) })
     }
 
     /// - Parameter others: the services that the deployment leaves as they are.

@@ -9,13 +9,6 @@ extension StackDeployment {
             of: plan.name, from: objects.services(of: plan.name), to: plan.services.map { Docker.ServiceSpec($0.spec) })
     }
 
-    /// - Throws: ``CommandFailure`` if a service that stays without `--prune` would share a volume with a new writer.
-    func checkWriters() async throws {
-        let conflicts = try await succession.conflicts(engine)
-        guard !conflicts.isEmpty else { return }
-        throw CommandFailure("nothing was deployed: " + conflicts.map(\.refusal).joined(separator: "\n"))
-    }
-
     /// Removes the services whose volumes the revision gives to others, and waits for their tasks. The managers'
     /// rollback would start the new writers while these still stop.
     func removeWriters(beforeReturningTo number: UInt64) async throws {
@@ -71,10 +64,11 @@ extension EngineClient {
 }
 
 extension VolumeSuccession.Handover {
-    fileprivate var refusal: String {
+    var refusal: String {
         "service \(successor) would write to volume \(volume) together with \(formerName), which is not in the files or "
-            + "their active profiles; two writers can destroy the data. Add --prune, which stops \(formerName) first, "
-            + "or run `swarmctl service rm \(formerName)`. If both are meant to run, deploy them together"
+            + "their active profiles; two writers can destroy the data. If both are meant to run, add --allow-shared-volumes. "
+            + "If \(successor) replaces \(formerName), run `swarmctl service rm \(formerName)`, or add --prune, which first "
+            + "removes all services that are not in the files"
     }
 }
 

@@ -16,6 +16,7 @@ struct StackDeployment {
     var runsJobs = false
     /// Whether images with a `build` section are built even if they exist.
     var buildsAll = false
+    var overrides = DeploymentReview.Overrides()
     var objects = StackObjects()
     /// The specs of the services deployed so far, by ID.
     var requested: [String: RequestedSpec] = [:]
@@ -67,9 +68,11 @@ struct StackDeployment {
 
     mutating func run(prunes: Bool) async throws {
         try await fetchAfterConcurrentJobs()
-        if prunes { try checkPruning() } else { try await checkWriters() }
+        if prunes { try checkPruning() }
+        let review = try await passedReview(prunes: prunes)
         try await checkRoutes(prunes: prunes)
         try await checkAcceptance(prunes: prunes)
+        review.printNotices()
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
         try await buildImages()
@@ -77,7 +80,7 @@ struct StackDeployment {
         try await addRepositories()
         let isNew = objects.services(of: plan.name).isEmpty
         if prunes { try await prune(undoes ? surplusServices.filter(isInTheWay) : surplusServices) }
-        try await succession.awaitFormerWriters(engine, wait)
+        try await succession.awaitFormerWriters(engine, wait, except: review.sharers)
         do {
             for network in plan.networks { try await deploy(network) }
             for secret in plan.secrets { try await deploy(secret, kind: .secrets) }

@@ -16,9 +16,9 @@ struct StackDiff: EngineCommand {
             EXIT STATUS
               0  nothing would change
               1  the files are invalid, something external is missing, or another error
-              2  something would change, even if the managers would refuse a service
+              2  something would change, even if the deployment would be refused
 
-            `stack deploy --dry-run` exits with 1 if the managers would refuse a service.
+            `stack deploy --dry-run` exits with 1 if the deployment would be refused.
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -32,6 +32,7 @@ struct StackDiff: EngineCommand {
             engine: engine, plan: try target.plan(files, strictly: "nothing was compared"),
             resolution: target.resolveImage, registry: registry,
             wait: try WaitOptions.parse([]))
+        deployment.overrides = target.review.overrides
         let preview = try await deployment.preview(prunes: target.prune)
         try preview.print(asJSON: json)
         if preview.hasChanges { throw ExitCode(2) }
@@ -45,6 +46,7 @@ struct StackTarget: ParsableArguments {
             Remove services of the stack that are not in the files, and networks, secrets and configs that nothing uses any more
             """)
     var prune = false
+    @OptionGroup var review: ReviewOptions
     @Option(
         help: ArgumentHelp(
             "When to check in the registry which image a tag means: always, changed (only images new in the files) or never",

@@ -10,6 +10,8 @@ struct VolumeSuccession {
         var volume: String
         var former: Docker.Service
         var successor: String
+        /// Whether the successor may be the former service by another name.
+        var mayBeRenaming: Bool
 
         var formerName: String { former.Spec.Name ?? former.ID }
     }
@@ -28,18 +30,22 @@ struct VolumeSuccession {
         self.stack = stack
         let names = Set(wanted.compactMap(\.Name))
         wantedNames = names
-        var gains: [(volume: String, service: String)] = []
+        var gains: [(volume: String, service: String, writer: VolumeWriter)] = []
         for spec in wanted {
             let had = services.first(where: { $0.Spec.Name == spec.Name })?.Spec.TaskTemplate?.writableVolumes ?? []
             let has = spec.TaskTemplate?.writableVolumes ?? []
-            for volume in has.subtracting(had) { gains.append((volume, spec.Name ?? "")) }
+            for volume in has.subtracting(had) {
+                gains.append((volume, spec.Name ?? "", VolumeWriter(spec, of: volume)))
+            }
         }
         gains.sort { ($0.volume, $0.service) < ($1.volume, $1.service) }
         gained = Set(gains.map { $0.volume })
         for former in services where !names.contains(former.Spec.Name ?? "") && !former.isPreDeploy {
             let volumes = former.Spec.TaskTemplate?.writableVolumes ?? []
             for gain in gains where volumes.contains(gain.volume) {
-                handovers.append(Handover(volume: gain.volume, former: former, successor: gain.service))
+                let mayBeSame = gain.writer.mayBeSame(as: VolumeWriter(former.Spec, of: gain.volume))
+                handovers.append(
+                    Handover(volume: gain.volume, former: former, successor: gain.service, mayBeRenaming: mayBeSame))
             }
         }
     }
@@ -56,16 +62,20 @@ struct VolumeSuccession {
     /// Waits until no task of a removed or left-over service writes to a volume that gets a new writer. Waits even with
     /// `--detach`, because the new writer must not start earlier.
     ///
-    /// - Parameter addsGracePeriod: whether the timeout begins only after a task's grace period.
+    /// - Parameters:
+    ///   - sharers: IDs of the services that keep writing.
+    ///   - addsGracePeriod: whether the timeout begins only after a task's grace period.
     /// - Throws: ``CommandFailure`` if a task still runs after `--timeout`.
-    func awaitFormerWriters(_ engine: EngineClient, _ wait: WaitOptions, addsGracePeriod: Bool = false) async throws {
+    func awaitFormerWriters(
+        _ engine: EngineClient, _ wait: WaitOptions, except sharers: Set<String> = [], addsGracePeriod: Bool = false
+    ) async throws {
         if gained.isEmpty { return }
         let start = ContinuousClock.now
         let limit = try wait.limit()
         var printer = ProgressPrinter(isQuiet: wait.quiet)
         defer { printer.end() }
         while true {
-            let tasks = try await formerWriters(engine)
+            let tasks = try await formerWriters(engine).filter { !sharers.contains($0.ServiceID ?? "") }
             if tasks.isEmpty { return }
             let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
             let down = Set(nodes.filter { $0.Status.State == "down" }.map(\.ID))

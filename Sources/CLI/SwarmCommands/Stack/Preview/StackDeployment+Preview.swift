@@ -15,7 +15,10 @@ extension StackDeployment {
             StackPreview.Object(kind: "repository", name: $0, action: .create, note: "added first, for backups")
         }
         preview.objects += previewObjects()
-        let conflicts = try await succession.conflicts(engine)
+        let review = try await review(prunes: prunes)
+        review.printNotices()
+        (preview.notices, preview.refusals) = (review.notices, review.refusals)
+        preview.hasChangedPayload = !changedPayloads.isEmpty
         let removed = prunes ? surplusServices : []
         objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
         var services = plan.inOrderOfDependencies
@@ -45,7 +48,9 @@ extension StackDeployment {
             }
         }
         preview.services = removed.map { StackPreview.Service(name: $0.Spec.Name ?? $0.ID, action: .remove) } + found
-        preview.note(conflicts, prunes: prunes)
+        preview.note(review.handovers, prunes: prunes)
+        // The trial reports most of these conflicts itself.
+        if !preview.isRefused, let conflict = routeConflict(prunes: prunes) { preview.refusals.append(conflict) }
         if prunes { preview.objects += try await previewRemovals(specs) }
         return preview
     }

@@ -49,19 +49,29 @@ struct StackPreview: Encodable {
     var services: [Service] = []
     /// Whether a left-over service and a new one would write to the same volume.
     var hasSecondWriter = false
+    /// Whether a secret or config with a fixed name has another content.
+    var hasChangedPayload = false
+    /// See ``DeploymentReview/notices``. They are printed as warnings, not among the ``lines``.
+    var notices: [String] = []
+    /// The refusals that no object's or service's notes contain.
+    var refusals: [String] = []
 
     var hasChanges: Bool {
         objects.contains { $0.action != .none } || services.contains { $0.action != .none || $0.awaitsImage }
     }
 
     /// Whether the deployment would be refused, or the managers would reject one of its services.
-    var isRefused: Bool { hasSecondWriter || services.contains { $0.trial?.Refusal != nil } }
+    var isRefused: Bool {
+        hasSecondWriter || hasChangedPayload || !refusals.isEmpty || services.contains { $0.trial?.Refusal != nil }
+    }
 
     private enum CodingKeys: String, CodingKey {
         case stack = "Stack"
         case hasChanges = "HasChanges"
         case objects = "Objects"
         case services = "Services"
+        case notices = "Notices"
+        case refusals = "Refusals"
     }
 
     func encode(to encoder: any Encoder) throws {
@@ -70,6 +80,8 @@ struct StackPreview: Encodable {
         try fields.encode(hasChanges, forKey: .hasChanges)
         try fields.encode(objects, forKey: .objects)
         try fields.encode(services, forKey: .services)
+        if !notices.isEmpty { try fields.encode(notices, forKey: .notices) }
+        if !refusals.isEmpty { try fields.encode(refusals, forKey: .refusals) }
     }
 }
 
@@ -78,7 +90,7 @@ struct StackPreview: Encodable {
 extension StackPreview {
     /// The human-readable preview.
     var lines: [String] {
-        guard hasChanges || objects.contains(where: { $0.note != nil }) else {
+        guard hasChanges || !refusals.isEmpty || objects.contains(where: { $0.note != nil }) else {
             return ["Nothing would change in stack \(stack)."]
         }
         var lines = objects.map { object in
@@ -87,7 +99,7 @@ extension StackPreview {
         for service in services where service.action != .none || !service.notes.isEmpty { lines += service.lines }
         let unchanged = services.filter { $0.action == .none && !$0.awaitsImage }.map(\.name)
         if !unchanged.isEmpty { lines.append("Unchanged: " + unchanged.joined(separator: ", ")) }
-        return lines
+        return lines + refusals.map { "The deployment would be refused: \($0)" }
     }
 }
 

@@ -1,0 +1,43 @@
+import DockerSchema
+
+/// The traits of a service that tell its renaming from a second program on the same volume. Pure.
+struct VolumeWriter {
+    /// The last part of the image's repository: `postgres`.
+    private let image: String
+    private let command: [String]
+    private let runsOnce: Bool
+    private let targets: Set<String>
+
+    /// - Parameter volume: as ``VolumeSuccession`` names it.
+    init(_ spec: Docker.ServiceSpec, of volume: String) {
+        let container = spec.TaskTemplate?.ContainerSpec
+        image = String((StackImage(container?.Image ?? "").name.split(separator: "/").last ?? "").prefix { $0 != ":" })
+        command = (container?.Command ?? []) + (container?.Args ?? [])
+        runsOnce = spec.Mode?.ReplicatedJob != nil || spec.Mode?.GlobalJob != nil
+        let mounts = (container?.Mounts ?? []).filter {
+            $0.Source == volume || "\($0.Source ?? ""):\($0.Target ?? "")" == volume
+        }
+        targets = Set(mounts.map(\.dataTarget))
+    }
+
+    /// Whether both may run the same program. In doubt they do: a renaming often comes with a new tag, new options, or
+    /// a compatible image such as `mariadb` for `mysql`.
+    func mayBeSame(as other: VolumeWriter) -> Bool {
+        let isRelated = image.hasPrefix(other.image) || other.image.hasPrefix(image)
+        if isRelated, command == other.command { return true }
+        if runsOnce != other.runsOnce { return false }
+        guard isRelated else {
+            return !targets.isDisjoint(with: other.targets) || !command.isEmpty && command == other.command
+        }
+        guard let own = program, let others = other.program else { return true }
+        return other.command.contains { $0.contains(own) } || command.contains { $0.contains(others) }
+    }
+
+    /// The executable's name; nil if the image or a script file chooses it.
+    private var program: String? {
+        guard let first = command.first, !first.hasPrefix("-"), !command.contains(where: { $0.hasSuffix(".sh") }) else {
+            return nil
+        }
+        return first.split(separator: "/").last.map { String($0) }
+    }
+}
