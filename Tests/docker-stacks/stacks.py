@@ -216,10 +216,9 @@ def docker(*arguments, folder, server=None):
 
 def comparable(config):
     """Normalizes the output of `docker stack config`: drops `x-` sections, which swarmctl omits after resolving
-    aliases, and makes the paths of env files absolute."""
+    aliases, and the paths of env files, whose values both write out."""
     config = re.sub(r"(?m)^x-.*\n(?:[ -].*\n)*", "", config)
-    def whole(found): return found[1] + re.sub(r"(?m)^( +- )(?!/)(\./)?", rf"\1{FOLDER}/", found[2])
-    return re.sub(r"(env_file:\n)((?: +- .*\n)+)", whole, config)
+    return re.sub(r"(?m)^ +env_file:\n(?: +- .*\n)+", "", config)
 
 
 def printed(text):
