@@ -1,5 +1,4 @@
-/// Parts of messages by which clients recognize a cause for which Docker's API has no field. The writer and the reader
-/// of such a message both use the constant. Released clients and daemons use the same words, so they cannot change.
+/// Parts of messages by which ``LegacyText`` and programs before 0.5.0 recognize a cause, so they cannot change.
 public enum CauseText {
     /// In the message of an update's status.
     public static let canaryTakenBack = "canary taken back"

@@ -102,8 +102,6 @@ struct ProgramStart {
 
     // MARK: Exec
 
-    private static let defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
     /// Executes the program; returns only on failure.
     func execute(_ environment: [String]) -> LaunchFailure {
         guard let name = process.arguments.first, !name.isEmpty else {
@@ -111,7 +109,8 @@ struct ProgramStart {
         }
         if name.contains("/") { return failure(name, attempt(name, environment)) }
         let path =
-            environment.last { $0.hasPrefix("PATH=") }.map { String($0.dropFirst(5)) } ?? ProgramStart.defaultPath
+            environment.last { $0.hasPrefix("PATH=") }.map { String($0.dropFirst(5)) }
+            ?? ProcessConfiguration.defaultPath
         var refused: LaunchFailure?
         for folder in path.split(separator: ":", omittingEmptySubsequences: false) {
             let candidate = (folder.isEmpty ? "." : String(folder)) + "/" + name
@@ -133,10 +132,15 @@ struct ProgramStart {
 
     private func failure(_ path: String, _ error: Errno) -> LaunchFailure {
         let isMissing = error == .noSuchFile || error == .notDirectory
-        let absence = error == .noSuchFile ? ProgramInterpreter.absence(for: path) : nil
+        var detail = error == .noSuchFile ? ProgramInterpreter.absence(for: path) : nil
+        if error.rawValue == E2BIG {
+            detail =
+                "the environment and the arguments are too large: with this stack ulimit, the kernel's limit is "
+                + "\(sysconf(Int32(_SC_ARG_MAX)) >> 10) KiB for both together; put large values into a file"
+        }
         return LaunchFailure(
             stage: "exec", subject: path, errno: error.rawValue,
-            reason: error.description + (absence.map { ": " + $0 } ?? ""),
+            reason: error.description + (detail.map { ": " + $0 } ?? ""),
             exitCode: isMissing ? LaunchFailure.notFound : LaunchFailure.notExecutable)
     }
 }

@@ -160,6 +160,17 @@ public final class ContainerRuntime: Sendable {
         guard !launch.process.arguments.isEmpty else {
             throw Failure(.invalidArgument, "container \(launch.id) has no command")
         }
+        let lists = [
+            ("the environment", "variables", launch.process.environment.count),
+            ("the command", "arguments", launch.process.arguments.count),
+            ("the list of groups", "entries", launch.process.groups.count),
+            ("the list of mounts", "entries", launch.mounts.count),
+        ]
+        for (list, unit, count) in lists where count > LaunchLimits.listCountMax {
+            throw Failure(
+                .invalidArgument,
+                "\(list) is too large: it has \(count) \(unit), the limit is \(LaunchLimits.listCountMax)")
+        }
         for (what, texts) in [("argument", launch.process.arguments), ("variable", launch.process.environment)] {
             let wrong = texts.first { $0.utf8.count >= LaunchLimits.textBytesMax || $0.utf8.contains(0) }
             guard let wrong else { continue }

@@ -90,7 +90,13 @@ final class SupervisorConnection: Sendable {
             guard message.count <= LaunchLimits.messageBytesMax else { throw .messageTooLong }
             try socket.send(message, descriptors: descriptors, waits: false)
         } catch {
-            let failure = Failure(.unavailable, "cannot \(what): the supervisor of container \(id) says \(error)")
+            // Only requests to run a program can reach the size limit.
+            let excess =
+                "the environment and the arguments are too large: the limit is \(LaunchLimits.messageBytesMax >> 10) KiB"
+            let failure =
+                error == .messageTooLong
+                ? Failure(.invalidArgument, "cannot \(what): \(excess)")
+                : Failure(.unavailable, "cannot \(what): the supervisor of container \(id) says \(error)")
             // The reactor may have noticed the supervisor's exit first and already resumed the caller.
             state.withLock { $0.pending.removeValue(forKey: number) }?.continuation.resume(throwing: failure)
         }

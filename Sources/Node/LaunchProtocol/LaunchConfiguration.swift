@@ -274,3 +274,8 @@ public struct LogConfiguration: Hashable, Sendable {
         self.maximumFiles = maximumFiles
     }
 }
+
+extension ProcessConfiguration {
+    /// The directories that are searched for the program if the environment has no PATH.
+    public static let defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+}

@@ -379,10 +379,10 @@ public actor Worker {
         preparations[task.id] = steps
         if preparationReports == nil { preparationReports = Task { await reportPreparations() } }
         work[task.id] = Task { [runtime] in
-            let result: Result<PreparedContainer, Failure>
+            let result: Result<PreparedContainer, TaskFailure>
             do {
                 result = .success(try await runtime.prepare(task, secrets: secrets, configs: configs, steps))
-            } catch { result = .failure(Failure(wrapping: error)) }
+            } catch { result = .failure(await runtime.diagnose(error, of: task.id)) }
             self.prepared(task.id, result)
         }
     }
@@ -400,29 +400,30 @@ public actor Worker {
         preparationReports = nil
     }
 
-    private func prepared(_ id: TaskID, _ result: Result<PreparedContainer, Failure>) {
+    private func prepared(_ id: TaskID, _ result: Result<PreparedContainer, TaskFailure>) {
         work[id] = nil
         preparations[id] = nil
         let prepared = try? result.get()
         perform(
             agent.onPrepared(
-                id, result.map(\.status), imageHealthcheck: prepared?.imageHealthcheck,
-                hasEmptyStorage: prepared?.hasEmptyStorage == true, logDriver: prepared?.logDriver, now: Clock.now,
+                id, result.map(\.status).mapError(\.failure), imageHealthcheck: prepared?.imageHealthcheck,
+                hasEmptyStorage: prepared?.hasEmptyStorage == true, logDriver: prepared?.logDriver, cause: result.cause,
+                now: Clock.now,
                 wallClock: Clock.wallTime))
     }
 
     private func start(_ id: TaskID) {
         run { [runtime] in
-            let result: Result<ContainerStatus, Failure>
+            let result: Result<ContainerStatus, TaskFailure>
             do {
                 result = .success(try await runtime.start(id))
-            } catch { result = .failure(Failure(wrapping: error)) }
+            } catch { result = .failure(await runtime.diagnose(error, of: id)) }
             await self.started(id, result)
         }
     }
 
-    private func started(_ id: TaskID, _ result: Result<ContainerStatus, Failure>) {
-        act { $0.onStarted(id, result, now: $1, wallClock: $2) }
+    private func started(_ id: TaskID, _ result: Result<ContainerStatus, TaskFailure>) {
+        act { $0.onStarted(id, result.mapError(\.failure), cause: result.cause, now: $1, wallClock: $2) }
         if case .success = result { watch(id) }
     }
 

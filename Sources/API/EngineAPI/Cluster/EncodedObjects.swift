@@ -1,6 +1,8 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import Orchestration
+import Primitives
 import Synchronization
 
 /// Caches the JSON of the cluster's objects, so that a list request encodes only those that have changed.
@@ -31,7 +33,7 @@ final class EncodedObjects: Sendable {
     /// Inputs of an object's JSON that can change without a new version: observed status, and data from other objects.
     indirect enum Others: Equatable {
         case none
-        case service(Docker.ServiceStatus?, Docker.UpdateStatus?)
+        case service(Docker.ServiceStatus?, Docker.UpdateStatus?, exhausted: [TaskID]?)
         case task(TaskStatus, networkVersions: [UInt64?])
         case node(
             Docker.NodeStatus, ClusterModel.NodeDescription?, Docker.ManagerStatus?, clusterVersion: UInt64?)
@@ -75,11 +77,13 @@ extension EngineAPI {
     ) throws -> [UInt8] {
         let hasSpelling = asSent && (service.spec.hasSpelling || service.previousSpec?.hasSpelling == true)
         let update = Jobs.update(of: service, tables)
+        let exhausted = tables.exhaustedTasks(of: service)
         return try encoded.text(
             EncodedObjects.Key(object: .service(service.id), hasServiceStatus: status != nil, hasSpelling: hasSpelling),
-            EncodedObjects.Source(service.meta, in: tables, .service(status, update))
+            EncodedObjects.Source(service.meta, in: tables, .service(status, update, exhausted: exhausted))
         ) {
             var shown = Docker.Service(service, status: status, update: update) { tables.networks[$0] }
+            shown.ExhaustedTasks = exhausted?.map(\.description)
             if hasSpelling { shown.restoreSpelling(of: service) }
             return shown
         }

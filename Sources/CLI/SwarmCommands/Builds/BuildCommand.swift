@@ -218,7 +218,7 @@ extension ImagePush {
         let query = [("tag", tag == "<none>" ? "latest" : tag), ("registry", "cluster")]
         let body = try await engine.stream("POST", ["images", repository, "push"], query)
         do { try await ProgressLines.print(body, isQuiet: true, toError: true) } catch let failure as CommandFailure
-            where failure.message.contains(CauseText.onOneManager)
+            where failure.cause == .imageOnOneManager
         {
             // Tasks can still pull it from this node.
             Console.error("WARNING: \(failure.message)")

@@ -89,10 +89,10 @@ extension NodeList {
 
     private static func statusText(_ node: Docker.Node, _ desired: Docker.TLSInfo?) -> String {
         let state = node.Status.State.capitalizedFirst
-        if node.Status.Message?.contains(CauseText.certificateExpired) == true {
+        if node.Status.cause == .certificateExpired {
             return "\(state) (certificate expired)"
         }
-        if node.Status.Message?.contains(CauseText.sharedIdentity) == true { return "\(state) (a copy was refused)" }
+        if node.Status.cause == .sharedIdentity { return "\(state) (a copy was refused)" }
         return tlsStatus(node, desired) == "Needs Rotation" ? "\(state) (old certificate)" : state
     }
 }
@@ -229,7 +229,7 @@ struct NodeRemove: EngineCommand {
             await RemovalNotice.show(of: node, isForced: force, engine)
             do {
                 try await engine.remove("nodes", [node], force ? [("force", "true")] : [])
-            } catch var failure as CommandFailure where failure.message.hasSuffix("is not down and can't be removed") {
+            } catch var failure as CommandFailure where failure.cause == .nodeNotDown {
                 // The daemon uses Docker's message, which has the node's ID.
                 failure.message =
                     "node \(node) is not down and can't be removed: run `swarmctl leave` there first, "

@@ -60,9 +60,9 @@ enum RemovalNotice {
         if !lost.isEmpty {
             lines.append("volumes that leave the cluster with \(node): \(lost.map(\.Name).joined(separator: ", "))")
         }
-        // The daemon's message for a waiting task.
-        let start = "its volumes are on node \(node), "
-        let waiting = Set(tasks.filter { $0.Status.Err?.hasPrefix(start) == true }.compactMap(\.ServiceID))
+        let waiting = Set(
+            tasks.filter { $0.Status.cause == .volumeNodeUnavailable && $0.Status.causeSubject == node }.compactMap(
+                \.ServiceID))
         let present = Set(tasks.filter { $0.NodeID == id }.compactMap(\.ServiceID))
         let tied = services.filter {
             waiting.contains($0.ID) || present.contains($0.ID) && $0.volumeTie(keepers) == .firm

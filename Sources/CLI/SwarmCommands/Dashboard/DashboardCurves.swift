@@ -92,7 +92,7 @@ struct DashboardCurves: Encodable, Hashable, Sendable {
     private static func reason(for failure: CommandFailure) -> String {
         // An older node refuses to serve the route to a manager, and an older manager does not know it.
         if failure.httpStatus == 403 { return "its swarmd is too old to keep curves: upgrade it" }
-        if failure.httpStatus == 404, failure.message == "page not found" {
+        if failure.isUnknownRoute {
             return "the manager's swarmd is too old to ask for curves: upgrade it"
         }
         return failure.message

@@ -27,7 +27,7 @@ extension EngineClient {
         if let since = query.since { request.parameters.append(("since", since)) }
         let response: LogResponse
         do { response = try await logs(request) } catch var failure as CommandFailure
-            where request.path.first == "swarm" && failure.message.hasPrefix("page not found")
+            where request.path.first == "swarm" && failure.isUnknownRoute
         {
             failure.message =
                 "this manager is too old to merge the logs of several services: upgrade it, or choose a service"

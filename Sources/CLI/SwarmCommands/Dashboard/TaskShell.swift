@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import Foundation
 import NIOCore
@@ -120,7 +121,7 @@ struct TaskShell: Sendable {
             // The daemon sends its error in place of the output. 127 also stands for a missing working directory.
             let reason = String(decoding: bytes, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
             let code = try await engine.get(["exec", id, "json"], as: Docker.Exec.self).ExitCode
-            if code == 127, !reason.contains("chdir") { return nil }
+            if code == 127, LegacyText.start(reason).cause?.kind(StartCause.self) != .directoryMissing { return nil }
             throw CommandFailure("cannot start a shell: \(reason.isEmpty ? "it ended without a message" : reason)")
         }
     }

@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 
 /// Read-modify-write updates, which are retried with the current object after a concurrent change.
@@ -22,8 +23,13 @@ extension EngineClient {
 
 extension CommandFailure {
     /// Whether the object changed between the read and the update.
-    var isStale: Bool { httpStatus == 409 && message.contains("update out of sequence") }
+    var isStale: Bool { cause == .staleVersion }
 
     /// Whether the daemon lacks the route, as opposed to an object that the request names.
-    var isUnknownRoute: Bool { httpStatus == 404 && message.hasPrefix("page not found") }
+    var isUnknownRoute: Bool { cause == .unknownRoute }
+
+    /// Why the daemon refused the request.
+    var cause: RefusalCause? { refusalCause?.kind(RefusalCause.self) }
+    var causeSubject: String? { refusalCause?.subject }
+    private var refusalCause: Cause? { LegacyText.refusal(httpStatus: httpStatus ?? 0, message).cause }
 }

@@ -155,7 +155,8 @@ struct StackObjects {
         // The folder label alone causes no update, which would run jobs and x-pre-deploy again.
         var kept = desired
         kept.labels[StackLabels.folder] = existing.Spec.Labels?[StackLabels.folder]
-        return existing.isPaused || !holds(existing, kept) ? .update(existing, desired) : .keep(existing, kept)
+        return existing.isPaused || existing.isExhausted || !holds(existing, kept)
+            ? .update(existing, desired) : .keep(existing, kept)
     }
 
     /// Whether a service already matches the desired spec.
@@ -285,4 +286,6 @@ extension FileReference {
 extension Docker.Service {
     /// Whether its last update or rollback is paused until the user acts.
     var isPaused: Bool { ["paused", "rollback_paused"].contains(UpdateStatus?.State ?? "") }
+    /// Whether a replica has used up its restarts. Any update gives it new ones.
+    var isExhausted: Bool { ExhaustedTasks?.isEmpty == false }
 }

@@ -6,14 +6,10 @@ import Primitives
 enum PermanentFailure {
     /// - Parameter tasks: the tasks of the service's newest spec.
     static func reason(of service: Docker.Service, _ tasks: [Docker.Task]) -> String? {
-        // While a task runs, the others' nodes may have a different image under that name.
-        if !tasks.contains(where: { $0.isWanted && $0.isRunningAndReady }),
-            let error = tasks.lazy.filter(isFaultOfSpec).compactMap(\.Status.Err).first
-        {
-            return TerminalText.line(error)
-        }
+        if let error = faultOfSpec(of: service, tasks) { return error }
         let policy = service.Spec.TaskTemplate?.RestartPolicy ?? Docker.RestartPolicy()
-        let slots = Dictionary(grouping: tasks.filter(\.hasEnded), by: ServiceProgress.placeKey)
+        let slots = Dictionary(
+            grouping: tasks.filter { $0.hasEnded && !isSuperseded($0, in: service) }, by: ServiceProgress.placeKey)
         let open = Set(tasks.filter { $0.isWanted && !$0.hasEnded }.map(ServiceProgress.placeKey))
         for (key, slot) in slots.sorted(by: { $0.key < $1.key }) {
             let ended = slot.sorted { ($0.CreatedAt, $0.ID) < ($1.CreatedAt, $1.ID) }
@@ -22,19 +18,34 @@ enum PermanentFailure {
                     "its program exits with 0 and is started again and again. If it is to run once, set `restart: \"no\"` "
                     + "(--restart-condition none), or make it a job; otherwise keep the program in the foreground"
             }
-            if !open.contains(key), let reason = exhaustion(ended, policy) { return reason }
+            if !open.contains(key), let last = ended.last,
+                service.ExhaustedTasks?.contains(last.ID) ?? seemsExhausted(ended, policy)
+            {
+                return "\(TaskListing.place(last)): \(TerminalText.line(last.Status.Err ?? last.Status.State)); "
+                    + "its restarts are used up (at most \(policy.MaxAttempts ?? 0))"
+            }
         }
         return nil
     }
 
-    /// Whether the task could not start because of its spec and image alone. The API has only the error's text.
-    private static func isFaultOfSpec(_ task: Docker.Task) -> Bool {
-        guard ["rejected", "failed"].contains(task.Status.State), let error = task.Status.Err else { return false }
-        if task.Status.Message == "starting" {
-            return !error.hasPrefix(CauseText.postStart) && error.contains(CauseText.programNotFound)
+    /// The error of a replica whose last task could not start because of its spec and image alone.
+    static func faultOfSpec(of service: Docker.Service, _ tasks: [Docker.Task]) -> String? {
+        // If a task runs or has completed, the others' nodes may have a different image under that name.
+        guard !tasks.contains(where: { $0.isWanted && ["running", "complete"].contains($0.Status.State) }) else {
+            return nil
         }
-        return error.hasPrefix(CauseText.noCommand)
-            || error.hasPrefix(CauseText.unclearPort.before) && error.contains(CauseText.unclearPort.after)
+        let ended = tasks.filter { $0.hasEnded && !isSuperseded($0, in: service) }
+        return Dictionary(grouping: ended, by: ServiceProgress.placeKey).sorted { $0.key < $1.key }
+            .compactMap { $0.value.max { ($0.CreatedAt, $0.ID) < ($1.CreatedAt, $1.ID) } }
+            .first { $0.Status.cause?.isPermanent == true }.map { TerminalText.line($0.Status.Err ?? "") }
+    }
+
+    /// Whether the task ended before an update that may have given its replica new attempts.
+    private static func isSuperseded(_ task: Docker.Task, in service: Docker.Service) -> Bool {
+        guard service.ExhaustedTasks?.isEmpty == true, let update = Timestamp(rfc3339: service.UpdatedAt),
+            let end = task.Status.Timestamp.flatMap({ Timestamp(rfc3339: $0) })
+        else { return false }
+        return end < update
     }
 
     /// Whether a replica that is always restarted has exited with 0 right after each of its last starts.
@@ -49,15 +60,12 @@ enum PermanentFailure {
         }
     }
 
-    /// The last error of a replica that has used up its restarts.
-    private static func exhaustion(_ ended: [Docker.Task], _ policy: Docker.RestartPolicy) -> String? {
+    /// Whether a replica has used up its restarts, for daemons before 0.5.0, which do not say so.
+    private static func seemsExhausted(_ ended: [Docker.Task], _ policy: Docker.RestartPolicy) -> Bool {
         guard let limit = policy.MaxAttempts, limit > 0, policy.Window ?? 0 == 0, let last = ended.last, last.isWanted,
-            ["failed", "rejected"].contains(last.Status.State),
-            ended.count(where: { $0.Spec == last.Spec && ["failed", "rejected", "complete"].contains($0.Status.State) })
-                > limit
-        else { return nil }
-        return
-            "\(TaskListing.place(last)): \(TerminalText.line(last.Status.Err ?? last.Status.State)); "
-            + "its restarts are used up (at most \(limit))"
+            ["failed", "rejected"].contains(last.Status.State)
+        else { return false }
+        return ended.count { $0.Spec == last.Spec && ["failed", "rejected", "complete"].contains($0.Status.State) }
+            > limit
     }
 }

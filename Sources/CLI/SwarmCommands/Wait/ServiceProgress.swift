@@ -317,6 +317,11 @@ extension ServiceProgress {
         activities = TaskActivity.all(of: own)
         isJob = true
         completed = complete
+        // A command does not answer for a run that the schedule has started.
+        let isAwaited = expectsRun || service.Spec.Labels?.keys.contains(where: JobSchedule.isLabel) != true
+        if isAwaited, complete == 0, let error = PermanentFailure.faultOfSpec(of: service, own) {
+            verdict = .failed(error)
+        }
         guard let update = service.UpdateStatus, let message = update.Message else { return }
         switch update.State {
         case "paused": verdict = .failed(message)

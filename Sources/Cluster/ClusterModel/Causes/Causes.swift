@@ -72,3 +72,11 @@ public enum RefusalCause: String, CauseKind {
     case imageOnOneManager = "image-on-one-manager"
     case other
 }
+
+/// Why the program of a plain container or an exec did not start.
+public enum StartCause: String, CauseKind {
+    case programMissing = "program-missing"
+    case directoryMissing = "directory-missing"
+    case notExecutable = "not-executable"
+    case other
+}

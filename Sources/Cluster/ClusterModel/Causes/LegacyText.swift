@@ -8,6 +8,8 @@ public enum LegacyText: Hashable, Sendable {
     case certificate(String)
     /// An error response. As in Docker, it has only a text, whatever the daemon's version.
     case refusal(httpStatus: Int, String)
+    /// The error of starting a plain container or an exec, which has only a text too.
+    case start(String)
 
     public var cause: Cause? {
         switch self {
@@ -19,6 +21,7 @@ public enum LegacyText: Hashable, Sendable {
             text.hasPrefix("the authority could not validate ") && text.prefix { $0 != ":" }.hasSuffix(" by HTTP")
                 ? Cause(CertificateCause.httpValidation) : nil
         case .refusal(let status, let text): Self.ofRefusal(status, text)
+        case .start(let text): Self.ofStart(text.lowercased()).map { Cause($0) }
         }
     }
 
@@ -70,6 +73,13 @@ public enum LegacyText: Hashable, Sendable {
         if text.contains(CauseText.onOneManager) { return Cause(RefusalCause.imageOnOneManager) }
         return part(of: text, after: "No such container: ", upTo: "\n")
             .map { Cause(RefusalCause.noSuchContainer, subject: $0) }
+    }
+
+    private static func ofStart(_ text: String) -> StartCause? {
+        if text.contains("no such file or directory") || text.contains("executable file not found") {
+            return text.contains("chdir") ? .directoryMissing : .programMissing
+        }
+        return text.contains("permission denied") || text.contains("is a directory") ? .notExecutable : nil
     }
 
     /// - Parameter ends: the characters at which the part ends.

@@ -3,30 +3,30 @@ import Primitives
 
 /// The restart policy's decision for a task that ended by itself.
 enum RestartDecision: Hashable {
-    /// The slot stays as it is until the spec changes.
+    /// The slot stays as it is until a user updates the service.
     case rest
     /// A successor, not to be started before the given time.
     case restart(notBefore: Timestamp?)
 
     /// - Parameter slot: every task of the slot that is still known, the ended one included.
     init(for task: ClusterTask, in slot: [ClusterTask], policy: RestartPolicy, now: Timestamp) {
-        switch policy.condition {
-        case .none:
-            self = .rest
-            return
-        case .onFailure where task.status.state == .complete:
-            self = .rest
-            return
-        case .onFailure, .any: break
-        }
-        let ended = slot.filter { $0.serviceVersion == task.serviceVersion && $0.endedOnItsOwnAccount }
-        if policy.maxAttempts > 0, RestartDecision.restarts(ended, policy) >= policy.maxAttempts {
+        guard policy.covers(task), !RestartDecision.isExhausted(after: task, in: slot, policy: policy) else {
             self = .rest
             return
         }
-        let delay = RestartDecision.delay(ended, policy)
+        let delay = RestartDecision.delay(RestartDecision.ended(like: task, in: slot), policy)
         let earliest = max(now + delay, task.meta.createdAt.past(at: now) + OrchestrationLimits.restartIntervalMinimum)
         self = .restart(notBefore: earliest > now ? earliest : nil)
+    }
+
+    /// Whether the slot has used up its restarts. A task that ended with its machine needs none, and uses up none.
+    static func isExhausted(after task: ClusterTask, in slot: [ClusterTask], policy: RestartPolicy) -> Bool {
+        policy.maxAttempts > 0 && !task.endedWithItsMachine
+            && restarts(ended(like: task, in: slot), policy) >= policy.maxAttempts
+    }
+
+    private static func ended(like task: ClusterTask, in slot: [ClusterTask]) -> [ClusterTask] {
+        slot.filter { $0.serviceVersion == task.serviceVersion && $0.endedOnItsOwnAccount }
     }
 
     /// Restarts so far, within the policy's window if it has one.
@@ -35,13 +35,12 @@ enum RestartDecision: Hashable {
     /// shorter than the delay still limits the restarts (swarmkit issue 2936).
     private static func restarts(_ ended: [ClusterTask], _ policy: RestartPolicy) -> UInt64 {
         // Tasks come oldest first; the first one was not a restart.
-        guard policy.window > .zero else { return UInt64(max(0, ended.count - 1)) }
         var count: UInt64 = 0
         var age = Duration.zero
-        for task in ended.dropFirst().reversed() {
+        for (previous, task) in zip(ended, ended.dropFirst()).reversed() {
             age += task.runningTime
-            if age > policy.window { break }
-            count += 1
+            if policy.window > .zero, age > policy.window { break }
+            if !previous.endedWithItsMachine { count += 1 }
         }
         return count
     }
@@ -70,13 +69,26 @@ enum RestartDecision: Hashable {
     }
 }
 
+extension RestartPolicy {
+    /// Whether the condition asks for a restart after this task's end.
+    func covers(_ task: ClusterTask) -> Bool {
+        switch condition {
+        case .none: false
+        case .onFailure: task.status.state != .complete
+        case .any: true
+        }
+    }
+}
+
 extension ClusterTask {
+    fileprivate var endedWithItsMachine: Bool { status.cause?.isMachineLoss == true }
+
     /// The time from an ended task's earliest start to its end.
     fileprivate var runningTime: Duration {
         max(.zero, status.timestamp - max(meta.createdAt, notBefore ?? meta.createdAt))
     }
 
-    /// Whether the task ended by itself: neither stopped by a manager nor lost with its node.
+    /// Whether the task ended on its node, and was not stopped or given up by a manager.
     fileprivate var endedOnItsOwnAccount: Bool {
         switch status.state {
         case .complete, .failed, .rejected: true

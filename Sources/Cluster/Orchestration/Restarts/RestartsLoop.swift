@@ -57,7 +57,9 @@ public struct RestartsLoop: ControlLoop {
         if task.slot == 0 {
             guard let node, node.isAvailable, node.satisfies(service.spec.task.placement) else { return }
         }
-        let policy = isOutdated ? task.spec.restart : service.spec.task.restart
+        var policy = isOutdated ? task.spec.restart : service.spec.task.restart
+        // The successor is the slot's first task of a newer version, which has its own attempts.
+        if !isOutdated, task.serviceVersion != service.taskVersion { policy.maxAttempts = 0 }
         guard case .restart(let notBefore) = RestartDecision(for: task, in: slot, policy: policy, now: now) else {
             return
         }

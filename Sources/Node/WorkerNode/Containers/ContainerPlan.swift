@@ -55,15 +55,18 @@ public struct ContainerPlan: Sendable {
         return try configuration(volumes, try await volumes.mount(for: user.id, filling: layers))
     }
 
-    /// - Parameter folders: the directories of the mounted volumes, by target path.
-    /// - Throws: ``Failure`` naming the part of the spec that cannot be met.
-    private func configuration(_ volumes: NodeVolumes, _ folders: [String: String]) throws -> ContainerConfiguration {
-        let arguments = arguments
+    func checkCommand() throws {
         guard !arguments.isEmpty else {
             throw Failure(
                 .invalidArgument,
                 "\(CauseText.noCommand)neither the service nor the image \(spec.image) says what to run")
         }
+    }
+
+    /// - Parameter folders: the directories of the mounted volumes, by target path.
+    /// - Throws: ``Failure`` naming the part of the spec that cannot be met.
+    private func configuration(_ volumes: NodeVolumes, _ folders: [String: String]) throws -> ContainerConfiguration {
+        try checkCommand()
         var result = ContainerConfiguration(id: containerID, layers: layers, arguments: arguments)
         result.rootIsReadOnly = spec.readOnly
         result.environment = environment

@@ -142,7 +142,7 @@ public final class ContainerTasks: Sendable {
         own.spec.logDriver = logs.driver(named: log?.name, options: log?.options ?? [:])
         let image = try await image(task.spec.container.image, for: task, steps)
         let mounted = try await mountedImages(of: own, steps)
-        let exposedPort = try task.spec.exposedPort(among: image.config.exposedPorts)
+        let exposedPort = try TaskFailure.checkingSpec { try task.spec.exposedPort(among: image.config.exposedPorts) }
         try records.save(image: image.id, mounted: mounted.values.sorted(), of: task.id)
         try Task.checkCancellation()
         let plan = ContainerPlan(
@@ -150,6 +150,7 @@ public final class ContainerTasks: Sendable {
             layers: try await images.layersForMount(imageID: image.id),
             mountedImages: try await images.layersForMount(imageIDs: mounted), apiSocket: apiSocket, node: identity,
             secrets: secrets, configs: configs)
+        try TaskFailure.checkingSpec(plan.checkCommand)
         // Remove leftovers of an interrupted attempt.
         try await runtime.remove(id)
         steps.begin(.volumes(own.spec.container.mounts.compactMap { VolumeRequest($0, of: own)?.name }))
@@ -159,7 +160,7 @@ public final class ContainerTasks: Sendable {
             configuration.isTransient = true
         }
         await reportMissing(configuration.limits, of: task)
-        let made = try await host.make(configuration, for: task)
+        let made = try await make(configuration, for: task)
         steps.begin(nil)
         do {
             if task.spec.hasInterfaces {
@@ -391,12 +392,14 @@ extension ContainerTasks {
     /// Pulls an image unless it is present. A present tag is not checked for updates: a service's reference is normally
     /// pinned by digest.
     func image(_ name: String, for task: ClusterTask, _ steps: Preparation) async throws -> ImageSummary {
-        let reference = try ImageReference(parsing: name)
+        let reference = try TaskFailure.checkingSpec { try ImageReference(parsing: name) }
         if await images.contains(reference) { return try await images.inspect(name) }
         let account = task.spec.container.account(for: name, among: task.logins)
         let credentials = account.map { RegistryCredentials(username: $0.username, password: $0.password) }
         steps.begin(.pull(reference, credentials))
-        return try await images.pull(reference, credentials: credentials)
+        do {
+            return try await images.pull(reference, credentials: credentials)
+        } catch { throw TaskFailure(error, .imageUnavailable) }
     }
 
     /// The images that unfinished tasks run or mount, and those of each service's last finished task here. A

@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterModel
 import DockerSchema
 
 struct RunCommand: ProgramCommand {
@@ -75,10 +76,10 @@ struct RunCommand: ProgramCommand {
         do {
             try await engine.send("POST", name.path("start"))
         } catch var failure as CommandFailure {
-            let message = failure.message.lowercased()
-            if message.contains("no such file or directory") || message.contains("executable file not found") {
+            let cause = LegacyText.start(failure.message).cause?.kind(StartCause.self)
+            if cause == .programMissing || cause == .directoryMissing {
                 failure.status = .programMissing
-            } else if message.contains("permission denied") || message.contains("is a directory") {
+            } else if cause == .notExecutable {
                 failure.status = .notExecutable
             }
             throw failure

@@ -1,0 +1,103 @@
+import ClusterModel
+import ContainerRuntime
+import Glibc
+import ImageStore
+import LaunchProtocol
+import Primitives
+
+/// An error in preparing or starting a task, with the cause that the task's status gets.
+struct TaskFailure: Error, CustomStringConvertible {
+    let cause: TaskCause
+    let failure: Failure
+
+    /// An error that already has a cause keeps it.
+    init(_ error: any Error, _ cause: TaskCause = .other) {
+        self.cause = (error as? TaskFailure)?.cause ?? cause
+        failure = (error as? TaskFailure)?.failure ?? Failure(wrapping: error)
+    }
+
+    var description: String { failure.description }
+
+    /// Runs a step that depends on the spec and the image alone.
+    static func checkingSpec<Value>(_ step: () throws -> Value) throws -> Value {
+        do { return try step() } catch { throw TaskFailure(error, .invalidSpec) }
+    }
+}
+
+extension Result where Failure == TaskFailure {
+    var cause: TaskCause { if case .failure(let error) = self { error.cause } else { .other } }
+}
+
+/// Tells launch failures that the image causes from those that a retry may mend. Pure.
+struct LaunchDiagnosis {
+    var spec: ContainerSpec
+    var imageEnvironment: [String] = []
+    var imageDirectory = ""
+    /// Whether the image is for this node's architecture. If not, another node may run it.
+    var isNative = true
+
+    func cause(of failure: LaunchFailure) -> TaskCause {
+        let files: [String]
+        switch (failure.stage, failure.errno) {
+        case ("exec", E2BIG): return .invalidSpec
+        case ("exec", ENOEXEC) where !isNative: return .other
+        case ("exec", ENOENT), ("exec", ENOTDIR), ("exec", EACCES), ("exec", ELOOP), ("exec", ENOEXEC):
+            files = failure.subject.contains("/") ? [failure.subject] : searchPath.map { "\($0)/\(failure.subject)" }
+        case ("chdir", ENOTDIR), ("chdir", EACCES): files = [failure.subject]
+        case ("unable to find user", _): files = ["/etc/passwd"]
+        case ("unable to find group", _): files = ["/etc/group"]
+        default: return .other
+        }
+        return files.contains(where: mayChange) ? .other : .cannotExecute
+    }
+
+    private var searchPath: [Substring] {
+        let variable = (imageEnvironment + spec.environment).last { $0.hasPrefix("PATH=") }
+        return (variable?.dropFirst("PATH=".count) ?? ProcessConfiguration.defaultPath[...]).split(separator: ":")
+    }
+
+    /// Whether the file is in a bind or a named volume, which another task may fill, and which differs between nodes.
+    private func mayChange(_ file: String) -> Bool {
+        let directory = spec.workingDirectory.isEmpty ? imageDirectory : spec.workingDirectory
+        let path = Self.components(file.hasPrefix("/") ? file : "\(directory)/\(file)")
+        return spec.mounts.contains { mount in
+            switch mount.source {
+            case .tmpfs, .image, .volume("", _, _): false
+            case .bind, .volume: path.starts(with: Self.components(mount.target))
+            }
+        }
+    }
+
+    private static func components(_ path: String) -> [Substring] {
+        path.split(separator: "/").reduce(into: []) { names, name in
+            if name == ".." { _ = names.popLast() } else if name != "." { names.append(name) }
+        }
+    }
+}
+
+extension ContainerTasks {
+    /// Finds the cause of an error in preparing or starting a task.
+    func diagnose(_ error: any Error, of id: TaskID) async -> TaskFailure {
+        guard let launch = error as? LaunchFailure, let task = records[id]?.task,
+            let image = try? await images.inspect(imageID(of: id))
+        else { return TaskFailure(error) }
+        let diagnosis = LaunchDiagnosis(
+            spec: asOnThisNode(task).spec.container, imageEnvironment: image.config.environment,
+            imageDirectory: image.config.workingDirectory,
+            isNative: image.config.platform.architecture == ImagePlatform.host.architecture)
+        return TaskFailure(error, diagnosis.cause(of: launch))
+    }
+
+    /// Creates the task's container.
+    ///
+    /// - Throws: ``TaskFailure`` if no node accepts the configuration.
+    func make(_ configuration: ContainerConfiguration, for task: ClusterTask) async throws -> ContainerHost.Made {
+        do { return try await host.make(configuration, for: task) } catch {
+            // The maximum of open files differs between nodes.
+            var portable = configuration
+            portable.resourceLimits.removeAll { $0.name == "nofile" && $0.soft <= $0.hard }
+            if (try? runtime.check(portable)) == nil { throw TaskFailure(error, .invalidSpec) }
+            throw error
+        }
+    }
+}
