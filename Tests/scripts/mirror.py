@@ -23,6 +23,7 @@ INPUTS = ["Package.swift", "Sources", "Tests"]
 DAMAGE = {
     r"unable to load build file": ".build/**/release.yaml",
     r"Package\.resolved file is corrupted": "Package.resolved",
+    r"/ModuleCache/.*\.pcm": ".build/**/release/ModuleCache",
     r"database disk image is malformed|file is not a database": ".build",
     r"malformed (or corrupted|compiled module)|\.o: (file is empty|not an object or archive)": ".build",
 }
