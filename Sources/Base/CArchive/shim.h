@@ -14,4 +14,8 @@ static inline int image_syncfs(int descriptor) { return (int)syscall(SYS_syncfs,
 static inline dev_t image_makedev(unsigned int major, unsigned int minor) { return makedev(major, minor); }
 static inline locale_t image_utf8_locale(void) { return newlocale(LC_ALL_MASK, "C.UTF-8", (locale_t)0); }
 
+// For `package` declarations. Swift counts `timespec` to whichever of Glibc and this module it has loaded first, so the
+// import that they would need depends on the order of files.
+typedef struct timespec image_time;
+
 #endif

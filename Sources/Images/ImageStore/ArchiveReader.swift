@@ -33,13 +33,13 @@ package struct LayerEntry {
     package var owner: uid_t
     package var group: gid_t
     package var size: Int64
-    package var modified: timespec
+    package var modified: image_time
     /// Name (null-terminated) and value.
     package var xattrs: [(name: [CChar], value: [UInt8])]
 
     package init(
         path: [UInt8], kind: Kind, mode: mode_t, owner: uid_t = 0, group: gid_t = 0, size: Int64 = 0,
-        modified: timespec, xattrs: [(name: [CChar], value: [UInt8])] = []
+        modified: image_time, xattrs: [(name: [CChar], value: [UInt8])] = []
     ) {
         self.path = path
         self.kind = kind
@@ -119,7 +119,7 @@ package final class LayerReader {
             path: bytes(path), kind: try kind(of: entry), mode: mode_t(archive_entry_mode(entry)) & 0o7777,
             owner: owner,
             group: group, size: archive_entry_size(entry),
-            modified: timespec(tv_sec: archive_entry_mtime(entry), tv_nsec: archive_entry_mtime_nsec(entry)),
+            modified: image_time(tv_sec: archive_entry_mtime(entry), tv_nsec: archive_entry_mtime_nsec(entry)),
             xattrs: try xattrs(of: entry))
     }
 
