@@ -60,7 +60,7 @@ public struct EngineAPI: Sendable {
         self.volumes = volumes
         self.node = node
         self.containers = containers
-        nodeEvents = NodeEventLog(containers)
+        nodeEvents = NodeEventLog(containers.containerEvents())
         usageFeed = UsageFeed { containers.usageMeter() }
         self.files = files
         self.networks = networks

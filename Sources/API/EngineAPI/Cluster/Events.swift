@@ -30,9 +30,9 @@ extension EngineAPI {
             if let until, let left, left <= .zero {
                 remembered = ofNode.past(since: since ?? .zero, until: until)
             } else {
-                let events = ofNode.events(since: since)
+                let events = ofNode.events(since: since, for: left)
                 remembered = events.past
-                sources.append(.node(events.coming, until: left))
+                sources.append(.node(events.coming))
             }
             past += remembered.compactMap { filter.chosen(Docker.Event($0), labels: $0.attributes) }
         }
@@ -90,7 +90,7 @@ extension EventFilter {
 
 private enum EventSource: Sendable {
     case cluster(AsyncThrowingStream<ClusterEvent, any Error>)
-    case node(AsyncThrowingStream<NodeEvent, any Error>, until: Duration?)
+    case node(AsyncThrowingStream<NodeEvent, any Error>)
 
     func tell(_ lines: Handover<ByteBuffer>, _ filter: EventFilter) async {
         do {
@@ -99,16 +99,9 @@ private enum EventSource: Sendable {
                 for try await event in events {
                     try await EventSource.send(Docker.Event(event), labels: event.labels, filter, lines)
                 }
-            case .node(let events, let duration):
-                try await withThrowingTaskGroup(of: Void.self) { group in
-                    if let duration { group.addTask { try await Task.sleep(for: duration) } }
-                    group.addTask {
-                        for try await event in events {
-                            try await EventSource.send(Docker.Event(event), labels: event.attributes, filter, lines)
-                        }
-                    }
-                    try await group.next()
-                    group.cancelAll()
+            case .node(let events):
+                for try await event in events {
+                    try await EventSource.send(Docker.Event(event), labels: event.attributes, filter, lines)
                 }
             }
         } catch let failure as Failure {

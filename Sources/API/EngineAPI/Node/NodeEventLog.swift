@@ -17,8 +17,7 @@ final class NodeEventLog: Sendable {
     private let source: Mutex<Task<Void, Never>?> = Mutex(nil)
     let clients = AttachedClients()
 
-    init(_ port: any ContainerPort) {
-        let events = port.containerEvents()
+    init(_ events: AsyncStream<NodeEvent>) {
         let task = Task { [weak self] in
             for await event in events { self?.take(event) }
         }
@@ -85,7 +84,11 @@ final class NodeEventLog: Sendable {
     }
 
     /// The past events from `since` on, and a stream of future ones, with no gap in between.
-    func events(since: Timestamp?) -> (past: [NodeEvent], coming: AsyncThrowingStream<NodeEvent, any Error>) {
+    ///
+    /// - Parameter duration: the time after which the stream ends, with the events that are still held then.
+    func events(
+        since: Timestamp?, for duration: Duration?
+    ) -> (past: [NodeEvent], coming: AsyncThrowingStream<NodeEvent, any Error>) {
         let (coming, listener) = AsyncThrowingStream.makeStream(
             of: NodeEvent.self, bufferingPolicy: .bufferingOldest(EngineLimits.waitingEvents))
         let (past, number): ([NodeEvent], Int) = state.withLock { state in
@@ -96,10 +99,23 @@ final class NodeEventLog: Sendable {
             // timestamp, so a reconnecting client may already have a later event.
             return (Array(state.past.drop { $0.time < since }), state.lastNumber)
         }
+        let timer = duration.map { duration in
+            Task { [weak self] in
+                try await Task.sleep(for: duration)
+                self?.finish(listener: number, since: since ?? .zero)
+            }
+        }
         listener.onTermination = { [weak self] _ in
+            timer?.cancel()
             self?.state.withLock { _ = $0.listeners.removeValue(forKey: number) }
         }
         return (past, coming)
+    }
+
+    private func finish(listener number: Int, since: Timestamp) {
+        let (listener, held) = state.withLock { ($0.listeners.removeValue(forKey: number), $0.held.values.joined()) }
+        for event in held where event.time >= since { listener?.yield(event) }
+        listener?.finish()
     }
 
     /// The retained events in a time range, including held ones that listeners have not received yet.
