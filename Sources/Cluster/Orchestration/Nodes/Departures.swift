@@ -55,7 +55,9 @@ struct Departures {
         fileprivate mutating func mayPlace(_ task: ClusterTask) -> Bool {
             let round = round ?? SchedulingRound(tables, for: nodes.flatMap { tables.tasks(on: $0) }, now: now)
             self.round = round
-            guard let obstacles = round.obstacles(to: Demand(task), of: task.serviceID) else { return true }
+            guard let obstacles = round.obstacles(to: Demand(tables.withoutOpenPorts(task)), of: task.serviceID) else {
+                return true
+            }
             return obstacles[.resources] != nil || obstacles[.affinity] != nil
         }
     }

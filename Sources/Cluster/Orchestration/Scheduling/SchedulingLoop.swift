@@ -117,6 +117,7 @@ struct SchedulingRound {
     /// The nodes on which tasks assigned in this round will create their volumes.
     private var comingVolumes: [String: NodeID] = [:]
     private let predecessors: Predecessors
+    private var sparePorts: SparePorts
     /// Tasks that no longer count towards their service's tasks on a node.
     private var released: Set<TaskID> = []
     private let now: Timestamp
@@ -134,6 +135,7 @@ struct SchedulingRound {
         self.loads = loads
         indexes = Dictionary(uniqueKeysWithValues: loads.enumerated().map { ($1.node.id, $0) })
         predecessors = Predecessors(tables)
+        sparePorts = SparePorts(tables)
         let loners = tables.loners
         for task in tasks {
             if companies[task.serviceID] == nil, let service = tables.services[task.serviceID] {
@@ -277,6 +279,13 @@ struct SchedulingRound {
             ?? companies[task.serviceID]?.obstacle(on: load)
     }
 
+    /// The obstacle on the one node that a task should run on, where it takes spare ports if necessary.
+    private func obstacle(to task: ClusterTask, boundTo index: Int) -> PlacementObstacle? {
+        let found = obstacle(to: task, index)
+        guard found?.filter == .hostPorts, sparePorts.mayRenumber(task) else { return found }
+        return obstacle(to: tables.withoutOpenPorts(task), index)
+    }
+
     /// The predecessor's node, if the task fits there only by taking over the predecessor's resources.
     private func candidateInPlace(of task: ClusterTask) -> Candidate? {
         let places = Set(predecessors.of(task).compactMap(\.nodeID)).compactMap { indexes[$0] }
@@ -289,7 +298,7 @@ struct SchedulingRound {
     /// Places a global service's task, whose node was fixed at creation.
     private mutating func placeFixed(_ task: ClusterTask) {
         guard let index = task.nodeID.flatMap({ indexes[$0] }) else { return }
-        if let obstacle = obstacle(to: task, index) {
+        if let obstacle = obstacle(to: task, boundTo: index) {
             let fault = obstacle.filter == .affinity ? companies[task.serviceID]?.fault ?? "" : ""
             let refusal = PlacementExplanation.Refusal(loads[index].node, obstacle)
             let text = PlacementExplanation(refusals: [refusal]).description + fault
@@ -303,7 +312,7 @@ struct SchedulingRound {
     /// that node was removed.
     private mutating func placeAtHome(_ task: ClusterTask) -> Bool {
         guard let index = homes[task.id].flatMap({ indexes[$0] }) else { return false }
-        if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index)) {
+        if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, boundTo: index)) {
             batch.explain(task, reason.text, reason.cause?.storable(in: tables), now: now)
         } else {
             assign(task, to: index)
@@ -315,7 +324,7 @@ struct SchedulingRound {
     /// it has no such node or cannot use it, so that the task is placed normally.
     private mutating func placePreferred(_ task: ClusterTask) -> Bool {
         guard let index = (task.preferredNode ?? preferredHomes[task.id]).flatMap({ indexes[$0] }) else { return false }
-        if let obstacle = obstacle(to: task, index) {
+        if let obstacle = obstacle(to: task, boundTo: index) {
             guard task.preferredNode == nil, isHeldByPredecessor(index, of: task, obstacle) else { return false }
             let name = loads[index].node.hostname
             let text = "its volumes are on node \(name), which \(obstacle) until the task before it has ended"
@@ -337,13 +346,16 @@ struct SchedulingRound {
         }
     }
 
-    /// - Parameter limit: the maximum number of tasks to place.
+    /// - Parameters:
+    ///   - limit: the maximum number of tasks to place.
+    ///   - renumbers: whether the tasks take spare ports, because they found no node with their own.
     /// - Returns: the tasks left over at the limit.
     private mutating func place(
-        _ group: ArraySlice<ClusterTask>, _ version: ServiceVersion, atMost limit: Int
+        _ group: ArraySlice<ClusterTask>, _ version: ServiceVersion, atMost limit: Int, renumbers: Bool = false
     ) -> ArraySlice<ClusterTask> {
         guard let first = group.first else { return [] }
-        let demand = Demand(first)
+        func filtered(_ task: ClusterTask) -> ClusterTask { renumbers ? tables.withoutOpenPorts(task) : task }
+        let demand = Demand(filtered(first))
         if group.count == 1, let index = tables.placeOfComingVolumes(of: first, comingVolumes).flatMap({ indexes[$0] }),
             obstacle(to: demand, of: version.service, index) == nil
         {
@@ -358,21 +370,25 @@ struct SchedulingRound {
                 candidate: isFit ? candidate(version, index) : nil)
         }
         var explanation: String?
+        let mayRenumber = !renumbers && sparePorts.mayRenumber(first)
+        var unplaced: [ClusterTask] = []
         for (index, task) in zip(group.indices, group) {
             if batch.isFull { return [] }
-            if explanation == nil, index - group.startIndex == limit { return group[index...] }
-            if let best = tree.take(or: candidateInPlace(of: task)) {
+            if explanation == nil, unplaced.isEmpty, index - group.startIndex == limit { return group[index...] }
+            if let best = tree.take(or: candidateInPlace(of: filtered(task))) {
                 assign(task, to: best.index)
                 if obstacle(to: demand, of: version.service, best.index) == nil {
                     tree.put(candidate(version, best.index))
                 }
+            } else if mayRenumber {
+                unplaced.append(task)
             } else {
-                let text = explanation ?? self.explanation(for: task)
+                let text = explanation ?? self.explanation(for: filtered(task))
                 explanation = text
                 batch.explain(task, text + noteOnPredecessor(of: task), now: now)
             }
         }
-        return []
+        return place(unplaced[...], version, atMost: limit, renumbers: true)
     }
 
     private func candidate(_ version: ServiceVersion, _ index: Int) -> Candidate {
@@ -387,6 +403,11 @@ struct SchedulingRound {
     private mutating func assign(_ task: ClusterTask, to index: Int) {
         var task = task
         let former = predecessors.of(task, on: loads[index].node.id)
+        guard let ports = sparePorts.ports(of: task, on: loads[index].without(former)) else {
+            let range = OrchestrationLimits.dynamicPorts
+            let text = "no port from \(range.lowerBound) to \(range.upperBound) is free on node "
+            return batch.explain(task, text + loads[index].node.hostname, now: now)
+        }
         let resources = loads[index].without(former).share(for: task.spec.reservations.generic)
         let dataTime = dataTimes[task.id]
         task.change {
@@ -398,6 +419,7 @@ struct SchedulingRound {
             $0.status.cause = nil
             $0.genericResources = resources
             $0.dataTime = dataTime
+            $0.ports = ports
         }
         loads[index].add(task)
         shareRoom(of: task)

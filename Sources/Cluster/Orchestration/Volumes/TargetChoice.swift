@@ -40,7 +40,9 @@ struct TargetChoice {
             if let name = task.nodeSpecificVolume(between: source, and: target) {
                 return "the volume \(name) of \(task.serviceName) has another name on each node"
             }
-            if let refusal = round.explanation(of: Demand(task), of: task.serviceID, on: target.id) {
+            if let refusal = round.explanation(
+                of: Demand(tables.withoutOpenPorts(task)), of: task.serviceID, on: target.id)
+            {
                 return "a task of \(task.serviceName) cannot run on node \(target.hostname): \(refusal)"
             }
             round.expect(task, on: target.id)
