@@ -13,6 +13,6 @@ import Testing
             container.NetworkSettings.Networks[network] = endpoint
         }
         container.removeIDFromAliases()
-        #expect(container.NetworkSettings.Networks.mapValues(\.Aliases) == ["front": ["www"], "back": nil])
+        #expect(container.NetworkSettings.Networks.mapValues(\.Aliases) == ["front": ["www"], "back": []])
     }
 }

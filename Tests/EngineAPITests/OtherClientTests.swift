@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import EngineFakes
+import NIOHTTP1
 import Testing
 
 @testable import EngineAPI
@@ -21,7 +22,7 @@ import Testing
         }
     }
 
-    @Test func `The swarm's fixed settings are reported, taken back, and not changed`() async throws {
+    @Test func `The swarm's fixed settings are reported, and changes are ignored with a warning`() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)
             let swarm: Docker.Swarm = try await client.get("/swarm").decoded()
@@ -30,8 +31,21 @@ import Testing
             for text in [
                 #"{"Raft":{"SnapshotInterval":5000}}"#, #"{"Raft":{"KeepOldSnapshots":2}}"#,
                 #"{"TaskDefaults":{"LogDriver":{"Name":"syslog"}}}"#,
-            ] { #expect(try await client.send("POST", path, raw: Array(text.utf8)).status == 501, "\(text)") }
-            #expect(try await client.send("POST", path, swarm.Spec).status == 200)
+            ] {
+                let answer = try await client.send("POST", path, raw: Array(text.utf8))
+                #expect(answer.status == 200 && answer.headers["Swarm-Warning"].count == 1, "\(text)")
+            }
+            let same = try await client.send("POST", path, swarm.Spec)
+            #expect(same.status == 200 && same.headers["Swarm-Warning"].isEmpty)
+        }
+    }
+
+    @Test func `Lists that clients read unchecked are present`() async throws {
+        #expect(Docker.HealthConfig(Healthcheck(test: [], interval: .seconds(40))).Test == [])
+        try await FakeEngine.serve { engine in
+            let nodes: [Docker.Node] = try await TestClient(engine: engine).get("/nodes").decoded()
+            let plugins = nodes.first?.Description?.Engine.Plugins ?? []
+            #expect(plugins.contains { $0.pluginType == "Network" && $0.Name == "overlay" })
         }
     }
 

@@ -89,6 +89,9 @@ struct EngineResponder: Sendable {
             path = target.path
             response = try await api.answer(
                 route, Exchange(request: request, target: target, eventLoop: eventLoop))
+            for warning in response.warnings {
+                logger.warning("\(request.method) \(request.head.path ?? ""): \(warning)")
+            }
         } catch {
             response = (error as? RegistryErrorResponse)?.response ?? BriefAnswer(failure: error).response
             if response.status.code >= 500 {

@@ -84,8 +84,9 @@ public actor Daemon {
                 try ServiceValidation.validate(spec, existing: existing, in: tables)
                 try ServiceValidation.checkRepositories(spec, existing, tables, zones: SystemTimeZones.rules)
                 try spec.checkSeccompProfile(replacing: existing?.spec)
-                guard let existing else { return [] }
-                return tables.warningsOfUnheardNodes(updating: existing)
+                let warnings = ServiceValidation.warningsOfAliases(in: spec)
+                guard let existing else { return warnings }
+                return warnings + tables.warningsOfUnheardNodes(updating: existing)
                     + tables.warningsOfPlacement(updating: existing, to: spec)
             })
         let buildKit = BuildKitServer(

@@ -95,7 +95,7 @@ extension EngineAPI {
         if let spec = docker.Spec { try request.spec.merge(spec) }
         request.locksManagers =
             docker.AutoLockManagers ?? false || docker.Spec?.EncryptionConfig?.AutoLockManagers ?? false
-        return try Reply.json(try await cluster.initialize(request).description)
+        return try Reply.json(try await cluster.initialize(request).description).warning(docker.Spec?.warnings ?? [])
     }
 
     fileprivate func swarmJoin(_ exchange: Exchange) async throws -> Response {
@@ -189,7 +189,7 @@ extension EngineAPI {
         }
         if exchange.query.flag("rotateWorkerToken") { try await cluster.rotateToken(of: .worker) }
         if exchange.query.flag("rotateManagerToken") { try await cluster.rotateToken(of: .manager) }
-        return Reply.empty()
+        return Reply.empty().warning(body.value.warnings)
     }
 
     private static func ownRoot(_ config: Docker.CAConfig?) throws -> (certificate: String, key: String)? {

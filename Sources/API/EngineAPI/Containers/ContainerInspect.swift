@@ -64,8 +64,7 @@ extension Docker.Container {
     mutating func removeIDFromAliases() {
         let shortID = String(Id.prefix(12))
         for (network, endpoint) in NetworkSettings.Networks {
-            let given = endpoint.Aliases?.filter { $0 != shortID } ?? []
-            NetworkSettings.Networks[network]?.Aliases = given.isEmpty ? nil : given
+            NetworkSettings.Networks[network]?.Aliases = endpoint.Aliases?.filter { $0 != shortID }
         }
     }
 }

@@ -76,8 +76,8 @@ extension EngineAPI {
         info.Images = try await images.list().count
         info.Driver = "overlay2"
         info.Plugins.Volume = await volumes.drivers()
-        info.Plugins.Network = ["bridge", "host", "null", "overlay"]
-        info.Plugins.Log = ["fluentd", "gelf", "journald", "json-file", "local", "none", "syslog"]
+        info.Plugins.Network = Docker.PluginDescription.networkDrivers
+        info.Plugins.Log = Docker.PluginDescription.logDrivers
         info.takeLimits(missing: facts.missingLimits, cgroupVersion: facts.cgroupVersion)
         info.Warnings += await cluster.membership().warnings.map { "WARNING: \($0)" } + volumeWarnings
         info.IPv4Forwarding = true

@@ -1,4 +1,4 @@
-import ClusterModel
+public import ClusterModel
 import ClusterState
 import Primitives
 
@@ -34,8 +34,6 @@ extension ServiceValidation {
                     if isHeld != true { try checkAddress(address, in: network, tables) }
                 }
             }
-            let former = existing?.spec.task.networks.flatMap(\.aliases) ?? []
-            for alias in attachment.aliases where !former.contains(alias) { try checkAlias(alias, in: name) }
             guard seen.insert(attachment.network).inserted else {
                 throw refuse("network \"\(name)\" is attached twice")
             }
@@ -47,13 +45,14 @@ extension ServiceValidation {
     /// The limits of DNS (RFC 1035 section 2.3.4) for a name and for each of its labels.
     private static let (nameBytes, labelBytes) = (253, 63)
 
-    /// Rejects an alias that does not fit into a DNS query.
-    private static func checkAlias(_ alias: String, in network: String) throws(Failure) {
-        let labels = alias.utf8.split(separator: UInt8(ascii: "."))
-        guard alias.utf8.count > nameBytes || labels.contains(where: { $0.count > labelBytes }) else { return }
-        throw refuse(
-            "the alias \"\(alias.prefix(nameBytes))\" in the network \(network) cannot be looked up: DNS allows \(labelBytes) "
-                + "characters between dots, and \(nameBytes) in all; choose a shorter one")
+    /// A warning for each alias that does not fit into a DNS query.
+    public static func warningsOfAliases(in spec: ServiceSpec) -> [String] {
+        spec.task.networks.flatMap(\.aliases).compactMap { alias in
+            let labels = alias.utf8.split(separator: UInt8(ascii: "."))
+            guard alias.utf8.count > nameBytes || labels.contains(where: { $0.count > labelBytes }) else { return nil }
+            return "the alias \"\(alias.prefix(nameBytes))\" cannot be looked up: DNS allows \(labelBytes) characters "
+                + "between dots, and \(nameBytes) in all; choose a shorter one"
+        }
     }
 
     /// Rejects host-mode ports of a service with only macvlan networks, and the client address label with any. A node

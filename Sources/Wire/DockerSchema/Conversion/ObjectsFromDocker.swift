@@ -24,7 +24,6 @@ extension ClusterModel.ClusterSpec {
         if let name = docker.Name?.nonEmpty, name != "default" {
             throw Failure(.invalidArgument, "Name: a cluster's name is \"default\" and cannot be changed")
         }
-        try docker.checkFixedSettings()
         labels = docker.Labels ?? labels
         if let limit = docker.Orchestration?.TaskHistoryRetentionLimit {
             taskHistoryLimit = UInt64(exactly: limit) ?? Docker.OrchestrationConfig.unlimited
@@ -51,25 +50,20 @@ extension ClusterModel.ClusterSpec {
 }
 
 extension Docker.SwarmSpec {
-    /// Refuses changes of the settings that are only reported. Clients send them back, or send 0 for "not set".
-    fileprivate func checkFixedSettings() throws(Failure) {
-        func check<Number: BinaryInteger>(_ name: String, _ field: (Docker.RaftConfig) -> Number?) throws(Failure) {
-            guard let value = Raft.flatMap(field), value != 0, value != field(.usual) else { return }
-            throw Failure(
-                .unimplemented,
-                "Raft.\(name): \(value) would have no effect, because managers choose their Raft settings themselves; omit it"
-            )
+    /// A warning for each change of a setting that is only reported. Clients send them back, or send 0 for "not set".
+    public var warnings: [String] {
+        func warning<Number: BinaryInteger>(_ name: String, _ field: (Docker.RaftConfig) -> Number?) -> String? {
+            guard let value = Raft.flatMap(field), value != 0, value != field(.usual) else { return nil }
+            return "Raft.\(name) is ignored: managers choose their Raft settings themselves"
         }
-        try check("SnapshotInterval") { $0.SnapshotInterval }
-        try check("KeepOldSnapshots") { $0.KeepOldSnapshots }
-        try check("LogEntriesForSlowFollowers") { $0.LogEntriesForSlowFollowers }
-        try check("ElectionTick") { $0.ElectionTick }
-        try check("HeartbeatTick") { $0.HeartbeatTick }
-        guard TaskDefaults?.LogDriver.flatMap(ClusterModel.LogDriver.init) == nil else {
-            throw Failure(
-                .unimplemented,
-                "TaskDefaults.LogDriver: a cluster has no default for logs; give --log-driver to each node's swarmd")
-        }
+        let hasLogDriver = TaskDefaults?.LogDriver.flatMap(ClusterModel.LogDriver.init) != nil
+        let found: [String?] = [
+            warning("SnapshotInterval") { $0.SnapshotInterval }, warning("KeepOldSnapshots") { $0.KeepOldSnapshots },
+            warning("LogEntriesForSlowFollowers") { $0.LogEntriesForSlowFollowers },
+            warning("ElectionTick") { $0.ElectionTick }, warning("HeartbeatTick") { $0.HeartbeatTick },
+            hasLogDriver ? "TaskDefaults.LogDriver is ignored: give --log-driver to each node's swarmd" : nil,
+        ]
+        return found.compactMap { $0 }
     }
 }
 

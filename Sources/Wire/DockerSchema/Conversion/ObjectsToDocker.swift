@@ -37,7 +37,8 @@ extension Docker.NodeDescription {
             NanoCPUs: description.resources.nanoCPUs, MemoryBytes: description.resources.memoryBytes,
             GenericResources: Docker.GenericResource.all(description.resources.generic))
         Engine = Docker.EngineDescription(
-            EngineVersion: description.engineVersion, Labels: description.engineLabels.nonEmpty)
+            EngineVersion: description.engineVersion, Labels: description.engineLabels.nonEmpty,
+            Plugins: Docker.PluginDescription.builtIn)
         TLSInfo = authority.flatMap { Docker.TLSInfo(description.certificate, $0) }
         let own = (description.volumes ?? []).filter { $0.copy == nil }
         ServicesWithVolumes = Set(own.compactMap(\.service)).sorted().map(\.description).nonEmpty

@@ -205,7 +205,7 @@ extension Docker.FileTarget {
 
 extension Docker.HealthConfig {
     public init(_ check: ClusterModel.Healthcheck) {
-        Test = check.test.nonEmpty
+        Test = check.test
         Interval = check.interval.nonZeroNanoseconds
         Timeout = check.timeout.nonZeroNanoseconds
         StartPeriod = check.startPeriod.nonZeroNanoseconds

@@ -95,6 +95,23 @@ extension Docker {
     public struct EngineDescription: Codable, Hashable, Sendable {
         public var EngineVersion: String
         public var Labels: [String: String]?
+        /// The built-in drivers. Only a node's own `/info` has its volume plugins.
+        public var Plugins: [PluginDescription]?
+    }
+
+    public struct PluginDescription: Codable, Hashable, Sendable {
+        public static let logDrivers = ["fluentd", "gelf", "journald", "json-file", "local", "none", "syslog"]
+        public static let networkDrivers = ["bridge", "host", "null", "overlay"]
+        static let builtIn = [("Log", logDrivers), ("Network", networkDrivers), ("Volume", ["local"])]
+            .flatMap { kind, names in names.map { PluginDescription(pluginType: kind, Name: $0) } }
+
+        public var pluginType: String
+        public var Name: String
+
+        enum CodingKeys: String, CodingKey {
+            case pluginType = "Type"
+            case Name
+        }
     }
 
     public struct NodeStatus: Codable, Hashable, Sendable {
