@@ -69,6 +69,11 @@ extension NodeStatus: CausedStatus {
     public var legacyText: LegacyText { .node(message) }
 }
 
+extension HostCertificate: CausedStatus {
+    public typealias Kind = CertificateCause
+    public var legacyText: LegacyText { .certificate(fault) }
+}
+
 /// A warning in the daemon's answer to creating or updating a service.
 public struct DaemonWarning: Hashable, Sendable {
     public var cause: WarningCause

@@ -14,6 +14,7 @@ public struct HostCertificate: Hashable, Sendable {
     public var notAfter = Timestamp.zero
     /// Why the first or next certificate is not there yet, for users; empty if nothing is wrong.
     public var fault = ""
+    public var statedCause: Cause?
     /// The earliest time of the next attempt after a fault.
     public var retryAt = Timestamp.zero
     /// When ``pem`` is due for renewal.
@@ -61,6 +62,7 @@ extension HostCertificate: StructMessage {
         try coder.field(14, "order_directory", &orderDirectory)
         try coder.field(15, "order_key", &orderKey)
         try coder.field(16, "dns_value", &dnsValue)
+        try coder.field(20, "cause", &statedCause)
         coder.uses(.frontDoor, if: true)
     }
 }

@@ -13,11 +13,14 @@ extension HostCertificate {
     }
 
     /// - Parameter retryAfter: how long the authority asked to be left alone.
-    public mutating func failAttempt(_ reason: String, retryAfter: Duration?, at now: Timestamp) {
+    public mutating func failAttempt(
+        _ reason: String, cause: CertificateCause? = nil, retryAfter: Duration?, at now: Timestamp
+    ) {
         var delay = CertificateLimits.firstRetry.grown(by: 4, attempts, upTo: CertificateLimits.longestRetry)
         if now < notAfter { delay = min(delay, max((notAfter - now) / 2, CertificateLimits.retryBeforeExpiry)) }
         if attempts.isMultiple(of: CertificateLimits.attemptsPerOrder) { dropOrder() }
         fault = reason
+        self.cause = cause
         retryAt = now + max(delay, min(retryAfter ?? .zero, CertificateLimits.longestRetryAfter))
     }
 
@@ -27,7 +30,7 @@ extension HostCertificate {
         // A backdated certificate, or a clock that is ahead, must not cause one renewal after the other.
         renewAt = max(due, now + (notAfter - now) / 4)
         (self.pem, self.notAfter, directory) = (pem, notAfter, orderDirectory)
-        (fault, retryAt, attempts) = ("", .zero, 0)
+        (fault, statedCause, retryAt, attempts) = ("", nil, .zero, 0)
         dropOrder()
     }
 
@@ -41,7 +44,7 @@ extension HostCertificate {
     /// Whether the next attempt uses DNS-01 because HTTP-01 failed in the last one. An internal host passes the leader's
     /// check, although the authority cannot reach it.
     public func fallsBackToDNS(with settings: ACMESettings) -> Bool {
-        settings.updatesDNS && fault.hasPrefix(validationFault(usesDNS: false))
+        settings.updatesDNS && cause == .httpValidation
     }
 
     /// Whether the authority has accepted the host, and may have issued the certificate.

@@ -28,7 +28,7 @@ struct CertificateStore: Sendable {
 
     /// Refused if the record has changed since it was read.
     func save(_ record: HostCertificate) async throws {
-        let object = ClusterObject.certificate(record)
+        let object = ClusterObject.certificate(replica.look { record.storable(in: $0) })
         try await write([record.meta.version == 0 ? .create(object) : .update(object, bySpec: false)])
     }
 
@@ -36,7 +36,7 @@ struct CertificateStore: Sendable {
     func note(_ fault: String, of host: HostName) async throws {
         var record = record(of: host)
         if record.fault == fault { return }
-        record.fault = fault
+        (record.fault, record.statedCause) = (fault, nil)
         try await save(record)
     }
 
