@@ -105,6 +105,8 @@ extension Service: UpdatableKind {
         }
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec, current.spec)
+        // swarmctl names the losses of a whole stack itself, where a host may only move to another service.
+        if !exchange.isFromSwarmctl { warnings += ServiceChanges.lostHosts(from: current.spec, to: spec) }
         var wanted = current
         wanted.spec = spec
         warnings += ServiceChanges.delayOfVirtualIPs(of: wanted, in: tables)
