@@ -21,18 +21,6 @@ import Testing
         return try DockerJSON.decode(Docker.Service.self, from: json.utf8)
     }
 
-    @Test(arguments: [
-        (": canary taken back due to its errors (9 of 10)", "c"),
-        (": canary taken back due to failure or early termination of task b: exit 1", "b"), ("", "d"),
-    ])
-    func theLogIsThatOfTheTaskThatCausedTheRollback(message: String, expected: String) throws {
-        let tasks = [
-            try task("a", "failed"), try task("b", "failed", isCanary: true), try task("c", "shutdown", isCanary: true),
-            try task("d", "failed"),
-        ]
-        #expect(LastWords.culprit(among: tasks, after: try service(message).UpdateStatus)?.ID == expected)
-    }
-
     @Test func anEarlierFailureDoesNotReplaceTheReasonForTakingACanaryBack() throws {
         let tasks = [try task("a", "failed", isCanary: true), try task("b", "shutdown", isCanary: true)]
         let progress = ServiceProgress(try service(": canary taken back due to its errors"), tasks: tasks, current: [])

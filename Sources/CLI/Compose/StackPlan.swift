@@ -81,6 +81,8 @@ public struct ServicePlan: Hashable, Sendable {
     public var build: BuildDefinition?
     /// Whether the file sets the endpoint mode. If not, an existing service keeps its mode.
     public var choosesEndpointMode = false
+    /// Whether the file has a `monitor` period for updates. The first deployment is then watched too.
+    public var setsMonitor = false
 }
 
 /// A network of a service.

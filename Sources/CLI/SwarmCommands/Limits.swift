@@ -22,7 +22,12 @@ enum CommandLimits {
     static let othersAfterFailureSeconds = 15
     /// Tasks of a replica that exit with 0, each within `briefRunSeconds`, before a command takes it for a one-time job.
     static let briefRuns = 3
-    static let briefRunSeconds = 3
+    /// A program that runs longer than the settling time does work, and is meant to be restarted.
+    static let briefRunSeconds = settleMilliseconds / 1000
+    /// Failures of a watched replica, each after it came up, before its first deployment fails.
+    static let earlyFailures = 3
+    /// How long after a failure, besides the monitoring period, another deployment still watches the replica.
+    static let recentFailureSeconds = 60
     /// How long a command waits unless `--timeout` says otherwise.
     static let waitSeconds = 300
     /// Timeout for a `service_started` dependency. Its dependents are then deployed anyway.

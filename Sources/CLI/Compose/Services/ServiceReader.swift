@@ -52,10 +52,14 @@ struct ServiceReader {
         let choosesEndpointMode = try readEndpointMode()
         spec.labels[StackLabels.namespace] = stack.stack
         spec.labels[StackLabels.image] = spec.task.container.image
+        var setsMonitor = false
+        if let monitor = service["deploy"]?["update_config"]?["monitor"], !monitor.element.isNull {
+            setsMonitor = try monitor.duration() != .zero
+        }
         return ServicePlan(
             key: service.key, spec: spec, networks: uses, secrets: secrets, configs: configs,
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
-            choosesEndpointMode: choosesEndpointMode)
+            choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor)
     }
 
     private func checkName() throws(ComposeError) {

@@ -239,7 +239,7 @@ struct ServiceRollback: EngineCommand {
         commandName: "rollback", abstract: "Revert changes to a service's configuration",
         discussion: """
             Without --to, the service returns to its configuration before the last change. A second rollback undoes the first, as \
-            with Docker.
+            with Docker. Revisions that have failed are skipped.
 
             EXAMPLES
               swarmctl service rollback web

@@ -55,7 +55,8 @@ struct ServiceCreate: EngineCommand {
         Console.line(created.ID)
         guard !wait.detach else { return }
         let requested = RequestedSpec(spec, version: created.Version)
-        try await ServiceWait(engine: engine, options: wait, requested: requested).run(created.ID)
+        let monitor = try options.update.updateMonitor.map { Duration.nanoseconds(try FlagValue.duration($0)) }
+        try await ServiceWait(engine: engine, options: wait, requested: requested, monitor: monitor).run(created.ID)
         if routes[0].httpRoutes.isEmpty { return }
         // The daemon may have chosen the name.
         let stored = try await engine.get(["services", created.ID], as: Docker.Service.self)

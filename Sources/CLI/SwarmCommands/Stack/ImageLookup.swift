@@ -105,8 +105,9 @@ struct ImageLookup {
             return "\(names.sorted().joined(separator: ", ")): \(reason)"
         }
         return
-            "cannot check in the registry which images these tags mean. Existing services keep their image; for new ones each node "
-            + "pulls the tag. `--resolve-image never` skips this check." + lines.sorted().map { "\n  " + $0 }.joined()
+            "cannot check in the registry which images these tags mean. Nodes pull a tag that is new for its service; "
+            + "an unchanged tag replaces no task. `--resolve-image never` skips this check."
+            + lines.sorted().map { "\n  " + $0 }.joined()
     }
 }
 

@@ -52,9 +52,9 @@ struct StackDeploy: EngineCommand {
     @Flag(help: "With --dry-run: print JSON") var json = false
     @Option(
         help: ArgumentHelp(
-            "What to do if the deployment fails: keep what was done, or rollback the whole stack",
+            "What to do if the deployment fails: keep what was done (default), or rollback the whole stack. Also watches new services for failures",
             valueName: "action"))
-    var onFailure = FailureAction.keep
+    var onFailure: FailureAction?
 
     enum FailureAction: String, CaseIterable, ExpressibleByArgument {
         case keep
@@ -75,6 +75,7 @@ struct StackDeploy: EngineCommand {
             undoes: onFailure == .rollback)
         deployment.runsJobs = runJobs
         deployment.buildsAll = build
+        deployment.watchesAll = onFailure != nil
         deployment.overrides = target.review.overrides
         if dryRun {
             let preview = try await deployment.preview(prunes: target.prune)

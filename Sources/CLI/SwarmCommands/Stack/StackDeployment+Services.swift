@@ -110,7 +110,11 @@ extension StackDeployment {
         case .wait(let text):
             progress.waits.append(text)
             return false
-        case .fail(let failure): throw failure
+        case .fail(let failure):
+            let names = Set(service.dependencies.map { "\(plan.name)_\($0.service)" })
+            let awaited = seen.services.filter { names.contains($0.Spec.Name ?? "") }.map(\.ID)
+            let open = StackProgress(seen, requested).open.filter(awaited.contains)
+            throw await engine.explained(failure, by: seen.culprits(among: open, requested))
         }
     }
 

@@ -24,7 +24,7 @@ extension StackDeployment {
 }
 
 extension EngineClient {
-    /// - Parameter number: nil for the revision before the current one.
+    /// - Parameter number: nil for the revision that the managers choose.
     /// - Returns: nil if there is no such revision, which the rollback itself reports.
     fileprivate func succession(
         ofStack name: String, returningTo number: UInt64?
@@ -35,7 +35,9 @@ extension EngineClient {
         } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
             return nil
         }
-        let found = number == nil ? history.dropFirst().first : history.first(where: { $0.Number == number })
+        // Daemons before 0.5.0 name no target, and choose the revision before the current one.
+        let chosen = history.dropFirst().first { $0.RollbackTarget != false }
+        let found = number == nil ? chosen : history.first(where: { $0.Number == number })
         guard let target = found else { return nil }
         let services = try await get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(name)]), as: [Docker.Service].self)

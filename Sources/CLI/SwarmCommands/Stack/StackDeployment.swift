@@ -16,6 +16,8 @@ struct StackDeployment {
     var runsJobs = false
     /// Whether images with a `build` section are built even if they exist.
     var buildsAll = false
+    /// Whether new services are watched for failures even if their file has no `monitor`.
+    var watchesAll = false
     var overrides = DeploymentReview.Overrides()
     var objects = StackObjects()
     /// The specs of the services deployed so far, by ID.
@@ -57,11 +59,13 @@ struct StackDeployment {
             guard !wait.detach else { return }
             try await StackWait(
                 engine: engine, stack: plan.name, options: wait, requested: requested, notes: notes,
-                beginning: beginning
+                beginning: beginning, watches: try watches()
             ).run()
             if undoes { try await finish(prunes: prunes) }
         } catch let failure as CommandFailure where undoes {
             throw await undone(after: failure)
+        } catch let failure as CommandFailure {
+            throw await withWayBack(failure)
         }
         await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
     }

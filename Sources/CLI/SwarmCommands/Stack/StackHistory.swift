@@ -49,7 +49,7 @@ struct StackRollbackCommand: EngineCommand {
         commandName: "rollback", abstract: "Return a whole stack to an earlier revision",
         discussion: """
             All services return together, or none: removed ones are created again, and newer ones are removed. Without --to, the \
-            stack returns to the last revision that differs from the current one, so a second rollback undoes the first. Networks, \
+            stack returns to the last revision that differs from the current one and has not failed. Networks, \
             secrets and configs are not changed.
 
             If a service that would be removed writes to a volume that another one gets, scale it to 0 first.
@@ -87,16 +87,19 @@ enum RevisionListing {
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
         let rows = revisions.enumerated().map { index, revision in
             let before = index + 1 < revisions.count ? revisions[index + 1] : nil
+            let failed = revision.Failed?.joined(separator: ", ")
             return [
+                "Failed": failed ?? "", "Status": failed.map { "failed: " + $0 } ?? "",
                 "Revision": String(revision.Number), "Since": Humanize.ago(revision.Since, now: now),
                 "CreatedAt": revision.Since, "Services": String(revision.Services.count),
                 "Changes": before.map { changes(from: $0, to: revision) { names[$0] ?? $0 } } ?? "",
             ]
         }
-        try Listing(
+        var listing = Listing(
             columns: [("REVISION", "Revision"), ("SINCE", "Since"), ("SERVICES", "Services"), ("CHANGES", "Changes")],
-            rows: rows, key: "Revision"
-        ).print(output)
+            rows: rows, key: "Revision")
+        if revisions.contains(where: { $0.Failed != nil }) { listing.columns.append(("STATUS", "Status")) }
+        try listing.print(output)
     }
 
     /// `app_web: image web:1 → web:2, deploy.replicas 2 → 3; app_db added`

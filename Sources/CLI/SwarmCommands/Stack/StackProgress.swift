@@ -1,4 +1,5 @@
 import DockerSchema
+import Primitives
 
 /// The progress of a stack's services, computed from one poll. Pure.
 struct StackProgress {
@@ -12,7 +13,7 @@ struct StackProgress {
     }
 
     /// Ordered by name.
-    let services: [Service]
+    private(set) var services: [Service]
     /// The total number of services, including those not deployed yet.
     let count: Int
 
@@ -30,6 +31,19 @@ struct StackProgress {
             }
             .sorted { $0.name < $1.name }
         self.count = count ?? services.count
+    }
+
+    /// Lets the watches judge their services, except for those whose update the managers watch.
+    mutating func apply(
+        _ watches: inout [String: FirstStartWatch], to look: StackSnapshot, at now: ContinuousClock.Instant,
+        date: Timestamp
+    ) {
+        for service in look.services where service.UpdateStatus == nil && watches[service.ID] != nil {
+            guard let index = services.firstIndex(where: { $0.id == service.ID }) else { continue }
+            let (all, current) = look.tasks(of: service)
+            let tasks = all.filter { current.contains($0.ID) }
+            watches[service.ID]?.judge(&services[index].progress, tasks: tasks, at: now, date: date)
+        }
     }
 
     var failures: [String] {

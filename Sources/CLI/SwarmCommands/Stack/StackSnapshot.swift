@@ -21,6 +21,15 @@ struct StackSnapshot {
         Dictionary(services.map { ($0.ID, RequestedSpec($0)) }) { first, _ in first }
     }
 
+    /// - Parameter ids: the services that have not converged.
+    func culprits(among ids: [String], _ requested: [String: RequestedSpec]) -> [Culprit] {
+        ids.compactMap { id in
+            guard let service = services.first(where: { $0.ID == id }) else { return nil }
+            let version = requested[id]?.version ?? service.Version.Index
+            return Culprit(of: service, tasks: tasks(of: service).all, current: current, since: version)
+        }
+    }
+
     func tasks(of service: Docker.Service) -> (all: [Docker.Task], current: Set<String>) {
         (tasks.filter { $0.ServiceID == service.ID }, current)
     }

@@ -12,6 +12,8 @@ struct StackWait {
     var notes: DeploymentNotes?
     /// The start of the command, for the reported duration. Nil uses the start of this wait.
     var beginning: ContinuousClock.Instant?
+    /// By service ID.
+    var watches: [String: FirstStartWatch] = [:]
 
     /// - Throws: ``CommandFailure`` naming every service that failed, that was not done in time, or that another command has changed.
     func run() async throws {
@@ -22,6 +24,7 @@ struct StackWait {
         var since: ContinuousClock.Instant?
         var failedSince: ContinuousClock.Instant?
         var canaryTime = Duration.zero
+        var watches = watches
         while true {
             let look = try await look()
             let replaced = ReplacedSpecs(among: look.services, requested)
@@ -29,7 +32,8 @@ struct StackWait {
                 printer.end()
                 throw replaced.failure(networks: try await engine.networkNames())
             }
-            let progress = StackProgress(look, requested)
+            var progress = StackProgress(look, requested)
+            progress.apply(&watches, to: look, at: clock.now, date: LocalTime.now)
             notes?.show(complete: progress.complete, open: progress.incomplete)
             if progress.isWorking {
                 printer.show(
@@ -45,7 +49,7 @@ struct StackWait {
                 let rest = working.isEmpty ? [] : ["not complete yet: " + working.joined(separator: ", ")]
                 throw await engine.explained(
                     CommandFailure((progress.failures + rest).joined(separator: "; "), status: .notReached),
-                    by: progress.open)
+                    by: look.culprits(among: progress.open, requested))
             }
             if progress.isConverged {
                 let first = since ?? clock.now
@@ -68,7 +72,7 @@ struct StackWait {
                 let failure = CommandFailure(
                     "stack \(stack): not complete after \(Humanize.seconds(limit)): \(text.joined(separator: "; "))",
                     status: .timedOut)
-                throw await engine.explained(failure, by: progress.open)
+                throw await engine.explained(failure, by: look.culprits(among: progress.open, requested))
             }
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
         }

@@ -71,7 +71,7 @@ struct RequestedSpec: Hashable {
 
 extension Docker.Service {
     /// A manual rollback leaves a previous spec; an automatic one does not.
-    fileprivate var hasRolledBackByItself: Bool {
+    var hasRolledBackByItself: Bool {
         UpdateStatus?.State?.hasPrefix("rollback") == true && PreviousSpec == nil
     }
 }

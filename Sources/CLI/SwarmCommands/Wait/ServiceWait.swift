@@ -41,6 +41,17 @@ struct ServiceWait {
     var waitsForEnds = false
     /// Whether a command without a former spec in `requested` leaves the number of replicas as it is.
     var keepsReplicas = false
+    /// For a new service: how long its tasks are watched for failures.
+    var monitor: Duration?
+    /// Whether a failure shows the log of the task that caused it.
+    var showsLog = true
+
+    private struct Poll {
+        var service: Docker.Service
+        var tasks: [Docker.Task]
+        var current: Set<String>
+        var progress: ServiceProgress
+    }
 
     /// - Returns: the progress at the last poll.
     /// - Throws: ``CommandFailure`` with the tasks' errors on failure or timeout.
@@ -54,16 +65,20 @@ struct ServiceWait {
         var since: ContinuousClock.Instant?
         var requested = requested
         var canaryTime = Duration.zero
+        var watch = monitor.map { FirstStartWatch(monitor: $0, timeout: limit, isNew: true) }
         while true {
-            let (name, progress) = try await look(at: service, &requested)
+            let poll = try await look(at: service, &requested)
+            let name = poll.service.Spec.Name ?? service
+            var progress = poll.progress
+            watch?.judge(&progress, tasks: poll.tasks, at: clock.now, date: LocalTime.now)
             notes?.reach(.made(progress: progress.summary))
             printer.show(
                 "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first)
             switch progress.verdict {
             case .failed(let reason):
                 printer.end()
-                throw await engine.explained(
-                    CommandFailure("\(name): \(reason)", status: .notReached), by: [service])
+                throw await explained(
+                    CommandFailure("\(name): \(reason)", status: .notReached), by: poll, requested)
             case .converged:
                 let first = since ?? clock.now
                 since = first
@@ -85,7 +100,7 @@ struct ServiceWait {
                 let failure = CommandFailure(
                     "\(name): not complete after \(Humanize.seconds(limit)): \(progress.summary)\(problems)",
                     status: .timedOut)
-                throw await engine.explained(failure, by: [service])
+                throw await explained(failure, by: poll, requested)
             }
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
         }
@@ -96,10 +111,23 @@ struct ServiceWait {
         if options.detach { Console.line(name) } else { try await run(service.ID) }
     }
 
+    private func explained(_ failure: CommandFailure, by poll: Poll, _ requested: RequestedSpec?) async
+        -> CommandFailure
+    {
+        var failure = failure
+        let version = requested?.version ?? poll.service.Version.Index
+        if showsLog, let culprit = Culprit(of: poll.service, tasks: poll.tasks, current: poll.current, since: version) {
+            failure = await engine.explained(failure, by: [culprit])
+        }
+        // Only commands that replace a version have notes.
+        guard notes != nil else { return failure }
+        return await engine.withWayBack(failure, ofService: poll.service.ID, requested)
+    }
+
     /// - Throws: ``CommandFailure`` where another command has changed what this one asked for.
     private func look(
         at service: String, _ requested: inout RequestedSpec?
-    ) async throws -> (String, ServiceProgress) {
+    ) async throws -> Poll {
         do {
             return try await poll(service, &requested)
         } catch var failure as CommandFailure where failure.disconnection != nil && notes == nil {
@@ -114,7 +142,7 @@ struct ServiceWait {
         }
     }
 
-    private func poll(_ service: String, _ requested: inout RequestedSpec?) async throws -> (String, ServiceProgress) {
+    private func poll(_ service: String, _ requested: inout RequestedSpec?) async throws -> Poll {
         let object = try await engine.get(["services", service], as: Docker.Service.self)
         requested?.note(object)
         let standing = requested?.standing(of: object)
@@ -137,7 +165,7 @@ struct ServiceWait {
         }
         if waitsForEnds || requested?.scales == true { progress.waitForReplicas(of: object, tasks: tasks) }
         if waitsForEnds, progress.verdict == .converged { progress.waitForEnds(of: try await leaving(tasks)) }
-        return (object.Spec.Name ?? service, progress)
+        return Poll(service: object, tasks: tasks, current: Set(current.map(\.ID)), progress: progress)
     }
 
     /// Counts the tasks that should stop but have not. Excludes nodes that are down, where that cannot be observed.

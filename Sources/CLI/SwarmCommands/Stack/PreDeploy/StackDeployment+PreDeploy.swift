@@ -70,7 +70,7 @@ extension StackDeployment {
             var options = wait
             options.detach = false
             if let timeout = hook.timeout { options.timeout = "\(timeout.wholeMilliseconds)ms" }
-            try await ServiceWait(engine: engine, options: options, expectsRun: true).run(created.ID)
+            try await ServiceWait(engine: engine, options: options, expectsRun: true, showsLog: false).run(created.ID)
         } catch var failure as CommandFailure {
             failure.message =
                 "x-pre-deploy failed, so service \(spec.name) was not changed: \(failure.message)"

@@ -1,0 +1,59 @@
+import DockerSchema
+
+/// The last line of a failed change, with the command that returns to what worked. Pure.
+enum WayBack {
+    /// - Parameters:
+    ///   - history: newest first.
+    ///   - before: the number of the revision at which the change began.
+    ///   - kind: `stack` or `service`.
+    /// - Returns: nil if there is nothing to return to, or nothing to undo.
+    static func line(_ history: [Docker.Revision], before: UInt64, kind: String, name: String) -> String? {
+        guard let present = history.first,
+            let working = history.first(where: { $0.Number <= before && $0.Failed == nil }),
+            working.Number != present.Number, working.Services != present.Services
+        else { return nil }
+        return "To return to the last revision that did not fail, run "
+            + "`swarmctl \(kind) rollback --to \(working.Number) \(name)`"
+    }
+}
+
+extension StackDeployment {
+    /// Appends the way back to the failure of a deployment that is not undone.
+    func withWayBack(_ failure: CommandFailure) async -> CommandFailure {
+        let hasWaited = failure.status == .notReached || failure.status == .timedOut
+        // A rollback would also undo another deployment.
+        guard !failure.isOvertaken, !hasRival, failure.disconnection == nil, failure.httpStatus != 503,
+            hasWaited || memory != .nothing, memory != .refused
+        else { return failure }
+        // The revision of a deployment that ended halfway is not stored yet.
+        await rememberOutcome()
+        var before = UInt64.max
+        if case .revision(let number) = memory { before = number }
+        guard let history = try? await engine.revisions(ofStack: plan.name) else { return failure }
+        var failure = failure
+        if let line = WayBack.line(history, before: before, kind: "stack", name: plan.name) {
+            failure.message += "\n" + line
+        }
+        return failure
+    }
+}
+
+extension EngineClient {
+    /// Appends the way back to the failure of a service's update, promotion or rollback.
+    func withWayBack(_ failure: CommandFailure, ofService id: String, _ requested: RequestedSpec?) async
+        -> CommandFailure
+    {
+        guard let service = try? await get(["services", id], as: Docker.Service.self), !service.hasRolledBackByItself,
+            let history = try? await revisions(ofService: id), let present = history.first
+        else { return failure }
+        // A forced update makes no revision.
+        var former = requested?.former
+        former?.TaskTemplate?.ForceUpdate = service.Spec.TaskTemplate?.ForceUpdate
+        let before = former == service.Spec ? present.Number : history.dropFirst().first?.Number ?? 0
+        var failure = failure
+        if let line = WayBack.line(history, before: before, kind: "service", name: service.Spec.Name ?? id) {
+            failure.message += "\n" + line
+        }
+        return failure
+    }
+}

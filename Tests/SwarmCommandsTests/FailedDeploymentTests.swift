@@ -1,0 +1,114 @@
+import DockerSchema
+import Primitives
+import Testing
+
+@testable import SwarmCommands
+
+@Suite struct FailedDeploymentTests {
+    /// Tasks are created in the order of their IDs. The change has version 10.
+    private func task(_ id: String, _ state: String, version: Int = 11) throws -> Docker.Task {
+        let isActive = ["pending", "starting", "running", "unready"].contains(state)
+        let json = """
+            {"ID":"\(id)","Version":{"Index":\(version)},"CreatedAt":"\(id)","UpdatedAt":"","Spec":{},"Slot":1,
+            "Status":{"State":"\(state == "unready" ? "running" : state)","Timestamp":"1970-01-01T00:00:01Z",
+            "ContainerStatus":{"Ready":\(state != "unready")}},"DesiredState":"\(isActive ? "running" : "shutdown")"}
+            """
+        return try DockerJSON.decode(Docker.Task.self, from: json.utf8)
+    }
+
+    private func service(_ state: String = "completed", mode: String = "Replicated") throws -> Docker.Service {
+        let json = """
+            {"ID":"s","Version":{"Index":\(state.hasPrefix("rollback") ? 20 : 10)},"CreatedAt":"","UpdatedAt":"",
+            "Endpoint":{},"Spec":{"Name":"web","Mode":{"\(mode)":{}}},"UpdateStatus":{"State":"\(state)"}}
+            """
+        return try DockerJSON.decode(Docker.Service.self, from: json.utf8)
+    }
+
+    /// The update's state, the mode, the states of the change's tasks, and the position of the culprit.
+    private static let changes: [(String, String, String, Int?)] = [
+        ("paused", "Replicated", "rejected", nil), ("updating", "Replicated", "running pending", nil),
+        ("rollback_completed", "Replicated", "", nil), ("paused", "Replicated", "failed failed starting", 1),
+        ("paused", "Global", "complete running", 0), ("updating", "Replicated", "starting running", 0),
+        ("updating", "Global", "unready running", 0), ("rollback_completed", "Replicated", "shutdown", 0),
+        ("rollback_completed", "Replicated", "failed shutdown", 0), ("paused", "GlobalJob", "failed complete", 0),
+        ("updating", "ReplicatedJob", "running complete", 0),
+    ]
+
+    @Test(arguments: changes)
+    func theLogIsThatOfThisChange(update: String, mode: String, states: String, expected: Int?) throws {
+        let own = try states.split(separator: " ").enumerated().map { try task("t\($0)", String($1)) }
+        let all = own + [try task("last week", "failed", version: 3)]
+        let current: Set<String> = update.hasPrefix("rollback") ? [] : Set(own.map(\.ID))
+        let culprit = Culprit(of: try service(update, mode: mode), tasks: all, current: current, since: 10)
+        #expect(culprit?.task.ID == expected.map { "t\($0)" })
+    }
+
+    @Test func theTaskThatTheManagersNameComesFirst() throws {
+        var service = try service("paused")
+        service.UpdateStatus?.Message = "update paused due to failure or early termination of task a: not ready"
+        let tasks = [try task("a", "shutdown"), try task("b", "failed")]
+        #expect(Culprit(of: service, tasks: tasks, current: ["a", "b"], since: 10)?.task.ID == "a")
+    }
+
+    /// Each task runs for 3 s and ends in the given state, then one runs for `seconds`. The period is 5 s.
+    private static let starts: [(String, Int, Bool, String)] = [
+        ("", 4, true, "working"), ("", 5, true, "converged"), ("failed failed", 4, true, "working"),
+        ("failed failed", 5, true, "converged"), ("failed failed failed", 0, true, "failed"),
+        ("complete", 0, true, "converged"), ("", 0, false, "converged"), ("failed", 1, false, "working"),
+    ]
+
+    @Test(arguments: starts)
+    func aFirstVersionIsWatched(ends: String, seconds: Int, isNew: Bool, expected: String) throws {
+        var watch = FirstStartWatch(monitor: .seconds(5), timeout: nil, isNew: isNew)
+        var now = ContinuousClock.now
+        var ended: [Docker.Task] = []
+        var verdict = ServiceProgress.Verdict.working
+        for end in ends.split(separator: " ").map(String.init) + ["shutdown"] {
+            let tasks = ended + [try task("t\(ended.count)", "running")]
+            for _ in 0...(end == "shutdown" ? seconds : 3) {
+                var progress = ServiceProgress(try service(), tasks: tasks, current: Set(tasks.map(\.ID)))
+                watch.judge(&progress, tasks: tasks, at: now, date: .zero)
+                verdict = progress.verdict
+                now += .seconds(1)
+            }
+            ended.append(try task("t\(ended.count)", end))
+        }
+        #expect("\(verdict)".hasPrefix(expected))
+    }
+
+    @Test(arguments: [(3_300, true), (4_200, false), (5_300, false)])
+    func aProgramThatWorksBeforeItExitsMayBeRestarted(milliseconds: Int, isFailure: Bool) throws {
+        var service = try service()
+        let spec = #"{"RestartPolicy":{"Delay":3000000000}}"#
+        service.Spec.TaskTemplate = try DockerJSON.decode(Docker.TaskSpec.self, from: spec.utf8)
+        let tasks = try (1...3).map { number -> Docker.Task in
+            let start = Timestamp.zero + .seconds(10 * number)
+            var run = try task("t\(number)", "complete")
+            run.CreatedAt = start.rfc3339
+            run.Status.Timestamp = (start + .milliseconds(milliseconds)).rfc3339
+            return run
+        }
+        let progress = ServiceProgress(service, tasks: tasks, current: Set(tasks.map(\.ID)))
+        #expect((progress.verdict != .working) == isFailure)
+    }
+
+    /// The revisions, oldest first, with `!` for a failed one; the one before the change; the one to return to.
+    private static let histories: [(String, UInt64, Int?)] = [
+        ("a b!", 1, 1), ("a b! c!", 2, 1), ("a b", 1, 1), ("a b!", 2, 1), ("a b", 2, nil), ("a b! a", 1, nil),
+        ("a!", 0, nil),
+    ]
+
+    @Test(arguments: histories)
+    func theWayBackLeadsToWhatWorked(revisions: String, before: UInt64, expected: Int?) throws {
+        let history = try revisions.split(separator: " ").enumerated().map { index, name -> Docker.Revision in
+            var spec = try service().Spec
+            spec.Name = String(name)
+            var revision = Docker.Revision(Number: UInt64(index + 1), Since: "", Services: [spec])
+            if name.hasSuffix("!") { revision.Failed = ["web"] }
+            return revision
+        }
+        let line = WayBack.line(history.reversed(), before: before, kind: "stack", name: "app")
+        let command = line?.split(separator: "`").last.map(String.init)
+        #expect(command == expected.map { "swarmctl stack rollback --to \($0) app" })
+    }
+}
