@@ -123,40 +123,6 @@ import Testing
         #expect(reported(ended) == [.shutdown])
     }
 
-    /// A program that does not listen yet would refuse connections that other tasks could accept.
-    @Test(arguments: [true, false]) mutating func aTaskServesOnlyOnceItListensIfOtherTasksServe(isAlone: Bool) {
-        let network = NetworkID(value: 7)
-        let other = NetworkEndpoint(
-            network: network, task: TaskID(value: 5), node: NodeID(value: 1), address: IPv4Address(10, 0, 0, 3),
-            serviceName: "web", taskName: "web.2", aliases: [], isServing: !isAlone, ports: [])
-        _ = assign([.endpoint(other)])
-        let task = task {
-            $0.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 0, 2))]
-            $0.ports = [
-                PortConfig(targetPort: 80, publishedPort: 8080), PortConfig(targetPort: 81, mode: .host),
-                PortConfig(protocol: .udp, targetPort: 82, publishedPort: 8082),
-            ]
-        }
-        _ = assign([.task(task)])
-        _ = agent.onPrepared(task.id, .success(container), now: start, wallClock: clock)
-        let started = agent.onStarted(task.id, .success(container), now: start, wallClock: clock)
-        #expect(started.contains(.awaitListener(task.id, [80])) == !isAlone)
-        #expect(reported(started) == [isAlone ? .running : .starting] && agent[task.id]?.status.isServing == isAlone)
-        #expect(reported(agent.onListening(task.id, wallClock: clock)) == (isAlone ? [] : [.running]))
-        #expect(agent[task.id]?.status.isServing == true)
-        #expect(agent.onListening(task.id, wallClock: clock) == [], "once")
-    }
-
-    @Test(arguments: [true, false]) mutating func aStartingTaskNamesThePortsOfItsRoutes(hasCheck: Bool) {
-        let task = task {
-            $0.spec.httpPorts = [80, 81]
-            if hasCheck { $0.spec.container.healthcheck = Healthcheck(test: ["CMD", "ok"]) }
-        }
-        run(task)
-        let condition = hasCheck ? "is healthy and listens" : "listens"
-        #expect(agent[task.id]?.status.message == "waiting until it \(condition) at port 80, 81")
-    }
-
     /// If the managers keep routing clients to the task, no other task is serving.
     @Test(arguments: [true, false]) mutating func theLastServingTaskKeepsServingUntilItExits(isLed: Bool) {
         let network = NetworkID(value: 7)

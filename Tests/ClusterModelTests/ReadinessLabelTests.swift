@@ -9,6 +9,12 @@ import Testing
             labels: Dictionary(uniqueKeysWithValues: labels.map { ("swarm.readiness." + $0.key, $0.value) }))
     }
 
+    @Test func onlyTheStartPeriodMayStandWithoutAProbe() throws {
+        #expect(try read(["start-period": "30s"]) == nil)
+        #expect(throws: Failure.self) { try read(["start-period": "soon"]) }
+        #expect(throws: Failure.self) { try read(["start-period": "30s", "retries": "2"]) }
+    }
+
     @Test func labelsConfigureTheReadinessProbe() throws {
         #expect(try Readiness(labels: ["a": "b"]) == nil)
         #expect(try read(["tcp": "5432"]) == Readiness(.tcp(5432)))

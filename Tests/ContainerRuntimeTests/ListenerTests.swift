@@ -26,9 +26,9 @@ import Testing
 
     @Test func onlyListenersAtTheClientsAddressCount() {
         let listeners = entries.filter(\.isListening)
-        let reachable = listeners.filter { $0.accepts(at: [IPv4Address(10, 0, 0, 2)], ipv6Only: [2208]) }
+        let reachable = listeners.filter { $0.accepts(at: [IPv4Address(10, 0, 0, 2)]) }
         #expect(listeners.count == 8)
-        #expect(reachable.map(\.port) == [1, 3, 5, 8])
+        #expect(reachable.map(\.port) == [1, 3, 5, 6, 8])
     }
 
     @Test func openConnectionsAreFoundByTheirPeer() {

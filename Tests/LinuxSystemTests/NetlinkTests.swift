@@ -40,6 +40,20 @@ import Testing
         #expect(NetlinkReply.messages(in: datagram).map(\.ipv6OnlySocket) == [nil, 10])
     }
 
+    @Test func `A listener tells the IPv4 address at which it accepts connections`() {
+        func zeros(_ count: Int) -> String { String(repeating: "00", count: count) }
+        let rows: [(family: String, address: String, isIPv6Only: String, ipv4: [UInt8]?)] = [
+            ("02", zeros(16), "00", [0, 0, 0, 0]), ("02", "7f000001\(zeros(12))", "00", [127, 0, 0, 1]),
+            ("0a", zeros(16), "00", [0, 0, 0, 0]), ("0a", zeros(16), "01", nil), ("0a", "\(zeros(15))01", "00", nil),
+            ("0a", "\(zeros(10))ffff0a000002", "00", [10, 0, 0, 2]),
+        ]
+        for row in rows {
+            let message = "\(row.family)0a00001f900000\(row.address)\(zeros(48))05000b00\(row.isIPv6Only)000000"
+            let replies = NetlinkReply.messages(in: bytes("60000000140002000700000000000000" + message))
+            #expect(replies.map(\.listener) == [TCPListener(port: 8080, ipv4: row.ipv4)])
+        }
+    }
+
     @Test func `A VLAN is created on its parent with its tag`() {
         let request = NetlinkRequest.createVLAN(name: "eth0.50", parent: 2, id: 50)
         #expect(

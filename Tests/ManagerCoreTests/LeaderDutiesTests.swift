@@ -112,6 +112,22 @@ import Testing
         #expect(storedPort(second) == 2378)
     }
 
+    @Test mutating func listeningPortsAreReportedAgainOnceEveryNodeReadsThem() throws {
+        var withheld = WithheldFacts()
+        let session = SessionID(value: 1)
+        var status = TaskStatus(state: .running, container: ContainerStatus(containerID: "c"))
+        status.container?.listeningPorts = [80]
+        for (version, isRead) in [("0.4.0", false), ("0.5.0", true)] {
+            let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
+            let upgrades = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
+            _ = try tables.apply(Transaction(upgrades, time: .zero), at: tables.index + 1).get()
+            let stored = withheld.readable([(task: TaskID(value: 1), status: status)], in: session, tables)
+            let due = withheld.takeDue(tables)
+            #expect(stored.first?.status.container?.listeningPorts == (isRead ? [80] : []))
+            #expect(due == (isRead ? [session] : []))
+        }
+    }
+
     /// A volume that a database has had mounted for a year has an old `usedAt`.
     @Test func serviceVolumesTakePriorityAtTheVolumeLimit() {
         let other = (0..<1_000).map {

@@ -230,12 +230,14 @@ public struct NetworkEndpoint: Hashable, Sendable {
     public var httpPorts: [UInt16: UInt16]
     /// ``ClusterTask/isCanary``.
     public var isCanary: Bool
+    /// Whether the task serves although it ``TaskStatus/lacksPort``.
+    public var lacksPort: Bool
 
     public init(
         network: NetworkID, task: TaskID, node: NodeID, address: IPv4Address, serviceName: String, taskName: String,
         aliases: [String], isServing: Bool, ports: [PortConfig], virtualIPs: [IPv4Address] = [],
         ownNames: [String] = [], stack: String = "", keepsClientAddress: Bool = false, isLost: Bool = false,
-        httpPorts: [UInt16: UInt16] = [:], isCanary: Bool = false
+        httpPorts: [UInt16: UInt16] = [:], isCanary: Bool = false, lacksPort: Bool = false
     ) {
         self.network = network
         self.task = task
@@ -253,6 +255,7 @@ public struct NetworkEndpoint: Hashable, Sendable {
         self.isLost = isLost
         self.httpPorts = httpPorts
         self.isCanary = isCanary
+        self.lacksPort = lacksPort
     }
 }
 
@@ -278,6 +281,7 @@ extension NetworkEndpoint: StructMessage {
         try coder.field(14, "is_lost", &isLost)
         try coder.map(15, "http_ports", &httpPorts)
         try coder.field(16, "is_canary", &isCanary)
+        try coder.field(17, "lacks_port", &lacksPort)
     }
 }
 

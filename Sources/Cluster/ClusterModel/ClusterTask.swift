@@ -30,6 +30,7 @@ public struct ClusterTask: Sendable {
         public var handsOnVolumes: Bool
         public var dataTime: Timestamp?
         public var isCanary: Bool
+        public var predecessorPorts: VersionPorts?
     }
 
     @usableFromInline final class Box: Sendable {
@@ -167,6 +168,11 @@ public struct ClusterTask: Sendable {
         get { box.fields.isCanary }
         set { change { $0.isCanary = newValue } }
     }
+    /// The service's ``Service/provenPorts`` when the task was created.
+    @inlinable public var predecessorPorts: VersionPorts? {
+        get { box.fields.predecessorPorts }
+        set { change { $0.predecessorPorts = newValue } }
+    }
 
     /// - Parameter sharedSpec: a spec shared with other tasks. If given, `spec` is not evaluated.
     public init(
@@ -177,7 +183,8 @@ public struct ClusterTask: Sendable {
         status: TaskStatus = TaskStatus(state: .new), notBefore: Timestamp? = nil,
         genericResources: [GenericResource] = [], preferredNode: NodeID? = nil, awaitsSuccessor: Bool = false,
         stopsAfter: Duration? = nil, reportsUsage: Bool = false, logins: [RegistryLogin] = [], isOfJob: Bool = false,
-        handsOnVolumes: Bool = false, dataTime: Timestamp? = nil, isCanary: Bool = false
+        handsOnVolumes: Bool = false, dataTime: Timestamp? = nil, isCanary: Bool = false,
+        predecessorPorts: VersionPorts? = nil
     ) {
         box = Box(
             Fields(
@@ -187,7 +194,8 @@ public struct ClusterTask: Sendable {
                 status: status, notBefore: notBefore, genericResources: genericResources,
                 preferredNode: preferredNode, awaitsSuccessor: awaitsSuccessor, stopsAfter: stopsAfter,
                 reportsUsage: reportsUsage, logins: logins, isOfJob: isOfJob,
-                handsOnVolumes: handsOnVolumes, dataTime: dataTime, isCanary: isCanary))
+                handsOnVolumes: handsOnVolumes, dataTime: dataTime, isCanary: isCanary,
+                predecessorPorts: predecessorPorts))
     }
 
     @inlinable public var spec: TaskSpec {
@@ -251,6 +259,7 @@ extension ClusterTask.Fields: StructMessage {
         try coder.field(112, "hands_on_volumes", &handsOnVolumes)
         try coder.field(113, "data_time", &dataTime)
         try coder.field(114, "is_canary", &isCanary)
+        try coder.field(115, "predecessor_ports", &predecessorPorts)
         coder.uses(.frontDoor, if: isCanary)
         coder.uses(.volumeTransfer, if: dataTime != nil)
         coder.uses(.genericResource, if: !genericResources.isEmpty)
@@ -370,6 +379,8 @@ public struct ContainerStatus: Hashable, Sendable {
     public var runningSince: Timestamp?
     /// The port that ``HTTPRoute/exposedPort`` stands for; 0 if the task has no such route.
     public var exposedPort: UInt16 = 0
+    /// The TCP ports at which clients reach the program, sorted. Updated only while the task serves.
+    public var listeningPorts: [UInt16] = []
 
     public init(
         containerID: String, pid: Int32 = 0, exitCode: Int32? = nil, health: HealthState = .none, isReady: Bool? = nil
@@ -393,6 +404,8 @@ extension ContainerStatus: StructMessage {
         try coder.field(5, "is_ready", &isReady)
         try coder.field(6, "running_since", &runningSince)
         try coder.field(7, "exposed_port", &exposedPort)
+        try coder.list(8, "listening_ports", &listeningPorts)
+        coder.uses(.listeningPort, if: !listeningPorts.isEmpty)
     }
 }
 

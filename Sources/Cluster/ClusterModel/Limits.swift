@@ -30,6 +30,10 @@ public enum ModelLimits {
     /// it as failed.
     public static let readinessStartInterval = Duration.seconds(1)
     static let readinessFirstProbes = 3
+    /// How long a new task may take to become ready and to open its ports, unless its service says otherwise.
+    public static let startPeriod = Duration.seconds(600)
+    /// Maximum number of listening ports in a task's status. Routed and published ones have priority.
+    public static let listeningPorts = 64
     /// Default and maximum delay before autoscaling removes surplus replicas.
     static let autoscaleDownAfter = Duration.seconds(300)
     static let autoscaleDownAfterMaximum = Duration.seconds(3600)

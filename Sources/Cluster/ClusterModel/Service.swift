@@ -25,12 +25,15 @@ public struct Service: Hashable, Sendable {
     public var autoscale: AutoscaleStatus?
     /// Set while it has no tasks for lack of requests; see ``Sleep``.
     public var asleepSince: Timestamp?
+    /// The ports of the last version whose update did not fail; nil until a task has listened.
+    public var provenPorts: VersionPorts?
 
     public init(
         id: ServiceID, meta: Meta = Meta(), spec: ServiceSpec, taskVersion: UInt64 = 0,
         previousSpec: ServiceSpec? = nil, update: UpdateStatus? = nil, ports: [PortConfig] = [],
         virtualIPs: [VirtualIP] = [], rebalance: Rebalance? = nil, homes: [UInt64: NodeID] = [:],
-        job: JobStatus? = nil, autoscale: AutoscaleStatus? = nil, asleepSince: Timestamp? = nil
+        job: JobStatus? = nil, autoscale: AutoscaleStatus? = nil, asleepSince: Timestamp? = nil,
+        provenPorts: VersionPorts? = nil
     ) {
         self.id = id
         self.meta = meta
@@ -45,6 +48,7 @@ public struct Service: Hashable, Sendable {
         self.job = job
         self.autoscale = autoscale
         self.asleepSince = asleepSince
+        self.provenPorts = provenPorts
     }
 }
 
@@ -65,6 +69,7 @@ extension Service: StructMessage {
         try coder.field(70, "job", &job)
         try coder.field(110, "autoscale", &autoscale)
         try coder.field(111, "asleep_since", &asleepSince)
+        try coder.field(112, "proven_ports", &provenPorts)
         coder.uses(.frontDoor, if: isAsleep || update?.isCanary == true)
         coder.uses(.virtualIP, if: !virtualIPs.isEmpty)
         coder.uses(.stableName, if: Set(virtualIPs.map(\.network)).count < virtualIPs.count)

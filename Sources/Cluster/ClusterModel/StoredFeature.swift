@@ -167,10 +167,13 @@ extension MessageCoder {
 }
 
 extension Transaction {
-    /// Whether the transaction holds only task status reports without a cause, as most do. Any new feature in them
+    /// Whether the transaction holds only task status reports without a cause or ports. Any new feature in them
     /// was already introduced by the tasks.
     private var isOfReports: Bool {
-        changes.allSatisfy { if case .observeTask(_, let status) = $0 { status.statedCause == nil } else { false } }
+        changes.allSatisfy { change in
+            guard case .observeTask(_, let status) = change else { return false }
+            return status.statedCause == nil && status.container?.listeningPorts.isEmpty != false
+        }
     }
 
     /// The features in the transaction that older programs could not read.

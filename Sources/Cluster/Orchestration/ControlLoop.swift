@@ -15,6 +15,7 @@ public import Primitives
 /// | a new task in a slot without an active one; `desiredState` of surplus slots; `Service.homes` | Replicas |
 /// | the successor of a task that ended; `desiredState` from `ready` to `running` | Restarts |
 /// | the successor of an outdated task; `isCanary`; `Service.update`; `spec` in an automatic rollback | Updates |
+/// | `Service.provenPorts`; `predecessorPorts` of an existing task | Updates |
 /// | `desiredState` shutdown of tasks whose node is lost, drained or unfit; `status` orphaned | Nodes |
 /// | the successor of a task that still serves on a drained node | Nodes |
 /// | `Cluster.transfers`; the successor and the shutdown of a task whose volumes move | Volumes |

@@ -45,6 +45,9 @@ public enum OrchestrationLimits {
     /// Timeout and polling interval for a service that waits for its dependencies in a stack rollback.
     static let rollbackOrderTimeout = Duration.seconds(600)
     static let rollbackOrderInterval = Duration.milliseconds(500)
+    /// Delay, per task of a service, before changed ports are compared. A comparison reads all its tasks, so this
+    /// keeps the cost per second independent of the service's size.
+    static let portReviewDelayPerTask = Duration.milliseconds(1)
     /// How often a new service's task checks whether a removed service still uses its volume.
     static let volumeUseInterval = Duration.milliseconds(500)
     /// Maximum slots of a service whose completed work is carried over in a stack rollback; all are written in one

@@ -17,7 +17,8 @@ enum TaskFactory {
             serviceVersion: service.taskVersion, spec: spec.value, sharedSpec: spec,
             endpointMode: service.spec.endpointMode,
             desiredState: desired, status: status(of: service.spec.task, ports: service.spec.ports, now: now),
-            notBefore: notBefore, isOfJob: service.spec.mode.isJob, isCanary: service.isTestingCanary)
+            notBefore: notBefore, isOfJob: service.spec.mode.isJob, isCanary: service.isTestingCanary,
+            predecessorPorts: service.provenPorts)
     }
 
     /// A task that needs no addresses or ports starts as pending and skips `AllocationLoop`.
@@ -36,15 +37,17 @@ enum TaskFactory {
         notBefore: Timestamp? = nil, now: Timestamp, random: inout SeededRandom
     ) -> ClusterTask {
         service.isOutdated(task, on: node)
-            ? again(task, slot: task.slotKey, desired: desired, notBefore: notBefore, now: now, random: &random)
+            ? again(
+                task, of: service, slot: task.slotKey, desired: desired, notBefore: notBefore, now: now, random: &random
+            )
             : self.task(
                 of: service, slot: task.slotKey, desired: desired, notBefore: notBefore, now: now, random: &random)
     }
 
     /// A new task with the same spec, possibly in another slot.
     static func again(
-        _ task: ClusterTask, slot: SlotKey, desired: TaskState = .running, notBefore: Timestamp? = nil, now: Timestamp,
-        random: inout SeededRandom
+        _ task: ClusterTask, of service: Service, slot: SlotKey, desired: TaskState = .running,
+        notBefore: Timestamp? = nil, now: Timestamp, random: inout SeededRandom
     ) -> ClusterTask {
         let id = TaskID(using: &random)
         let (number, node) = place(of: slot)
@@ -55,7 +58,7 @@ enum TaskFactory {
             serviceVersion: task.serviceVersion, spec: task.spec, sharedSpec: task.sharedSpec,
             endpointMode: task.endpointMode, ports: task.ports,
             desiredState: desired, status: status(of: task.spec, ports: task.ports, now: now),
-            notBefore: notBefore, isOfJob: task.isOfJob)
+            notBefore: notBefore, isOfJob: task.isOfJob, predecessorPorts: service.provenPorts)
     }
 
     /// A task that is created as complete, since another task has already done the slot's work.

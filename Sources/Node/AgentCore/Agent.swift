@@ -16,8 +16,8 @@ public struct Agent: Sendable {
         case probe(TaskID, Healthcheck, timeout: Duration)
         /// Run the readiness probe → ``onReadinessAnswer``.
         case ask(TaskID, Readiness)
-        /// Wait, with a short timeout, until the task's program listens on these ports → ``onListening``.
-        case awaitListener(TaskID, [UInt16])
+        /// After the delay, find the ports at which clients reach the task → ``onPorts``.
+        case scanPorts(TaskID, after: Duration)
         /// Enable or disable forwarding from this node's ports to the task.
         case admit(TaskID, Bool)
         /// Signal, wait for the grace period, kill → ``onExited``.
@@ -39,6 +39,9 @@ public struct Agent: Sendable {
     var health: [TaskID: HealthMonitor] = [:]
     /// Monitors of the running tasks that have a readiness probe.
     var readiness: [TaskID: ReadinessMonitor] = [:]
+    /// Monitors of the running tasks that clients can reach.
+    private var ports: [TaskID: PortMonitor] = [:]
+    private var serving = ServingTasks()
     /// Containers that could not be stopped or removed.
     private var failures: [TaskID: Backoff] = [:]
     /// When contact with the managers was lost; nil while there is contact.
@@ -124,18 +127,15 @@ public struct Agent: Sendable {
         }
         monitorHealth(of: record, now: now)
         var status = record.status
-        var ports: [UInt16] = []
         if status.state < .running {
-            // Started, but the daemon exited before recording it. The wait for published ports has a limit, and counts as
-            // over; that for the routes' ports has none.
-            if health[id] == nil, readiness[id] == nil { ports = routedPorts(of: id) }
-            status = startedStatus(id, container, awaiting: ports, wallClock)
+            // Started, but the daemon exited before recording it.
+            status = startedStatus(id, container, now: now, wallClock)
         } else {
             status.container = container
             if let health = health[id] { status.container?.health = health.state }
-            status = judged(status, of: id)
+            status = judged(status, of: id, now: now)
         }
-        return move(id, to: .running, status) + (ports.isEmpty ? [] : [.awaitListener(id, ports)])
+        return move(id, to: .running, status) + nextScan(of: id, now: now)
             + reconcile(id, now: now, wallClock: wallClock)
     }
 
@@ -186,7 +186,8 @@ public struct Agent: Sendable {
             case .secret(let secret): secrets[secret.id] = secret
             case .config(let config): configs[config.id] = config
             case .network(let network): networks[network.id] = network
-            case .endpoint(let endpoint): endpoints[item.key] = endpoint
+            case .endpoint(let endpoint):
+                serving.replace(endpoints.updateValue(endpoint, forKey: item.key), by: endpoint)
             case .service(let service): services[item.key] = service
             case .peer(let peer): peers[peer.node] = peer
             case .volume(let order): volumeOrders?[order.key] = order
@@ -203,7 +204,7 @@ public struct Agent: Sendable {
             case .secret(let id): secrets[id] = nil
             case .config(let id): configs[id] = nil
             case .network(let id): networks[id] = nil
-            case .endpoint: endpoints[key] = nil
+            case .endpoint: serving.replace(endpoints.removeValue(forKey: key), by: nil)
             case .service: services[key] = nil
             case .peer(let id): peers[id] = nil
             case .volume(let key): volumeOrders?[key] = nil
@@ -292,9 +293,8 @@ public struct Agent: Sendable {
         switch result {
         case .success(let container):
             monitorHealth(of: record, now: now)
-            let ports = awaitedPorts(of: record)
-            return move(id, to: .running, startedStatus(id, container, awaiting: ports, wallClock))
-                + (ports.isEmpty ? [] : [.awaitListener(id, ports)])
+            let status = startedStatus(id, container, now: now, wallClock)
+            return move(id, to: .running, status) + nextScan(of: id, now: now)
                 + reconcile(id, now: now, wallClock: wallClock)
         case .failure(let failure):
             var status = TaskStatus(
@@ -306,27 +306,16 @@ public struct Agent: Sendable {
     }
 
     /// The status of a container that has just started. If it has a health check, it must still pass it.
-    ///
-    /// - Parameter ports: ports on which it must listen before it counts as running.
-    private func startedStatus(
-        _ id: TaskID, _ container: ContainerStatus, awaiting ports: [UInt16] = [], _ wallClock: Timestamp
+    private mutating func startedStatus(
+        _ id: TaskID, _ container: ContainerStatus, now: Instant, _ wallClock: Timestamp
     ) -> TaskStatus {
+        let isUp = health[id] == nil
         var container = container
-        container.health = health[id] == nil ? .none : .starting
-        // A health check passes only once the program listens at the ports of its routes.
-        let list = (health[id] == nil ? ports : routedPorts(of: id)).map(\.description).joined(separator: ", ")
-        let message =
-            switch (health[id] != nil, list.isEmpty) {
-            case (true, true): "waiting for the first healthy check"
-            case (true, false): "waiting until it is healthy and listens at port \(list)"
-            case (false, false): "waiting until it listens at port \(list)"
-            case (false, true): "started"
-            }
-        let isUp = health[id] == nil && ports.isEmpty
+        container.health = isUp ? .none : .starting
         let status = TaskStatus(
-            state: isUp ? .running : .starting, timestamp: wallClock, message: message, container: container,
-            isServing: isUp)
-        return judged(status, of: id)
+            state: isUp ? .running : .starting, timestamp: wallClock,
+            message: isUp ? "started" : "waiting for the first healthy check", container: container, isServing: isUp)
+        return judged(status, of: id, now: now)
     }
 
     /// Handles a health check's exit code, which is nil if the check could not run or timed out.
@@ -350,7 +339,7 @@ public struct Agent: Sendable {
             status.state = .running
             status.isServing = true
             status.message = "started"
-            return move(id, to: .running, judged(status, of: id))
+            return rejudge(status, of: id, now: now, wallClock: wallClock)
         case .unhealthy:
             status.isServing = false
             let line = output.split(whereSeparator: \.isNewline).last { !$0.allSatisfy(\.isWhitespace) }
@@ -389,6 +378,9 @@ public struct Agent: Sendable {
             status.error = exit.code == 0 ? "" : "task: non-zero exit (\(exit.code))"
             if exit.wasOutOfMemory { status.error += ": out of memory" }
             if exit.code != 0 { status.cause = exit.wasOutOfMemory ? .outOfMemory : .nonZeroExit }
+        } else if record.status.lacksPort {
+            status.cause = .portClosed
+            status.error = record.status.error.isEmpty ? "stopped while \(record.status.message)" : record.status.error
         }
         return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
     }
@@ -526,6 +518,7 @@ extension Agent {
         var status = status
         if phase != .running {
             readiness[id] = nil
+            ports[id] = nil
             status.container?.isReady = nil
         }
         // Only the preparation sees the image.
@@ -542,63 +535,72 @@ extension Agent {
         let known: HealthState? = record.status.state == .running ? .healthy : nil
         health[record.task.id] = HealthMonitor(record.healthcheck, startedAt: now, known: known)
         monitorReadiness(of: record, now: now)
+        ports[record.task.id] = PortMonitor(record, now: now)
     }
 }
 
-/// While other tasks of its service are serving, a new task without a health check or readiness probe gets traffic only
-/// once its program listens.
+/// Decides whether a running task takes clients, from its checks and its ports.
 extension Agent {
-    /// The program is listening, or the wait timed out.
-    public mutating func onListening(_ id: TaskID, wallClock: Timestamp) -> [Directive] {
-        guard let record = records[id], record.phase == .running, record.status.state == .starting, health[id] == nil
-        else { return [] }
-        var status = record.status
-        (status.state, status.isServing, status.message, status.timestamp) = (.running, true, "started", wallClock)
-        return move(id, to: .running, status)
+    /// - Parameter open: the TCP ports at which clients reach the task; nil if they could not be read.
+    public mutating func onPorts(_ id: TaskID, _ open: Set<UInt16>?, now: Instant, wallClock: Timestamp) -> [Directive]
+    {
+        guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
+        ports[id]?.onScan(open, now: now)
+        return rejudge(record.status, of: id, now: now, wallClock: wallClock) + nextScan(of: id, now: now)
     }
 
-    /// The TCP ports on which the task must listen before it gets traffic; empty if it has a probe. Published ports count
-    /// only while another task is serving. Those of routes always do, because the front door holds requests meanwhile.
-    private func awaitedPorts(of record: TaskRecord) -> [UInt16] {
-        let task = record.task
-        guard health[task.id] == nil, readiness[task.id] == nil else { return [] }
-        let ports = task.ports.filter { $0.mode == .ingress && $0.protocol == .tcp }.map(\.targetPort)
-        let published = ports.isEmpty || !hasOtherServing(than: task) ? [] : ports
-        return published + routedPorts(of: task.id).filter { !published.contains($0) }
+    private func nextScan(of id: TaskID, now: Instant) -> [Directive] {
+        ports[id].map { [.scanPorts(id, after: $0.scanDelay(among: ports.count, now: now))] } ?? []
     }
 
-    private func routedPorts(of id: TaskID) -> [UInt16] {
-        records[id].map { Set($0.task.httpPorts(in: $0.status.container).values).sorted() } ?? []
+    /// Whether another task takes the clients of one that stops, so that none of them waits for its end.
+    public func isRelieved(_ id: TaskID) -> Bool {
+        records[id].map { !isLed(to: $0.task) && serving.hasOther(than: $0.task) } ?? false
     }
 
-    private func hasOtherServing(than task: ClusterTask) -> Bool {
-        let networks = Set(task.networks.map(\.network))
-        return endpoints.values.contains { endpoint in
-            endpoint.isServing && endpoint.serviceName == task.serviceName && endpoint.task != task.id
-                && networks.contains(endpoint.network)
-        }
-    }
-}
-
-extension Agent {
     /// Handles the result of a running task's readiness probe.
     ///
     /// - Parameter answer: nil if the task is ready, otherwise a human-readable reason.
     public mutating func onReadinessAnswer(
         _ id: TaskID, _ answer: String?, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
-        guard let record = records[id], record.phase == .running, let before = readiness[id]?.isReady else { return [] }
+        guard let record = records[id], record.phase == .running, readiness[id] != nil else { return [] }
         readiness[id]?.onAnswer(answer, now: now)
-        var status = judged(record.status, of: id)
-        guard status != record.status else { return [] }
-        let isReady = status.container?.isReady ?? before
-        // A changed reason alone is not a state change.
-        if isReady != before { status.timestamp = wallClock }
-        return move(id, to: .running, status) + (isReady == before ? [] : [.admit(id, isReady)])
+        return rejudge(record.status, of: id, now: now, wallClock: wallClock)
     }
 
-    /// Adds readiness to a running task's status. The task serves only after passing its health check, if it has one.
-    private func judged(_ status: TaskStatus, of id: TaskID) -> TaskStatus {
+    private mutating func rejudge(_ status: TaskStatus, of id: TaskID, now: Instant, wallClock: Timestamp)
+        -> [Directive]
+    {
+        var status = judged(status, of: id, now: now)
+        guard let before = records[id]?.status, status != before else { return [] }
+        let isReady = status.container?.isReady == true
+        let changesReadiness = isReady != (before.container?.isReady == true)
+        // A changed reason or port alone is not a state change.
+        if changesReadiness || status.isServing != before.isServing { status.timestamp = wallClock }
+        return move(id, to: .running, status) + (changesReadiness ? [.admit(id, isReady)] : [])
+    }
+
+    /// Adds readiness and ports to a running task's status.
+    private mutating func judged(_ status: TaskStatus, of id: TaskID, now: Instant) -> TaskStatus {
+        guard let record = records[id], let hasPassed = ports[id]?.hasPassed else {
+            return withReadiness(status, of: id)
+        }
+        var status = status
+        if !hasPassed, status.container?.health != .starting {
+            // Undo the last verdict on the ports.
+            (status.state, status.isServing, status.message, status.error) = (.running, true, "started", "")
+            status.cause = nil
+        }
+        status = withReadiness(status, of: id)
+        // A restarted daemon knows no other tasks before its first assignments, and leaves the clients where they are.
+        let isUninformed = httpOrders == nil && (aloneSince != nil || incoming != nil)
+        let otherServes = isUninformed ? !record.status.isServing : serving.hasOther(than: record.task)
+        return ports[id]?.judged(status, of: record, otherServes: otherServes, now: now) ?? status
+    }
+
+    /// The task serves only after passing its health check, if it has one.
+    private func withReadiness(_ status: TaskStatus, of id: TaskID) -> TaskStatus {
         guard let monitor = readiness[id] else { return status }
         var status = status
         status.container?.isReady = monitor.isReady
@@ -637,6 +639,9 @@ extension Agent {
         }
         if let id = readiness.keys.first(where: { records[$0]?.phase != .running }) {
             return "task \(id) is asked whether it is ready, and does not run"
+        }
+        if let id = ports.keys.first(where: { records[$0]?.phase != .running }) {
+            return "the ports of task \(id) are watched, which does not run"
         }
         return nil
     }

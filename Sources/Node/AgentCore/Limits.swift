@@ -19,6 +19,17 @@ public enum AgentLimits {
     public static let firstProbePause = Duration.milliseconds(100)
     /// Maximum backoff between updates of a task's "not ready" reason.
     public static let maxReadinessReportDelay = Duration.seconds(60)
+    /// How long a new task may take to listen before it gets clients anyway, if it does at all.
+    static let listenTimeout = Duration.seconds(10)
+    /// How long a task that listens at one entry port is given for those that its predecessor did not have.
+    static let furtherPortTimeout = Duration.seconds(1)
+    /// A shorter wait for a port is not reported to the managers.
+    static let unreportedPortWait = Duration.milliseconds(250)
+    /// The shortest interval between scans of a task's ports, and on average between all routine scans of a node.
+    static let portScanInterval = Duration.milliseconds(10)
+    static let maxPortScanInterval = Duration.seconds(30)
+    /// The interval while clients or an update wait for a port.
+    static let awaitedPortScanInterval = Duration.milliseconds(100)
     /// Maximum length of a health check's output in a task's error.
     static let healthOutputCharacters = 200
     /// Initial backoff after a failed stop or removal, in seconds; doubles with each failure.

@@ -232,28 +232,27 @@ public final class Container: Sendable {
 }
 
 extension Container {
-    /// The TCP ports on which the container listens, at any address.
-    ///
-    /// - Throws: ``Failure`` or `Errno` if the container has exited.
-    public func listeningPorts() throws -> Set<UInt16> { Set(try sockets().filter(\.isListening).map(\.port)) }
-
     /// The TCP ports on which the container accepts connections to one of these addresses.
     ///
     /// - Throws: ``Failure`` or `Errno` if the container has exited.
     public func listeningPorts(at addresses: [IPv4Address]) async throws -> Set<UInt16> {
-        let listeners = try sockets().filter(\.isListening)
-        var ipv6Only: [UInt32] = []
-        if listeners.contains(where: { $0.address == .anyIPv6 }),
-            let network = try? SharedDescriptor(openNetworkNamespace())
-        {
-            let found = try? await OwnThread.run("container ports") { () throws -> [UInt32] in
-                try Namespaces.network.enter(network.descriptor)
-                var netlink = try NetlinkSocket(.sockets)
-                return try netlink.ipv6OnlySockets(.listeningTCP)
-            }
-            ipv6Only = found ?? []
+        // Netlink visits only listeners, whereas reading /proc walks the connection table of the whole machine.
+        let network = SharedDescriptor(try openNetworkNamespace())
+        let listeners = try? await OwnThread.run("container ports") { () throws -> [TCPListener] in
+            try Namespaces.network.enter(network.descriptor)
+            var netlink = try NetlinkSocket(.sockets)
+            return try netlink.tcpListeners()
         }
-        return Set(listeners.filter { $0.accepts(at: addresses, ipv6Only: ipv6Only) }.map(\.port))
+        // In a cluster network at least the resolver listens, so no answer means that the kernel lacks tcp_diag.
+        guard let listeners, !listeners.isEmpty else {
+            return Set(try sockets().filter { $0.isListening && $0.accepts(at: addresses) }.map(\.port))
+        }
+        guard process.isAlive else { throw Errno.noSuchProcess }
+        let reachable = addresses + [IPv4Address(0, 0, 0, 0)]
+        let open = listeners.filter { listener in
+            listener.ipv4.map { reachable.contains(IPv4Address($0[0], $0[1], $0[2], $0[3])) } ?? false
+        }
+        return Set(open.map(\.port))
     }
 
     /// The container's TCP sockets. Reads /proc instead of connecting, because some programs serve only one client.

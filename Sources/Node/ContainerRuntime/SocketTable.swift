@@ -14,17 +14,14 @@ public enum SocketTable {
         public var port: UInt16
         var peer: Address
         var state: UInt8
-        var inode: UInt32
 
         public var isListening: Bool { state == SocketTable.listening }
 
-        /// Whether a listener takes connections to one of the addresses.
-        ///
-        /// - Parameter ipv6Only: the inodes of the sockets with IPV6_V6ONLY.
-        public func accepts(at addresses: [IPv4Address], ipv6Only: [UInt32]) -> Bool {
+        /// Whether a listener takes connections to one of the addresses. The table does not show IPV6_V6ONLY.
+        public func accepts(at addresses: [IPv4Address]) -> Bool {
             switch address {
             case .ipv4(let own): own == IPv4Address(0, 0, 0, 0) || addresses.contains(own)
-            case .anyIPv6: !ipv6Only.contains(inode)
+            case .anyIPv6: true
             case .otherIPv6: false
             }
         }
@@ -39,17 +36,15 @@ public enum SocketTable {
     private static let listening: UInt8 = 10
     /// ESTABLISHED, SYN_RECV, and FIN_WAIT1, in which the peer has not yet acknowledged the end of the data.
     private static let open: [UInt8] = [1, 3, 4]
-    private static let inodeField = 9
 
     /// Each line has its number, the local and remote `ADDRESS:PORT`, the state, and further fields.
     public static func entries(in table: String) -> [Entry] {
         table.utf8.split(separator: UInt8(ascii: "\n")).dropFirst().compactMap { line in
-            let fields = line.split(separator: UInt8(ascii: " "), maxSplits: inodeField + 1).map { Substring($0) }
+            let fields = line.split(separator: UInt8(ascii: " "), maxSplits: 4).map { Substring($0) }
             guard fields.count > 3, let own = endpoint(fields[1]), let peer = endpoint(fields[2]),
                 let state = UInt8(fields[3], radix: 16)
             else { return nil }
-            let inode = fields.count > inodeField ? UInt32(fields[inodeField]) : nil
-            return Entry(address: own.address, port: own.port, peer: peer.address, state: state, inode: inode ?? 0)
+            return Entry(address: own.address, port: own.port, peer: peer.address, state: state)
         }
     }
 

@@ -27,14 +27,8 @@ enum WorkerLimits {
     static let hostsBytes = 1 << 20
     /// Polling interval while waiting for a container to be unpaused.
     static let unpausePollInterval = Duration.seconds(1)
-    /// How long a new task may take to listen on its published ports before it gets traffic anyway.
-    static let listenTime = Duration.seconds(10)
-    /// The same for a task with a host name. It is of no use until it listens, and must not pass for a working one.
-    static let routeListenTime = Duration.seconds(24 * 3600)
-    /// The initial and the maximum polling interval for that wait.
-    static let firstListenerPollInterval = Duration.milliseconds(10)
-    static let maxListenerPollInterval = Duration.milliseconds(100)
-    /// The maximum polling interval while a task that has to stop still has requests of the front door.
+    /// The initial and the maximum polling interval while a task that has to stop still has requests of the front door.
+    static let firstRequestPollInterval = Duration.milliseconds(10)
     static let maxRequestPollInterval = Duration.milliseconds(250)
     /// Timeout of a post_start hook; its task cannot be stopped until the hook has exited.
     static let startHookTime = Duration.seconds(300)

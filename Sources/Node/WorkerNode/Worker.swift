@@ -313,10 +313,10 @@ public actor Worker {
                 let answer = await runtime.fault(of: id, readiness)
                 await self.act { $0.onReadinessAnswer(id, answer, now: $1, wallClock: $2) }
             }
-        case .awaitListener(let id, let ports):
-            run { [runtime] in
-                guard await runtime.awaitListener(of: id, at: ports) else { return }
-                await self.act { agent, _, wallClock in agent.onListening(id, wallClock: wallClock) }
+        case .scanPorts(let id, let delay):
+            run { [weak self] in
+                try? await Task.sleep(for: delay)
+                await self?.scanPorts(of: id)
             }
         case .admit(let id, let isReady):
             admission = Task { [runtime, admission] in
@@ -326,7 +326,7 @@ public actor Worker {
         case .stop(let id, let signal, let grace):
             run { [runtime, log] in
                 do {
-                    try await runtime.stop(id, signal: signal, grace: grace)
+                    try await runtime.stop(id, signal: signal, grace: grace) { await self.isRelieved(id) }
                 } catch {
                     log.error("cannot stop task \(id), trying again: \(error)")
                     await self.note { $0.onStopFailed(id, now: $1) }
@@ -433,6 +433,16 @@ public actor Worker {
         guard let monitor = agent.healthMonitor(of: id) else { return }
         runtime.note(probe, of: id, monitor, hasChanged: monitor.state != before)
     }
+
+    private func scanPorts(of id: TaskID) async {
+        guard !isStopped, agent[id]?.phase == .running else { return }
+        let open = await runtime.listeningPorts(of: id)
+        let directives = agent.onPorts(id, open, now: Clock.now, wallClock: Clock.wallTime)
+        // Most scans change nothing. They skip resetting the timer, which looks at every task.
+        if case .scanPorts? = directives.first { perform(directives[0]) } else { perform(directives) }
+    }
+
+    private func isRelieved(_ id: TaskID) -> Bool { agent.isRelieved(id) }
 
     private func watch(_ id: TaskID) {
         guard waits[id] == nil else { return }

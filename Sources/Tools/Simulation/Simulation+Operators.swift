@@ -35,6 +35,8 @@ extension Simulation {
             if let agent = chance.pick(agents) { remove(agent, through: process) }
         } else if chance.perMinute(options.volumeOperations, every: Self.interval) {
             propose(volumeOperation(tables), through: process)
+        } else if chance.perMinute(options.listenerOperations, every: Self.interval) {
+            propose(listenerOperation(tables), through: process)
         } else if chance.perMinute(options.operations, every: Self.interval) {
             let (changes, interest) = operation(tables)
             propose(changes, through: process, as: interest)
@@ -153,7 +155,7 @@ extension Simulation {
             spec.task.networks = [NetworkAttachmentSpec(network: spare?.id ?? Self.network)]
         }
         if options.jobPercent > 0, chance.percent(options.jobPercent) { return newJob(number, spec.task.networks) }
-        if chance.percent(40) { spec.ports = [PortConfig(targetPort: 80)] }
+        if chance.percent(40) || options.listenerOperations > 0 { spec.ports = [PortConfig(targetPort: 80)] }
         spec.endpointMode = number % 3 == 0 ? .dnsrr : .vip
         if number % 3 == 1 { spec.hasStableNames = true }
         spec.update = updateConfig([.pause, .continue, .rollback])

@@ -139,7 +139,11 @@ public struct RandomObjects: Sendable {
             },
             autoscale: maybe {
                 AutoscaleStatus(asked: $0.number(), changedAt: $0.timestamp(), message: $0.text())
-            }, asleepSince: maybe { $0.timestamp() })
+            }, asleepSince: maybe { $0.timestamp() }, provenPorts: maybe { $0.versionPorts() })
+    }
+
+    private mutating func versionPorts() -> VersionPorts {
+        VersionPorts(taskVersion: number(), ports: list { $0.number() }, hasEntryPort: flag())
     }
 
     public mutating func serviceSpec() -> ServiceSpec {
@@ -167,7 +171,8 @@ public struct RandomObjects: Sendable {
             desiredState: pick(), status: taskStatus(), notBefore: maybe { $0.timestamp() },
             genericResources: list { $0.genericResource() }, preferredNode: maybe { $0.id() }, awaitsSuccessor: flag(),
             stopsAfter: maybe { $0.duration() }, reportsUsage: flag(), logins: list { $0.registryLogin() },
-            isOfJob: flag(), handsOnVolumes: flag(), dataTime: maybe { $0.timestamp() }, isCanary: flag())
+            isOfJob: flag(), handsOnVolumes: flag(), dataTime: maybe { $0.timestamp() }, isCanary: flag(),
+            predecessorPorts: maybe { $0.versionPorts() })
     }
 
     public mutating func taskStatus() -> TaskStatus {
@@ -179,6 +184,7 @@ public struct RandomObjects: Sendable {
                     isReady: $0.maybe { $0.flag() })
                 if container.isReady != nil { container.runningSince = $0.maybe { $0.timestamp() } }
                 container.exposedPort = $0.number()
+                container.listeningPorts = $0.list { $0.number() }
                 return container
             }, isServing: Bool.random(using: &random))
     }
@@ -252,7 +258,8 @@ extension RandomObjects {
                     aliases: texts(), isServing: flag(), ports: list { $0.port() },
                     virtualIPs: list { $0.address() },
                     ownNames: texts(), stack: text(), keepsClientAddress: flag(), isLost: flag(),
-                    httpPorts: Dictionary(list { ($0.number(), $0.number()) }) { first, _ in first }, isCanary: flag()))
+                    httpPorts: Dictionary(list { ($0.number(), $0.number()) }) { first, _ in first }, isCanary: flag(),
+                    lacksPort: flag()))
         case 5:
             .service(
                 ServiceEndpoint(

@@ -198,7 +198,10 @@ final class SimulatedNode: Sendable {
             return state.agent.onStarted(id, .success(status), now: now, wallClock: wallClock)
         case .probed(let id): return state.agent.onHealthResult(id, exitCode: 0, now: now, wallClock: wallClock)
         case .asked(let id): return state.agent.onReadinessAnswer(id, nil, now: now, wallClock: wallClock)
-        case .listening(let id): return state.agent.onListening(id, wallClock: wallClock)
+        case .listening(let id):
+            // Programs listen at once and never change their ports, so one scan is enough.
+            let open = state.agent[id].map { $0.task.entryPorts(in: $0.status.container) }
+            return state.agent.onPorts(id, open, now: now, wallClock: wallClock).dropLast()
         case .exited(let id, let code):
             if state.containers.remove(id) != nil { score.onEnded(at: now) }
             let exit = ContainerExit(code: code, finishedAt: wallClock)
@@ -221,7 +224,7 @@ final class SimulatedNode: Sendable {
                 case .start(let id): state.events.append(.started(id))
                 case .probe(let id, _, _): state.events.append(.probed(id))
                 case .ask(let id, _): state.events.append(.asked(id))
-                case .awaitListener(let id, _): state.events.append(.listening(id))
+                case .scanPorts(let id, _): state.events.append(.listening(id))
                 case .stop(let id, _, _): state.events.append(.exited(id, 143))
                 case .remove(let id): state.events.append(.removed(id))
                 case .report(let id, let status): state.statuses[id] = status

@@ -104,11 +104,12 @@ enum ServiceChanges {
     }
 
     /// Refuses backups and standby copies while some nodes are too old for them, so that their labels are never dropped
-    /// with the others.
+    /// with the others. Likewise a start period without a probe, for which older managers would refuse all updates.
     static func checkPolicyLabels(of spec: ServiceSpec, in tables: ClusterTables) throws(Failure) {
         var features: [StoredFeature] = []
         if !spec.backupLabels.isEmpty { features.append(.backupRepository) }
         if spec.standbyInterval != nil { features.append(.volumeTransfer) }
+        if spec.startPeriodWithoutProbe != nil { features.append(.listeningPort) }
         if let refusal = StoredFeature.refusal(of: features, in: tables) { throw refusal }
     }
 

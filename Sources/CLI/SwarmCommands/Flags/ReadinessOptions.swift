@@ -19,7 +19,7 @@ struct ReadinessOptions: ParsableArguments {
     @Option(
         help: "Consecutive failures after which a task is no longer ready (default: 3)", transform: FlagValue.absolute)
     var readinessRetries: String?
-    @Option(help: "Time for a new task to become ready; after that, an update counts it as failed (default: 10m)")
+    @Option(help: "Time for a new task to listen and become ready; after that, its update fails (default: 10m)")
     var readinessStartPeriod: String?
     @Flag(help: "Remove the probe: tasks are ready as soon as they run") var noReadiness = false
 

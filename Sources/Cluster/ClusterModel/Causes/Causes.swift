@@ -9,6 +9,8 @@ public enum TaskCause: String, CauseKind {
     case volumeNodeUnavailable = "volume-node-unavailable"
     /// Its program has yet to listen at a port.
     case awaitingListener = "awaiting-listener"
+    /// Likewise, and its predecessor did listen: an update fails unless the port opens within the start period.
+    case portClosed = "port-closed"
 
     /// The spec and the image do not describe a container that a node could create.
     case invalidSpec = "invalid-spec"

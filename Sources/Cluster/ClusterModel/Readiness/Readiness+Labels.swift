@@ -17,14 +17,14 @@ extension Readiness {
         case retries = "swarm.readiness.retries"
         case startPeriod = "swarm.readiness.start-period"
 
-        /// The labels that select the probe type. Exactly one must be set.
+        /// The labels that select the probe type. Exactly one must be set, unless ``startPeriod`` stands alone.
         public static let probes: [Label] = [.http, .tcp, .command]
     }
 
     /// Whether the name has the prefix of readiness labels. Unknown labels count too, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool { name.hasPrefix("swarm.readiness.") }
 
-    /// - Returns: nil for a service without readiness labels.
+    /// - Returns: nil for a service without a probe.
     /// - Throws: ``Failure`` `invalidArgument`, naming the label.
     public init?(labels: [String: String]) throws(Failure) {
         let own = labels.filter { Readiness.isLabel($0.key) }
@@ -36,6 +36,10 @@ extension Readiness {
         }
         let texts = Dictionary(
             own.compactMap { name, text in Label(rawValue: name).map { ($0, text) } }, uniquingKeysWith: { $1 })
+        if texts.count == 1, let text = texts[.startPeriod] {
+            _ = try Readiness.duration(text, of: .startPeriod, from: .zero)
+            return nil
+        }
         self.init(try Probe(texts))
         if let text = texts[.interval] {
             interval = try Readiness.duration(text, of: .interval, from: ModelLimits.readinessIntervalMinimum)
@@ -58,6 +62,20 @@ extension Readiness {
                 "\"\(text)\" is not a duration" + (least > .zero ? " from \(least) on" : "") + ", such as 5s")
         }
         return duration
+    }
+}
+
+extension ServiceSpec {
+    /// The start period of a service that has no probe. Only the leader reads it, so changing it replaces no task.
+    public var startPeriodWithoutProbe: Duration? {
+        guard task.container.readiness == nil else { return nil }
+        return labels[Readiness.Label.startPeriod.rawValue].flatMap { Duration(goNotation: $0) }
+    }
+
+    /// How long an update waits for a new task to become ready and to open its ports.
+    public var startTimeout: Duration {
+        task.container.readiness?.patience
+            ?? max(startPeriodWithoutProbe ?? ModelLimits.startPeriod, ModelLimits.readinessStartInterval)
     }
 }
 

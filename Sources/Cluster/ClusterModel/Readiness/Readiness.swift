@@ -43,7 +43,7 @@ public struct Readiness: Hashable, Sendable {
 
     public init(
         _ probe: Probe, interval: Duration = .seconds(5), timeout: Duration = .seconds(3), retries: UInt32 = 3,
-        startPeriod: Duration = .seconds(600)
+        startPeriod: Duration = ModelLimits.startPeriod
     ) {
         self.probe = probe
         self.interval = interval

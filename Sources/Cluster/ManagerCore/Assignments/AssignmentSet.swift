@@ -240,10 +240,10 @@ extension ClusterTask {
         // which cannot report that itself.
         let isAnswer = (desiredState <= .running || isLastServing) && (!isLost || stays)
         let isServing = status.isServing && isAnswer
-        let isRunning = status.state == .running && isAnswer
+        let isRunning = (status.state == .running || isNamedBeforeListening) && isAnswer
         var ownNames = isRunning ? ownNames(on: NodeNames(nodeID, description)) : []
         // Clustered programs discover their peers through this name, and become ready only afterwards.
-        if isRunning, status.isUnready { ownNames.append("tasks." + serviceName) }
+        if isRunning, status.isUnready || isNamedBeforeListening { ownNames.append("tasks." + serviceName) }
         return networks.map { attachment in
             NetworkEndpoint(
                 network: attachment.network, task: id, node: nodeID, address: attachment.address,
@@ -252,8 +252,18 @@ extension ClusterTask {
                 virtualIPs: virtualIPs.filter { $0.network == attachment.network }.map(\.address), ownNames: ownNames,
                 stack: stack, keepsClientAddress: keepsClientAddress, isLost: isLost,
                 // The front door holds requests instead of sending them to a last task that stops.
-                httpPorts: desiredState <= .running ? httpPorts(in: status.container) : [:], isCanary: isCanary)
+                httpPorts: desiredState <= .running ? httpPorts(in: status.container) : [:], isCanary: isCanary,
+                lacksPort: isServing && status.lacksPort)
         }
+    }
+
+    /// Whether peers find a task that has only its ports left to open: its program may need them first. A task with an
+    /// entry port is hidden until its wait is overdue, because proxies send clients to `tasks.SERVICE`.
+    private var isNamedBeforeListening: Bool {
+        guard !status.isServing, status.container?.health != .starting,
+            status.lacksPort || status.state == .starting && status.cause == .awaitingListener
+        else { return false }
+        return !status.error.isEmpty || entryPorts(in: status.container).isEmpty
     }
 }
 

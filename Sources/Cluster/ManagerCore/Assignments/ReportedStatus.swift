@@ -13,6 +13,9 @@ extension TaskStatus {
                 subject: $0.subject.cut(to: AssignmentLimits.causeBytes))
         }
         status.container?.containerID = container?.containerID.cut(to: AssignmentLimits.containerIDBytes) ?? ""
+        if let ports = container?.listeningPorts, ports.count > ModelLimits.listeningPorts {
+            status.container?.listeningPorts = Array(ports.prefix(ModelLimits.listeningPorts))
+        }
         return status
     }
 
@@ -36,10 +39,11 @@ extension TaskStatus {
 
 extension Change {
     /// The report as nodes before 0.5.0 can read it.
-    var withoutCause: Change {
+    var forOlderNodes: Change {
         switch self {
         case .observeTask(let id, var status):
             status.cause = nil
+            status.container?.listeningPorts = []
             return .observeTask(id, status)
         case .observeNode(let id, var status, let description):
             status.cause = nil

@@ -181,6 +181,7 @@ public struct LeaderDuties: Sendable {
     public mutating func onStatuses(
         _ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)], _ tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {
+        let statuses = withheld.readable(statuses, in: id, tables)
         let asked = dispatcher.onStatuses(id, statuses, tables: tables, wallClock: wallClock).map { directive in
             guard case .write(let changes) = directive else { return directive }
             return .write(changes.filter { observations.isNews($0, tables) })
@@ -188,7 +189,10 @@ public struct LeaderDuties: Sendable {
         return follow(asked, isAwaited: { tables.tasks[$0]?.awaitsPredecessor == true })
     }
 
-    public mutating func onDisconnect(_ id: SessionID) { dispatcher.onDisconnect(id) }
+    public mutating func onDisconnect(_ id: SessionID) {
+        withheld.onDisconnect(id)
+        dispatcher.onDisconnect(id)
+    }
 
     /// Whether an agent that asks to leave is a clone of its node; nil if that is not known yet.
     public mutating func isCopy(_ node: NodeID, _ marks: SessionMarks, now: Instant) -> Bool? {
@@ -276,7 +280,7 @@ public struct LeaderDuties: Sendable {
         }
         // An older node may have joined since the reports were queued.
         let isUnreadable = (refusal as? Failure)?.code == .failedPrecondition
-        observations.putBack(isUnreadable ? underWay.map(\.withoutCause) : underWay)
+        observations.putBack(isUnreadable ? underWay.map(\.forOlderNodes) : underWay)
         return .comesAgain(after: LeaderLimits.reportRetry)
     }
 }

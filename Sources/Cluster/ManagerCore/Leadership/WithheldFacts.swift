@@ -3,12 +3,14 @@ import ClusterState
 import Orchestration
 import Primitives
 
-/// Keeps fields of node descriptions out of the state until every node's version can read them, and stores them then.
+/// Keeps fields of nodes' reports out of the state until every node's version can read them, and stores them then.
 struct WithheldFacts {
     private static let features: [StoredFeature] = [.genericResource, .agentPort]
 
     /// Sessions whose agents must register again.
     private var sessions: Set<SessionID> = []
+    /// Sessions whose agents must report their tasks again, with the listening ports.
+    private var portSessions: Set<SessionID> = []
     /// The volumes that each node last reported.
     private var volumes: [NodeID: [NodeVolume]] = [:]
 
@@ -43,11 +45,30 @@ struct WithheldFacts {
         return DoorStatus(isServing: status.isServing, fault: status.fault.cut(to: AssignmentLimits.statusTextBytes))
     }
 
+    mutating func readable(
+        _ reports: [(task: TaskID, status: TaskStatus)], in session: SessionID, _ tables: ClusterTables
+    ) -> [(task: TaskID, status: TaskStatus)] {
+        guard reports.contains(where: { $0.status.container?.listeningPorts.isEmpty == false }),
+            StoredFeature.refusal(of: [.listeningPort], in: tables) != nil
+        else { return reports }
+        portSessions.insert(session)
+        var reports = reports
+        for index in reports.indices { reports[index].status.container?.listeningPorts = [] }
+        return reports
+    }
+
+    mutating func onDisconnect(_ session: SessionID) { portSessions.remove(session) }
+
     /// The sessions to restart now. Each is returned only once.
     mutating func takeDue(_ tables: ClusterTables) -> [SessionID] {
-        guard !sessions.isEmpty, StoredFeature.refusal(of: WithheldFacts.features, in: tables) == nil else { return [] }
-        defer { sessions = [] }
-        return sessions.sorted()
+        var due: Set<SessionID> = []
+        if !sessions.isEmpty, StoredFeature.refusal(of: WithheldFacts.features, in: tables) == nil {
+            due = exchange(&sessions, with: [])
+        }
+        if !portSessions.isEmpty, StoredFeature.refusal(of: [.listeningPort], in: tables) == nil {
+            due.formUnion(exchange(&portSessions, with: []))
+        }
+        return due.sorted()
     }
 
     /// The withheld volumes that can be stored now.

@@ -134,7 +134,7 @@ private struct Pass {
         var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
         let others = tables.tasks(in: TaskSlot(of: task))
         if let former = FormerVersion(of: service, tables)?.task(forEmptySlot: others) {
-            task = TaskFactory.again(former, slot: slot, now: now, random: &random)
+            task = TaskFactory.again(former, of: service, slot: slot, now: now, random: &random)
         }
         let mayOverlap =
             service.spec.update.order == .startFirst && service.spec.volumeTie != .firm

@@ -18,7 +18,7 @@ struct FormerVersion {
         self.service = service
         self.tables = tables
         serving = tables.activeTasks(of: service.id).filter { task in
-            task.status.isServing && !task.isCanary
+            task.status.isFullyServing && !task.isCanary
                 && service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] })
         }
     }
@@ -39,7 +39,7 @@ struct FormerVersion {
         let former = tasks.filter { $0.desiredState != .remove && !$0.isCanary && isOutdated($0) }.sorted(by: isOlder)
         if let last = former.last, last.status.state == .complete, last.spec.restart.condition != .any { return nil }
         // A task that was told to stop was running until then.
-        let worked = former.last { $0.status.state == .running || $0.status.state == .shutdown }
+        let worked = former.last { [.running, .shutdown].contains($0.status.state) && !$0.status.lacksPort }
         let found = worked.flatMap(current) ?? serving.max(by: isOlder) ?? previousTask(in: slot, &random)
         guard var task = found else { return nil }
         var spec = service.spec

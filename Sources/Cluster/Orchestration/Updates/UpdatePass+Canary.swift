@@ -52,7 +52,7 @@ extension UpdatePass {
             add(to: slot, desiring: .running, &random)
         }
         restoreOldTasks(beside: canaries, &random)
-        let serving = canaries.count { $0.current.contains(where: \.status.isServing) }
+        let serving = canaries.count { $0.current.contains(where: \.status.isFullyServing) }
         if serving > 0 { trial.since = trial.isObserved ? min(now, trial.since ?? now) : now }
         progress.wake(at: now + DoorTraffic.interval)
         switch trial.verdict(rule, now: now) {
@@ -87,7 +87,8 @@ extension UpdatePass {
             placed.placement = canary.spec.placement
             if placed.makesSameTask(as: canary.spec) { continue }
             batch.add(
-                .update(canary), .create(.task(TaskFactory.again(old, slot: slot.key, now: now, random: &random))))
+                .update(canary),
+                .create(.task(TaskFactory.again(old, of: service, slot: slot.key, now: now, random: &random))))
         }
     }
 

@@ -21,7 +21,7 @@ struct UpdatePass {
 
     /// - Parameter trial: nil unless the service tests a canary.
     mutating func run(_ trial: inout CanaryTrial?, _ random: inout SeededRandom) {
-        if retireCanaries() { return }
+        if recordPorts() || retireCanaries() { return }
         dropSuperseded()
         guard service.isRollingOut else {
             if service.isUpdatePaused { keepFormerVersion(&random) } else { relievePredecessors() }
@@ -136,7 +136,7 @@ struct UpdatePass {
         }
         let tasks = tables.tasks(in: TaskSlot(of: failed))
         guard let task = former.task(replacingFailed: slot.key, tasks, random: &random) else { return }
-        replace(slot.current, with: TaskFactory.again(task, slot: slot.key, now: now, random: &random))
+        replace(slot.current, with: TaskFactory.again(task, of: service, slot: slot.key, now: now, random: &random))
     }
 
     /// Stops old tasks whose successors are ready to start, as far as the parallelism allows.
@@ -380,6 +380,7 @@ struct UpdatePass {
         status.statedCause = (cause ?? (service.isRollingBack ? service.update?.knownCause : nil))?.storable(in: tables)
         var updated = service
         updated.update = status
+        if completedAt != nil { updated.provenPorts = currentPorts }
         // The state distinguishes rollbacks from updates, so a new message must not change it.
         if service.isRollingBack, state == .updating { updated.update?.state = .rollbackStarted }
         if updated != service { batch.add(.update(.service(updated), bySpec: false)) }

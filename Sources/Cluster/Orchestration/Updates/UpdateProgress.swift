@@ -10,7 +10,7 @@ struct UpdateMemory: Sendable {
     var survivors: Set<TaskID> = []
     /// When each task was first seen serving, by the leader's clock, since nodes' clocks are unreliable.
     var seenServing: [TaskID: Timestamp] = [:]
-    /// When a task was first seen running without being ready, by the same clock.
+    /// When a task was first seen running without being ready, or lacking a port, by the same clock.
     var seenUnready: [TaskID: Timestamp] = [:]
 
     var isEmpty: Bool { survivors.isEmpty && seenServing.isEmpty && seenUnready.isEmpty }
@@ -89,14 +89,14 @@ struct UpdateProgress {
                 }
             }
             if isWatched || !slot.outdated.isEmpty {
-                for task in slot.current where task.status.state == .running && task.status.isServing {
+                for task in slot.current where task.status.state == .running && task.status.isFullyServing {
                     let since = since(task, now: now, seen: known?.seenServing)
                     memory.seenServing[task.id] = since
                     slot.provenAt = min(since + config.monitor, slot.provenAt ?? since + config.monitor)
                 }
             }
             if isWatched {
-                for task in slot.current where task.status.isUnready {
+                for task in slot.current where task.isAwaitedByUpdate {
                     memory.seenUnready[task.id] = since(task, now: now, seen: known?.seenUnready)
                 }
                 watch(tasks[key], service, &slot, tables, monitor: config.monitor, now: now)
@@ -157,7 +157,7 @@ struct UpdateProgress {
     ) {
         guard let startedAt = service.update?.startedAt else { return }
         for task in slot.current {
-            if task.status.state == .running, task.status.isServing {
+            if task.status.state == .running, task.status.isFullyServing {
                 let since = memory.seenServing[task.id] ?? now
                 slot.upSince = min(since, slot.upSince ?? since)
                 let settledAt = since + monitor
@@ -167,10 +167,13 @@ struct UpdateProgress {
                 } else {
                     wake(at: settledAt)
                 }
-            } else if let since = memory.seenUnready[task.id], let readiness = task.spec.container.readiness {
+            } else if let since = memory.seenUnready[task.id] {
                 // An unready task keeps running, so without a deadline the update would wait forever.
-                let deadline = max(since, startedAt) + readiness.patience
-                if deadline <= now { slot.failure = (task, task.status.error, deadline) } else { wake(at: deadline) }
+                let deadline = max(since, startedAt) + service.spec.startTimeout
+                let why =
+                    task.status.error.isEmpty
+                    ? "the start period ended while \(task.status.message)" : task.status.error
+                if deadline <= now { slot.failure = (task, why, deadline) } else { wake(at: deadline) }
             } else if task.isUnassigned {
                 let since = max(task.meta.createdAt.past(at: now), task.earliestStart(at: now), startedAt)
                 let wait = PlacementWait(of: task, service, since: since, now: now)
@@ -195,7 +198,9 @@ struct UpdateProgress {
         // A tolerated failure does not block the other slots.
         if slot.settledAt == nil { slot.settledAt = slot.failure?.at }
         slot.upSince = [slot.upSince, slot.settledAt, slot.failure?.at].compactMap { $0 }.min()
-        if service.isUpdatePaused, let failed = slot.failure?.task, !slot.current.contains(where: \.status.isServing) {
+        if service.isUpdatePaused, let failed = slot.failure?.task,
+            !slot.current.contains(where: \.status.isFullyServing)
+        {
             let proven = tasks.last { memory.survivors.contains($0.id) }
             slot.isGivenBack = proven.map { $0.meta.createdAt < failed.meta.createdAt } ?? true
         }
@@ -220,6 +225,9 @@ struct UpdateProgress {
 }
 
 extension ClusterTask {
+    /// Whether the task's program runs, and has until the end of the start period to become ready or to open a port.
+    fileprivate var isAwaitedByUpdate: Bool { status.isUnready || status.lacksPort && !status.state.isTerminal }
+
     /// Whether the scheduler has looked for a node in vain, as opposed to delaying the task.
     fileprivate var findsNoNode: Bool {
         isSchedulable && notBefore == nil && !status.error.isEmpty && !VolumeRelease.isAwaited(by: self)

@@ -31,6 +31,11 @@ public struct UpdatesLoop: TrafficLoop {
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
         var batch = ChangeBatch()
+        for change in changes ?? [] {
+            guard let id = tables.serviceWithOtherPorts(after: change) else { continue }
+            let count = tables.taskCount(of: id, desiring: .running)
+            agenda.wake(id, at: now + OrchestrationLimits.portReviewDelayPerTask * count)
+        }
         let due = agenda.take(
             tables, changes, now: now, isNodeNews: { [uniform] in !uniform.contains($0) }
         ) { [settled] before, after in

@@ -241,11 +241,7 @@ public final class ContainerTasks: Sendable {
     /// Runs a health check; nil if the container has exited.
     func probe(_ task: TaskID, _ check: Healthcheck, timeout: Duration) async -> Docker.Health.Probe? {
         guard let container = container(of: task) else { return nil }
-        let probe = await host.probe(container, check.test, timeout: timeout)
-        // A check runs inside the container, so it also passes for a program that the front door cannot reach.
-        guard probe?.completedExitCode == 0, records[task]?.status.state == .starting, !routedPorts(of: task).isEmpty
-        else { return probe }
-        return await awaitListener(of: task, at: []) && container.process.isAlive ? probe : nil
+        return await host.probe(container, check.test, timeout: timeout)
     }
 
     func note(_ probe: Docker.Health.Probe, of task: TaskID, _ monitor: HealthMonitor, hasChanged: Bool) {
@@ -260,10 +256,12 @@ public final class ContainerTasks: Sendable {
     public func health(of task: TaskID) -> Docker.Health? { healthLogs.withLock { $0[task] } }
 
     /// Signals, waits for the grace period, kills.
-    func stop(_ task: TaskID, signal: String, grace: Duration) async throws {
+    ///
+    /// - Parameter isRelieved: whether another task serves. Only then does the signal wait for requests under way.
+    func stop(_ task: TaskID, signal: String, grace: Duration, isRelieved: @Sendable () async -> Bool) async throws {
         guard let container = container(of: task) else { return }
         let name = signal.isEmpty ? await imageStopSignal(of: task) : signal
-        await awaitRequests(of: task, in: container, within: grace)
+        await awaitRequests(of: task, in: container, within: grace, while: isRelieved)
         let rest = await runStopHooks(of: task, in: container, grace: grace)
         try await container.stop(signal: Signal.number(name) ?? Signal.terminate, grace: rest)
     }
@@ -516,16 +514,6 @@ extension ContainerTasks {
     /// Runs a readiness probe: nil if the task is ready, otherwise the reason.
     func fault(of task: TaskID, _ readiness: Readiness) async -> String? {
         guard let container = container(of: task) else { return "there is no container of it here" }
-        if let fault = await fault(of: task, in: container, readiness) { return fault }
-        // A probe runs inside the container, so it also passes for a program that the front door cannot reach.
-        let routed = routedPorts(of: task)
-        guard !routed.isEmpty, records[task]?.status.container?.isReady != true,
-            let open = try? await container.listeningPorts(at: clientAddresses(of: task))
-        else { return nil }
-        return routed.subtracting(open).min().map { "the front door cannot reach port \($0): listen at 0.0.0.0:\($0)" }
-    }
-
-    private func fault(of task: TaskID, in container: Container, _ readiness: Readiness) async -> String? {
         do {
             try await container.awaitUnpaused()
             switch readiness.probe {
@@ -557,38 +545,24 @@ extension ContainerTasks {
 
 /// The beginning and the end of a task's service to its clients.
 extension ContainerTasks {
-    /// Returns when the task's program listens on these TCP ports and those of its routes, exits, or times out.
-    ///
-    /// - Returns: whether the task may take clients. One that has exited may not, though its exit is yet to be reported.
-    func awaitListener(of task: TaskID, at ports: [UInt16]) async -> Bool {
-        guard let container = container(of: task), let record = records[task] else { return false }
-        let wait = ListenerWait(record.task, routed: routedPorts(of: task), ports: ports)
-        let start = Clock.now
-        var pause = WorkerLimits.firstListenerPollInterval
-        while let reachable = try? await container.listeningPorts(at: clientAddresses(of: task)) {
-            let time = Clock.now - start
-            var local: Set<UInt16> = []
-            if time >= WorkerLimits.listenTime, wait.routed.isEmpty {
-                local = (try? await container.listeningPorts(at: [IPv4Address(127, 0, 0, 1)])) ?? []
-            }
-            if wait.isOver(reachable: reachable, local: local, after: time) { return true }
-            do { try await Task.sleep(for: pause) } catch { return false }
-            pause = min(pause * 2, WorkerLimits.maxListenerPollInterval)
-        }
-        return false
+    /// The TCP ports at which clients reach the task's program; nil if it has exited.
+    func listeningPorts(of task: TaskID) async -> Set<UInt16>? {
+        try? await container(of: task)?.listeningPorts(at: clientAddresses(of: task))
     }
 
     /// Returns when the front door has no request under way at a task that the managers have withdrawn. Entry nodes
     /// close their idle connections to such a task, so each one that is left carries a request.
-    private func awaitRequests(of task: TaskID, in container: Container, within limit: Duration) async {
+    private func awaitRequests(
+        of task: TaskID, in container: Container, within limit: Duration, while isRelieved: @Sendable () async -> Bool
+    ) async {
         let ports = routedPorts(of: task)
         guard !ports.isEmpty, let record = records[task], record.task.desiredState > .running || record.isForgotten,
             record.status.state == .running, record.status.container?.health != .unhealthy,
             let addresses = ingress(of: task)?.network.allocation?.nodeAddresses
         else { return }
         let (nodes, deadline) = (Set(addresses.values), Clock.now + limit)
-        var pause = WorkerLimits.firstListenerPollInterval
-        while Clock.now < deadline, let sockets = try? container.sockets(),
+        var pause = WorkerLimits.firstRequestPollInterval
+        while Clock.now < deadline, await isRelieved(), let sockets = try? container.sockets(),
             sockets.contains(where: { ports.contains($0.port) && $0.isOpen(to: nodes) })
         {
             do { try await Task.sleep(for: pause) } catch { return }

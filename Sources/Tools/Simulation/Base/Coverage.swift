@@ -39,7 +39,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case slotsChecked, nodeLost, nodeDrained, drainedTaskRelieved, servingTaskRelieved, nodeRemoved,
         removedNodeTurnedAway, serviceScaled, serviceUpdated, serviceRebalanced, serviceRemoved
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
-        volumeFoundAgain
+        volumeFoundAgain, deafVersionStopped
     case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
     case clusterConverged, servicesConverged
 }

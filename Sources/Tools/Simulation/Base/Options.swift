@@ -92,6 +92,8 @@ public struct SimulationOptions: Sendable {
     public let agentOutages: Int
     /// Whether replicated services have a limit of replicas per node, so that some replicas wait for a node.
     public let limitsReplicas: Bool
+    /// Updates to a version that never listens, or back from it, per minute.
+    public let listenerOperations: Int
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -101,23 +103,26 @@ public struct SimulationOptions: Sendable {
         // that all other runs draw the same options.
         let isOfVolumes = seed % 12 == 10
         limitsReplicas = seed % 12 == 5
+        let isOfListeners = seed % 24 == 23
         managers = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5][chance.pick(0...9)]
         let changesMembership = chance.percent(50)
         joiners = changesMembership ? chance.pick(1...3) : 0
         promotesLearners = chance.percent(60)
         clients = chance.pick(2...6)
         keys = chance.pick(1...4)
-        faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : 1)
-        workers = isOfVolumes || limitsReplicas ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
+        faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isOfListeners ? 2 : 1)
+        workers =
+            isOfVolumes || limitsReplicas || isOfListeners
+            ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3)
-        operations = chance.pick(5...60)
+        operations = chance.pick(5...(isOfListeners ? 15 : 60))
         heartbeatSeconds = chance.pick(1...4)
         taskFailuresPerMille = rate(60)
         agentKills = rate(10)
         agentReboots = rate(6)
         agentCutOffs = rate(8)
         readPercent = chance.pick(20...70)
-        thinkMilliseconds = chance.pick(10...400) + (isOfVolumes ? 2_000 : 0)
+        thinkMilliseconds = chance.pick(10...400) + (isOfVolumes || isOfListeners ? 2_000 : 0)
         valueBytes = chance.pick(0...200)
         entriesBetweenSnapshots = UInt64(chance.pick(8...150))
         entriesKeptBehindSnapshot = UInt64(chance.percent(30) ? 0 : chance.pick(0...40))
@@ -162,6 +167,7 @@ public struct SimulationOptions: Sendable {
         lateWithdrawalPercent = rate(100)
         volumeOperations = isOfVolumes ? chance.pick(6...40) : 0
         agentOutages = isOfVolumes ? rate(2) : 0
+        listenerOperations = isOfListeners ? chance.pick(6...20) : 0
     }
 }
 

@@ -49,6 +49,7 @@ struct ClusterChecker {
     private var handovers = HandoverChecker()
     private var jobs = JobChecker()
     private var volumes = VolumeChecker()
+    private var listeners = ListenerChecker()
 
     mutating func check(
         _ changes: [StateChange], _ tables: ClusterTables, _ coverage: CoverageCounter
@@ -59,6 +60,7 @@ struct ClusterChecker {
             handovers.note(change, tables)
             try jobs.check(change, nodes, tables, coverage)
             try volumes.check(change, tables, coverage)
+            try listeners.check(change, tables, coverage)
             switch (change.before, change.after) {
             case (.task(let old), .task(let new)):
                 try check(old, new, coverage)

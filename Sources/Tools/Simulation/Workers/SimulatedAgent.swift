@@ -300,8 +300,9 @@ extension SimulatedAgent {
             later(5...50) { [self] in act { $0.onHealthResult(id, exitCode: 0, now: now, wallClock: wallClock) } }
         case .ask(let id, _):
             later(5...50) { [self] in act { $0.onReadinessAnswer(id, nil, now: now, wallClock: wallClock) } }
-        case .awaitListener(let id, _):
-            later(5...50) { [self] in act { $0.onListening(id, wallClock: wallClock) } }
+        case .scanPorts(let id, let delay):
+            // Scans are slower than in the product, which keeps the runs short.
+            later(5...50, butNotBefore: world.now + Int(delay.wholeMilliseconds) * 4_000) { [self] in scanned(id) }
         case .admit: break
         case .stop(let id, _, _):
             requireUnreached(id)
@@ -364,6 +365,12 @@ extension SimulatedAgent {
         guard isBad || image == Simulation.jobImage || isUnlucky else { return }
         // The container exits whether or not the daemon is running.
         world.scheduler.after(world.chance.pick(50...1_500) * 1000) { [self] in exited(id, code: isBad ? 1 : 0) }
+    }
+
+    private func scanned(_ id: TaskID) {
+        let open: Set<UInt16> = records[id]?.task.spec.container.image == ListenerChecker.deafImage ? [] : [80]
+        let isRunning = containers[id]?.state == .running
+        act { $0.onPorts(id, isRunning ? open : nil, now: now, wallClock: wallClock) }
     }
 
     private var isUnlucky: Bool { !world.isCalm && world.chance.perMille(world.options.taskFailuresPerMille) }

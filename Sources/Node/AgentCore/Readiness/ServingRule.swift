@@ -1,0 +1,68 @@
+import ClusterModel
+import Primitives
+
+/// Decides whether a new task whose checks pass takes clients, and whether it counts against its version.
+///
+/// `docs/services.md` has the same rule as a table.
+struct ServingRule: Sendable {
+    struct Verdict: Hashable, Sendable {
+        var takesClients: Bool
+        /// The closed ports that the task is expected to open.
+        var awaited: Set<UInt16> = []
+        /// Whether an update fails if this still holds at the end of the start period.
+        var failsUpdate = false
+
+        static let serves = Verdict(takesClients: true)
+    }
+
+    var routed: Set<UInt16>
+    /// The routed ports, and those published by ingress.
+    var entry: Set<UInt16>
+    var predecessor: VersionPorts?
+    /// Whether the task has a health check or a readiness probe.
+    var isChecked: Bool
+
+    /// - Parameters:
+    ///   - open: the ports at which the task listens, at an address that clients reach.
+    ///   - age: the time since the task's start.
+    ///   - openFor: the time since it opened the first of ``entry``.
+    func verdict(open: Set<UInt16>, age: Duration, openFor: Duration, otherServes: Bool) -> Verdict {
+        let former = Set(predecessor?.ports ?? [])
+        let isYoung = age < AgentLimits.listenTimeout
+        if entry.isEmpty {
+            let waits = isYoung && otherServes && !former.isEmpty && former.isDisjoint(with: open)
+            return waits ? Verdict(takesClients: false, awaited: former) : .serves
+        }
+        let closed = entry.subtracting(open)
+        if closed.isEmpty { return .serves }
+
+        let lost = lostPorts(among: closed, former)
+        let waits: Bool
+        if !routed.isEmpty, routed.isSubset(of: closed) {
+            // The front door holds requests meanwhile.
+            waits = true
+        } else if !lost.isEmpty {
+            waits = otherServes || isYoung
+        } else if !closed.isDisjoint(with: former) {
+            waits = isYoung
+        } else if closed == entry || predecessor == nil && otherServes {
+            waits = isYoung && otherServes && !isChecked
+        } else {
+            waits = openFor < AgentLimits.furtherPortTimeout
+        }
+        #if MUTANT_CLOSED_PORT_IGNORED
+            if !isYoung { return .serves }
+        #endif
+        if !lost.isEmpty { return Verdict(takesClients: !waits, awaited: lost, failsUpdate: true) }
+        return waits ? Verdict(takesClients: false, awaited: closed) : .serves
+    }
+
+    /// The closed ports that make this task worse than its predecessor.
+    private func lostPorts(among closed: Set<UInt16>, _ former: Set<UInt16>) -> Set<UInt16> {
+        let lostRoutes = closed.intersection(routed).intersection(former)
+        if !lostRoutes.isEmpty { return lostRoutes }
+        if closed == entry, predecessor?.hasEntryPort == true || !closed.isDisjoint(with: former) { return closed }
+        // A task without any open route never takes clients, so its update could not end otherwise.
+        return !former.isEmpty && routed.isSubset(of: closed) ? routed : []
+    }
+}

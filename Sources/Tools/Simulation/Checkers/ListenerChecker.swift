@@ -1,0 +1,39 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// Checks that a version that never listens does not take a published port over from one that did.
+struct ListenerChecker {
+    /// The image whose program runs and never listens. All others listen at port 80.
+    static let deafImage = "deaf"
+
+    /// Tasks of that image that were created when the managers knew that their service listens at a published port.
+    private var unfit: Set<TaskID> = []
+
+    mutating func check(_ change: StateChange, _ tables: ClusterTables, _ coverage: CoverageCounter) throws(Violation) {
+        switch (change.before, change.after) {
+        case (nil, .task(let task)):
+            if task.spec.container.image == Self.deafImage,
+                tables.services[task.serviceID]?.provenPorts?.hasEntryPort == true
+            {
+                unfit.insert(task.id)
+            }
+        case (.task(let task), nil): unfit.remove(task.id)
+        case (.service(let old), .service(let new)):
+            guard old.update?.state == .updating, old.spec.update.failureAction != .continue,
+                let task = tables.tasks(of: new.id).first(where: {
+                    unfit.contains($0.id) && $0.serviceVersion == old.taskVersion && $0.desiredState == .running
+                        && [.starting, .running].contains($0.status.state)
+                })
+            else { return }
+            switch new.update?.state {
+            // An update of a global service ignores the tasks of unavailable nodes.
+            case .completed? where task.slot > 0:
+                throw .safety("the update of \(new.spec.name) has completed, and its task \(task.id) never listened")
+            case .paused?, .rollbackStarted?: coverage.note(.deafVersionStopped)
+            default: break
+            }
+        default: break
+        }
+    }
+}

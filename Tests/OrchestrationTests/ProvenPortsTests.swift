@@ -1,0 +1,115 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import Orchestration
+
+/// The ports that new tasks are compared with, and updates to a version that lacks them.
+@Suite struct ProvenPortsTests {
+    private var world: World
+    private let web: Service
+    /// The ports by image. Tasks of other images lack a port, and serve all the same.
+    private var ports: [String: [UInt16]] = ["v1": [80], "v2": [81], "silent": []]
+
+    init() throws {
+        var world = try World(nodes: 1)
+        web = try world.service(mode: .replicated(2))
+        self.world = world
+    }
+
+    private mutating func upgrade(to version: String = EngineVersion.current.description) throws {
+        for node in world.tables.nodes.sorted {
+            var description = node.description
+            description?.engineVersion = version
+            try world.apply([.observeNode(node.id, node.status, description)])
+        }
+    }
+
+    private mutating func run(seconds: Int = 20) throws {
+        for _ in 0..<seconds {
+            try world.settle(.replicas, .restarts, .updates, .allocation, .scheduling, .reaping)
+            for task in world.tables.tasks.sorted where !task.isUnassigned && !task.status.state.isTerminal {
+                if task.desiredState != .running {
+                    try world.observe(task, task.isActive ? .ready : .shutdown)
+                } else if task.status.state < .running {
+                    try report(ports[task.spec.container.image], of: task)
+                }
+            }
+            world.wait(.seconds(1))
+        }
+    }
+
+    @discardableResult
+    private mutating func report(_ open: [UInt16]?, of task: ClusterTask) throws -> [StateChange] {
+        var status = TaskStatus(
+            state: .running, timestamp: world.now, container: ContainerStatus(containerID: "c"), isServing: true)
+        status.container?.listeningPorts = open ?? []
+        if open == nil {
+            status.cause = .portClosed
+            status.error = "port 80 is closed"
+        }
+        return try world.apply([.observeTask(task.id, status)])
+    }
+
+    private var proven: [UInt16]? { world.tables.services[web.id]?.provenPorts?.ports }
+    private var update: UpdateStatus? { world.tables.services[web.id]?.update }
+    private var told: [[UInt16]?] { world.active(web).map { $0.predecessorPorts?.ports } }
+
+    @Test mutating func newTasksAreToldThePortsOfTheLastGoodVersion() throws {
+        try upgrade(to: "0.4.0")
+        try run()
+        #expect(proven == nil)
+        try upgrade()
+        try world.update(web) { $0.task.container.image = "v2" }
+        try run()
+        #expect(told == [[80], [80]])
+        for replicas: UInt64 in [0, 1] {
+            try world.update(web) { $0.mode = .replicated(replicas) }
+            try run()
+        }
+        #expect(told == [[81]])
+        try world.update(web) { $0.task.container.image = "silent" }
+        try run()
+        #expect(proven == [])
+    }
+
+    @Test mutating func onlyPortsThatAllTasksHaveCount() throws {
+        try upgrade()
+        try run()
+        var loop = UpdatesLoop()
+        var random = SeededRandom(seed: 1)
+        _ = loop.run(world.tables, changes: nil, now: world.now, random: &random)
+        let rows: [(open: [[UInt16]], proven: [UInt16])] = [
+            ([[80, 90, 40_001], [80, 90, 40_002]], [80, 90]), ([[], []], [80, 90]), ([[80], []], []),
+        ]
+        for row in rows {
+            var changes: [StateChange] = []
+            for (task, open) in zip(world.active(web), row.open) { changes += try report(open, of: task) }
+            for _ in 0..<3 {
+                let output = loop.run(world.tables, changes: changes, now: world.now, random: &random)
+                changes = try world.apply(output.transactions.flatMap(\.changes))
+                world.wait(.seconds(1))
+            }
+            #expect(proven == row.proven)
+        }
+    }
+
+    @Test(arguments: [UpdateOrder.stopFirst, .startFirst], [30, 600, 900])
+    mutating func aVersionThatLacksAPortFailsAfterItsStartPeriod(order: UpdateOrder, seconds: Int) throws {
+        try upgrade()
+        try run()
+        try world.update(web) {
+            ($0.task.container.image, $0.update.order) = ("deaf", order)
+            if seconds != 600 { $0.labels["swarm.readiness.start-period"] = "\(seconds)s" }
+        }
+        try run(seconds: 10)
+        world.wait(.seconds(seconds - 15))
+        try run(seconds: 1)
+        #expect(update?.state == .updating)
+        try run()
+        #expect(update?.state == .paused && update?.message.hasSuffix(": port 80 is closed") == true)
+        #expect(world.active(web).map(\.spec.container.image) == ["v1", "v1"])
+        #expect(proven == [80])
+    }
+}
