@@ -5,7 +5,7 @@ extension Docker.Task {
     /// A preparing task's activity: `pulling web:2 from node n1: 12.3 of 80.0 MB`, or the ports at which a started one
     /// has yet to listen. Nil if its node does not say.
     var activity: String? {
-        let awaitsPort = Status.State == "starting" && Status.cause == .awaitingListener
+        let awaitsPort = !hasEnded && (Status.cause == .awaitingListener || Status.cause == .portClosed)
         guard Status.State == "preparing" || awaitsPort, !["shutdown", "remove"].contains(DesiredState) else {
             return nil
         }
