@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import EngineFakes
+import Foundation
 import Primitives
 import Testing
 
@@ -41,11 +42,42 @@ import Testing
         }
     }
 
+    @Test func readingCommandsTakeTheFoldersStack() async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", file, "-d", on: engine)
+            _ = try await swarmctl("stack", "deploy", "-d", "-c", folder.file, "blog", on: engine)
+            func run(_ command: String) async throws -> CommandLineTool.Output {
+                let path = URL(fileURLWithPath: folder.file).deletingLastPathComponent().path
+                return try await CommandLineTool(path: "/usr/bin/env")
+                    .run(["-C", path, swarmctl.path] + command.split(separator: " ").map(String.init), on: engine)
+            }
+            let unknown = try await run("stack ps")
+            #expect(unknown.status == 64 && unknown.stderr.hasSuffix("names app, blog\n"), "\(unknown)")
+            // Reading needs none of a deployment's variables.
+            try Data("name: blog\nservices: {web: {image: \"${TAG:?}\"}}".utf8).write(
+                to: URL(fileURLWithPath: folder.file))
+            for verb in ["ps", "services", "history", "logs"] {
+                let result = try await run("stack \(verb)")
+                #expect(result.status == 0 && result.stderr.hasPrefix("Using stack name blog"), "\(verb): \(result)")
+                #expect(verb == "history" || result.stdout.contains("blog_web"), "\(verb): \(result)")
+                #expect(!result.stdout.contains("app_web"), "\(verb): \(result)")
+            }
+            for verb in ["service ps", "service inspect", "service inspect --pretty", "service history", "logs"] {
+                let result = try await run("\(verb) web")
+                #expect(result.status == 0 && result.stderr.hasPrefix("Using service blog_web"), "\(verb): \(result)")
+            }
+            for command in ["service scale -d web=2", "service rm web", "stack rm", "stack rollback"] {
+                #expect(try await run(command).status != 0, "\(command)")
+            }
+        }
+    }
+
     @Test func otherCommandsOnlyNameTheService() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", file, on: engine)
-            for verb in ["inspect", "update", "rm", "rollback", "history"] {
+            for verb in ["update", "rm", "rollback"] {
                 let result = try await swarmctl("service", verb, "web", on: engine)
                 #expect(result.status == 1 && result.stdout.isEmpty, "\(verb): \(result)")
                 #expect(

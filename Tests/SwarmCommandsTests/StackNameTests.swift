@@ -66,10 +66,9 @@ import Testing
                 let result = try await swarmctl("stack", verb, "--prune", "-c", other, on: engine)
                 #expect(result.status == 1 && result.stderr.contains("/a/deploy, so the files in"), "\(result)")
             }
-            // The left-over service keeps its label.
             _ = try await swarmctl("stack", "deploy", "-c", other, "deploy", on: engine)
             let late = try await swarmctl("stack", "deploy", "-c", own, on: engine)
-            #expect(late.status == 1 && late.stderr.contains("by an explicit name"), "\(late)")
+            #expect(late.status == 1 && late.stderr.contains("/b/deploy, so the files in"), "\(late)")
         }
     }
 
@@ -88,11 +87,17 @@ import Testing
             #expect(named.stdout == "Unchanged service shop_web\n", "\(named)")
             let after = try await engine.cluster.tables().tasks.sorted.map(\.id)
             #expect(after == before && before.count == 1)
+            #expect(try await swarmctl("stack", "deploy", "-d", "-c", file, on: engine).status == 0)
+            let other = try write(Self.web, to: "other/compose.yml", in: folder)
+            _ = try await swarmctl("stack", "deploy", "-d", "-c", other, "shop", on: engine)
             let refused = try await swarmctl("stack", "deploy", "-c", file, on: engine)
             #expect(refused.status == 1 && refused.stderr.contains("-c FILE shop`"), "\(refused)")
-            _ = try await swarmctl("stack", "rollback", "-d", "shop", on: engine)
+            _ = try await swarmctl("stack", "deploy", "-d", "-c", file, "shop", on: engine)
             let again = try await swarmctl("stack", "deploy", "-d", "-c", file, on: engine)
             #expect(again.status == 0, "\(again)")
+            // The label is nothing to roll back to.
+            let tables = try await engine.cluster.tables()
+            #expect(tables.service(named: "shop_web")?.previousSpec == nil && tables.revisions.count == 1)
         }
     }
 }

@@ -67,6 +67,7 @@ public struct ComposeLoader: Sendable {
             loader: loader, project: project, stack: try loader.stackName(project.root), isPartial: false)
         var plan = try reader.read(project.root)
         plan.nameSource = source
+        if plan.name == folderName { plan.folder = namingFolder }
         plan.nearMisses = try NearMissSearch(
             project.root, stack: plan.name, volumes: reader.volumes.mapValues { $0.name },
             budget: reader.diagnostics.budget
@@ -179,6 +180,21 @@ extension ComposeLoader {
         return merged.root["name"] != nil
     }
 
+    /// The name of the files' stack if none is given. It needs only the variables that `name:` uses.
+    public func defaultName(for files: [ComposeFile]) throws(ComposeError) -> (name: String, source: StackNameSource)? {
+        guard hasName(files) else { return try fallbackName(for: files) }
+        let loader = withProjectName(in: files)
+        if let merged = try? loader.project(files) { return (try loader.stackName(merged.root), .file) }
+        return loader.environment["COMPOSE_PROJECT_NAME"].map { ($0, .file) }
+    }
+
+    /// Compose's normalization: lower case, only letters, digits, - and _, and a letter or digit first.
+    private var folderName: String {
+        let bytes = Array((folder.pathNames.last ?? "").lowercased().utf8)
+        let kept: [UInt8] = bytes.filter { $0.isLetterOrDigit || "-_".utf8.contains($0) }
+        return String(decoding: kept.drop(while: { !$0.isLetterOrDigit }), as: UTF8.self)
+    }
+
     /// The name for files without `name:`; nil if there is neither the variable nor a folder.
     private func fallbackName(
         for files: [ComposeFile]
@@ -191,10 +207,7 @@ extension ComposeLoader {
             return (name, .variable)
         }
         guard let namingFolder else { return nil }
-        // Compose's normalization: lower case, only letters, digits, - and _, and a letter or digit first.
-        let bytes = Array((folder.pathNames.last ?? "").lowercased().utf8)
-        let kept: [UInt8] = bytes.filter { $0.isLetterOrDigit || "-_".utf8.contains($0) }
-        let name = String(decoding: kept.drop(while: { !$0.isLetterOrDigit }), as: UTF8.self)
+        let name = folderName
         guard Self.isStackName(name) else {
             throw ComposeError(
                 "the stack has no name, and that of the folder \(folder) does not make one (\(Self.nameRule)): add a "

@@ -21,6 +21,8 @@ public struct StackPlan: Hashable, Sendable {
     /// Whether the files say `services: {}`, so that pruning may remove all services.
     public var hasNoServicesOnPurpose = false
     public var nameSource = StackNameSource.argument
+    /// The path of the files' folder if the stack has its name, whatever the name's source.
+    public var folder: String?
     /// By service name, each list sorted by variable.
     public var interpretedLines: [String: [InterpretedLine]] = [:]
     public var nearMisses: [NearMiss] = []
@@ -56,9 +58,8 @@ public enum StackLabels {
     public static let image = "com.docker.stack.image"
     /// On a service: the keys of its `depends_on`, separated by commas. Not a Docker label.
     public static let dependencies = "swarm.depends-on"
-    /// On a service: the path of the folder that the stack is named after; absent for an explicit name. Not a Docker
-    /// label.
-    public static let folder = "swarm.stack.folder"
+    /// On a service: ``StackPlan/folder``. Not a Docker label.
+    public static let folder = ServiceSpec.folderLabel
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
     /// cannot be read back. Not a Docker label.
     public static let content = "swarm.stack.content"

@@ -99,7 +99,7 @@ struct ServiceTasks: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "ps", abstract: "List the tasks of services",
         discussion: """
-            `web` also means `shop_web` if no other stack has such a service. `web.2` lists the tasks of one replica.
+            `web` also means `shop_web`. `web.2` lists the tasks of one replica.
 
             EXAMPLE: swarmctl service ps --filter desired-state=running web
             """)
@@ -160,8 +160,13 @@ struct ServiceInspect: EngineCommand {
     func validate() throws { try PrettyInspection.validate(pretty, format: format) }
 
     func run(_ engine: EngineClient) async throws {
-        guard pretty else { return try await Inspection.show("services", services, format: format, engine) }
-        try await PrettyInspection.show(services: services, engine)
+        if pretty { return try await PrettyInspection.show(services: services, engine) }
+        var found: [JSONValue] = []
+        for name in services {
+            found.append(
+                try await engine.reading(service: name) { try await engine.get(["services", $0], as: JSONValue.self) })
+        }
+        try Inspection.print(found, format: format)
     }
 }
 
@@ -205,7 +210,7 @@ struct ServiceScale: EngineCommand {
         }
         var changes: [(name: String, service: Docker.Service, count: UInt64)] = []
         for (given, count) in wanted {
-            let (name, service) = try await engine.service(orKey: given)
+            let (name, service) = try await engine.service(orKey: given, isChanged: true)
             changes.append((name, service, count))
         }
         let specs = try changes.map { try $0.service.Spec.scaled(to: $0.count, named: $0.name) }

@@ -7,7 +7,7 @@ struct ServiceLogs: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "logs", abstract: "Fetch the logs of a service or task",
         discussion: """
-            `web` also means `shop_web` if no other stack has such a service. `web.2` is the current task of a replica.
+            `web` also means `shop_web`. `web.2` is the current task of a replica.
 
             EXAMPLES
               swarmctl service logs -f web
@@ -17,6 +17,40 @@ struct ServiceLogs: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Name or ID of a service or task", transform: Pasted.name) var name: String
+    @OptionGroup var options: TaskLogOptions
+
+    func run(_ engine: EngineClient) async throws {
+        let (path, isTerminal) = try await target(engine)
+        try await options.show(path, isTerminal: isTerminal, engine)
+    }
+
+    /// The path of the log, and whether it is that of a terminal.
+    private func target(_ engine: EngineClient) async throws -> ([String], Bool) {
+        func serviceLog(_ service: Docker.Service) -> ([String], Bool) {
+            (["services", service.ID, "logs"], service.Spec.TaskTemplate?.ContainerSpec?.TTY == true)
+        }
+        func taskLog(_ task: Docker.Task) -> ([String], Bool) {
+            (["tasks", task.ID, "logs"], task.Spec.ContainerSpec?.TTY == true)
+        }
+        do {
+            return serviceLog(try await engine.get(["services", name], as: Docker.Service.self))
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            if let task = try? await engine.get(["tasks", name], as: Docker.Task.self) { return taskLog(task) }
+            if let service = try await engine.onlyService(withKey: name) { return serviceLog(service) }
+            let tasks = try await engine.tasks(named: name)
+            // The successor of a crashed task has no log until it starts.
+            let running = tasks.last(where: { $0.Status.State == "running" })
+            let started = tasks.last(where: { $0.Status.ContainerStatus != nil })
+            guard let task = running ?? started ?? tasks.last else {
+                throw CommandFailure("no such service or task: \(name)")
+            }
+            return taskLog(task)
+        }
+    }
+}
+
+/// Selects and prints the merged logs of tasks.
+struct TaskLogOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Follow log output") var follow = false
     @Option(
         name: [.customShort("n"), .long],
@@ -29,11 +63,12 @@ struct ServiceLogs: EngineCommand {
     @Flag(name: .customLong("no-trunc"), help: "Do not truncate IDs") var isWhole = false
     @Flag(help: "Do not print task IDs") var noTaskIds = false
 
-    func run(_ engine: EngineClient) async throws {
-        let (path, isTerminal) = try await target(engine)
+    func show(_ path: [String], _ query: [(String, String)] = [], isTerminal: Bool, _ engine: EngineClient) async throws
+    {
         let isRaw = raw || isTerminal
         var request = LogRequest(
-            path: path, isTerminal: isTerminal, tail: tail, follows: follow, hasTimes: timestamps, hasDetails: !isRaw)
+            path: path, isTerminal: isTerminal, tail: tail, follows: follow, hasTimes: timestamps, hasDetails: !isRaw,
+            parameters: query)
         try request.search(for: grep)
         if let since { request.parameters.append(("since", try ServiceLogs.time(since, now: Date()))) }
         var printer = LogPrinter(
@@ -69,30 +104,6 @@ struct ServiceLogs: EngineCommand {
         if hasFailed { throw LogResponse.incomplete }
     }
 
-    /// The path of the log, and whether it is that of a terminal.
-    private func target(_ engine: EngineClient) async throws -> ([String], Bool) {
-        func serviceLog(_ service: Docker.Service) -> ([String], Bool) {
-            (["services", service.ID, "logs"], service.Spec.TaskTemplate?.ContainerSpec?.TTY == true)
-        }
-        func taskLog(_ task: Docker.Task) -> ([String], Bool) {
-            (["tasks", task.ID, "logs"], task.Spec.ContainerSpec?.TTY == true)
-        }
-        do {
-            return serviceLog(try await engine.get(["services", name], as: Docker.Service.self))
-        } catch let failure as CommandFailure where failure.message.contains("not found") {
-            if let task = try? await engine.get(["tasks", name], as: Docker.Task.self) { return taskLog(task) }
-            if let service = try await engine.onlyService(withKey: name) { return serviceLog(service) }
-            let tasks = try await engine.tasks(named: name)
-            // The successor of a crashed task has no log until it starts.
-            let running = tasks.last(where: { $0.Status.State == "running" })
-            let started = tasks.last(where: { $0.Status.ContainerStatus != nil })
-            guard let task = running ?? started ?? tasks.last else {
-                throw CommandFailure("no such service or task: \(name)")
-            }
-            return taskLog(task)
-        }
-    }
-
     /// Names of tasks and nodes by id.
     private func names(_ engine: EngineClient) async throws -> [String: String] {
         var names: [String: String] = [:]
@@ -104,7 +115,9 @@ struct ServiceLogs: EngineCommand {
         }
         return names
     }
+}
 
+extension ServiceLogs {
     static func time(_ text: String, now: Date) throws -> String {
         if text.contains("T") || text.allSatisfy(\.isNumber) { return text }
         let age = Double(try FlagValue.duration(text)) / 1e9

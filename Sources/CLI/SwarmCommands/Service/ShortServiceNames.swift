@@ -1,16 +1,38 @@
+import ArgumentParser
 import Compose
 import DockerSchema
 
-/// Finds `shop_web` by `web`, its key in the compose file, after the daemon's lookup has failed.
-///
-/// Only `service scale`, `ps` and `logs` accept the key. Other commands just name the service in their error, because
-/// scripts use them to test whether a service exists.
+// The rule for names. A full name or an ID always wins. Where the daemon finds none, commands that only read, and
+// `exec`, take a service's key in the compose file: `web` for `shop_web`. If several stacks have the key, or no stack is
+// named, the working directory's stack is meant. Each guess is printed on standard error.
+//
+// Commands that change something only suggest the full name, except for `service scale`, which takes a unique key.
+
+/// The stack that a command reads.
+struct StackArgument: ParsableArguments {
+    @Argument(help: "Name of the stack (default: as for `stack deploy` in this folder)", transform: Pasted.name)
+    var name: String?
+
+    func resolved(_ engine: EngineClient) async throws -> String {
+        if let name { return name }
+        let own = try ComposeOptions.stackOfWorkingDirectory()
+        let stacks = Set(try await engine.stackServices().compactMap(\.stack)).sorted()
+        guard let own, stacks.contains(own.name) else {
+            let problem = own.map { "this folder's stack \($0.name) is not deployed" } ?? "this folder names no stack"
+            let others = stacks.isEmpty ? "" : ": add one of the names " + stacks.joined(separator: ", ")
+            throw CommandFailure(problem + others, status: .wrongUsage)
+        }
+        if let note = own.source.note(on: own.name) { Console.error(note) }
+        return own.name
+    }
+}
+
 extension EngineClient {
     /// Looks up a service by name or ID, and otherwise by its key.
     ///
     /// - Returns: the service, and the name for messages.
     /// - Throws: ``CommandFailure`` for a key, such as `db`, with which the ID of another service begins.
-    func service(orKey name: String) async throws -> (name: String, service: Docker.Service) {
+    func service(orKey name: String, isChanged: Bool = false) async throws -> (name: String, service: Docker.Service) {
         do {
             let service = try await get(["services", name], as: Docker.Service.self)
             let isPrefix = service.Spec.Name != name && service.ID != name
@@ -21,16 +43,81 @@ extension EngineClient {
             }
             return (name, service)
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            guard let service = try await onlyService(withKey: name) else { throw failure }
+            guard let service = try await onlyService(withKey: name, isChanged: isChanged) else { throw failure }
             return (service.Spec.Name ?? service.ID, service)
         }
     }
 
+    /// Runs a request for a service, and repeats it with the full name if the given one is a key.
+    func reading<Value>(service name: String, _ request: (String) async throws -> Value) async throws -> Value {
+        if let full = try await fullName(ofIDPrefix: name) { return try await request(full) }
+        do {
+            return try await request(name)
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            guard let full = try await fullName(of: name) else { throw failure }
+            return try await request(full)
+        }
+    }
+
+    /// Runs a request for a container. If there is none, repeats it for the task that the name means: `web.2`, or the
+    /// only running one of `web`.
+    func reading<Value>(container name: ContainerName, _ request: (ContainerName) async throws -> Value) async throws
+        -> Value
+    {
+        let name = ContainerName(try await fullName(ofIDPrefix: name.text) ?? name.text)
+        do {
+            return try await request(name)
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            var meant = try await fullName(of: name.text) ?? name.text
+            if let tasks = await runningTasks(ofService: meant), tasks.count == 1 { meant = tasks[0].name }
+            guard meant != name.text else { throw failure }
+            return try await request(ContainerName(meant))
+        }
+    }
+
+    /// The container that a name means, for commands with several requests.
+    func resolved(_ name: ContainerName) async throws -> ContainerName {
+        try await reading(container: name) { meant in
+            try await send("GET", meant.path("json"))
+            return meant
+        }
+    }
+
+    /// `shop_web` for `web`, and `shop_web.2` for `web.2`.
+    ///
+    /// - Returns: nil if a service is called `web`, no stack has that key, or this node is no manager.
+    func fullName(of name: String) async throws -> String? {
+        let key = String(name.prefix { $0 != "." })
+        if key.isEmpty { return nil }
+        do {
+            guard try await service(called: key)?.Spec.Name != key,
+                let full = try await onlyService(withKey: key)?.Spec.Name
+            else { return nil }
+            return full + name.dropFirst(key.count)
+        } catch let failure as CommandFailure where failure.httpStatus != nil {
+            return nil
+        }
+    }
+
+    /// The full name for a key such as `db`, which the daemon might take for the beginning of another container's ID.
+    private func fullName(ofIDPrefix name: String) async throws -> String? {
+        guard name.count < CommandLimits.shortIDCharacters, name.allSatisfy(\.isHexDigit),
+            let found = try? await container(ContainerName(name)), found.Name != "/" + name
+        else { return nil }
+        return try await fullName(of: name)
+    }
+
     /// Returns the service with this key, and names it on standard error; nil if no stack has the key.
     ///
-    /// - Throws: ``CommandFailure`` if several stacks have it.
-    func onlyService(withKey key: String) async throws -> Docker.Service? {
-        let found = try await services(withKey: key)
+    /// - Parameter isChanged: whether the command changes the service, so that the folder must not choose it.
+    /// - Throws: ``CommandFailure`` if several stacks have it, and none of them is the folder's.
+    func onlyService(withKey key: String, isChanged: Bool = false) async throws -> Docker.Service? {
+        var found = try await services(withKey: key)
+        if found.count > 1, !isChanged, let own = try? ComposeOptions.stackOfWorkingDirectory(),
+            let service = found.first(where: { $0.stack == own.name })
+        {
+            found = [service]
+        }
         let names = found.compactMap(\.Spec.Name).joined(separator: ", ")
         guard found.count <= 1 else {
             throw CommandFailure("service \(key) is in several stacks: use one of the names \(names)")
@@ -74,14 +161,20 @@ extension EngineClient {
 
     /// Sorted by name.
     private func services(withKey key: String) async throws -> [Docker.Service] {
-        let all = try await get(
-            ["services"], try EngineClient.filters([("label", StackLabels.namespace)]), as: [Docker.Service].self)
-        let found = all.filter { service in
-            guard let stack = service.Spec.Labels?[StackLabels.namespace] else { return false }
+        let found = try await stackServices().filter { service in
+            guard let stack = service.stack else { return false }
             return service.Spec.Name == "\(stack)_\(key)"
         }
         return found.sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }
     }
+
+    fileprivate func stackServices() async throws -> [Docker.Service] {
+        try await get(["services"], try EngineClient.filters([("label", StackLabels.namespace)]))
+    }
+}
+
+extension Docker.Service {
+    fileprivate var stack: String? { Spec.Labels?[StackLabels.namespace] }
 }
 
 extension CommandFailure {

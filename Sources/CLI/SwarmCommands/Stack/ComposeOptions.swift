@@ -41,6 +41,16 @@ struct ComposeOptions: ParsableArguments {
         }
     }
 
+    /// The name that `stack deploy` without arguments would use; without a compose file, that for any file in the working
+    /// directory. The rest of the file need not be valid.
+    static func stackOfWorkingDirectory() throws -> (name: String, source: StackNameSource)? {
+        let options = try parse([])
+        return try options.reporting(from: (try? options.names) ?? []) { loader, files throws(ComposeError) in
+            loader.namingFolder = namingFolder(of: "compose.yml")
+            return try? loader.defaultName(for: files)
+        }
+    }
+
     /// Prints the warnings about the files.
     ///
     /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
@@ -69,9 +79,9 @@ struct ComposeOptions: ParsableArguments {
     }
 
     private func reporting<Result>(
-        _ body: (inout ComposeLoader, [ComposeFile]) throws(ComposeError) -> Result
+        from given: [String]? = nil, _ body: (inout ComposeLoader, [ComposeFile]) throws(ComposeError) -> Result
     ) throws -> Result {
-        let composeFile = try names
+        let composeFile = try given ?? names
         let files = try composeFile.map { ComposeFile(name: $0, bytes: try Self.bytes(of: $0)) }
         let dotEnv = try envFile.map { ComposeFile(name: $0, bytes: try Self.bytes(of: $0)) }
         do throws(ComposeError) {

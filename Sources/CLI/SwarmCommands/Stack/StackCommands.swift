@@ -7,7 +7,7 @@ struct StackCommand: AsyncParsableCommand {
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
         subcommands: [
             StackDeploy.self, StackDiff.self, StackHistory.self, StackRollbackCommand.self, StackList.self,
-            StackServices.self, StackTasks.self, StackRemove.self, StackConfig.self,
+            StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self,
         ])
 }
 
@@ -19,7 +19,7 @@ struct StackDeploy: EngineCommand {
             environment, then from the file .env next to the first compose file.
 
             The stack's name is the argument, else `name:` in the files, else COMPOSE_PROJECT_NAME, else the name of the first \
-            file's folder. The folder's name is refused for a stack that was last deployed by name or from another folder.
+            file's folder. The folder's name is refused for a stack that was last deployed from another folder or client.
 
             Deploying the same files again only updates services whose image tag, such as web:latest, now means another image.
 
@@ -160,11 +160,12 @@ struct StackServices: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
+    @OptionGroup var stack: StackArgument
     @Option(name: .shortAndLong, help: "Filter by KEY=VALUE: id, name, label, mode; repeatable") var filter: [String] =
         []
 
     func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
         let filters = try EngineClient.filters(parsing: filter, adding: [EngineClient.stackFilter(name)])
         let services = try await engine.get(["services"], filters + [("status", "true")], as: [Docker.Service].self)
         if services.isEmpty, filter.isEmpty { throw CommandFailure("stack \(name) has no services") }
@@ -179,12 +180,13 @@ struct StackTasks: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
+    @OptionGroup var stack: StackArgument
     @Option(name: .shortAndLong, help: "Filter by KEY=VALUE: id, name, node, desired-state; repeatable") var filter:
         [String] = []
     @Flag(help: "Print node IDs instead of names") var noResolve = false
 
     func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
         let filters = try EngineClient.filters(parsing: filter, adding: [EngineClient.stackFilter(name)])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
         let services = try await engine.get(

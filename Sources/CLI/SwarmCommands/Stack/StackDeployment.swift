@@ -90,7 +90,7 @@ struct StackDeployment {
             for secret in plan.secrets { try await deploy(secret, kind: .secrets) }
             for config in plan.configs { try await deploy(config, kind: .configs) }
             try await deployServices()
-            try await releaseFolder()
+            try await recordFolder()
         } catch var failure as CommandFailure where !made.isEmpty && !undoes {
             let names = made.map { "\($0.singular) \($0.name)" }.joined(separator: ", ")
             failure.message += "\nAlready created, and kept: \(names). Deploy again to continue"

@@ -17,9 +17,10 @@ struct StackHistory: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var output: OutputOptions
-    @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
+    @OptionGroup var stack: StackArgument
 
     func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
         try await RevisionListing.print(try await engine.revisions(ofStack: name), engine, output)
     }
 }
@@ -40,7 +41,8 @@ struct ServiceHistory: EngineCommand {
     @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String
 
     func run(_ engine: EngineClient) async throws {
-        try await RevisionListing.print(try await engine.revisions(ofService: service), engine, output)
+        let revisions = try await engine.reading(service: service) { try await engine.revisions(ofService: $0) }
+        try await RevisionListing.print(revisions, engine, output)
     }
 }
 

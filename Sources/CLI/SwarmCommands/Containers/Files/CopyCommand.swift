@@ -27,15 +27,17 @@ struct CopyCommand: EngineCommand {
     @Argument(help: "CONTAINER:PATH, PATH or -") var destination: String
 
     func run(_ engine: EngineClient) async throws {
-        let from = await resolved(source, engine)
+        let from = CopyEndpoint(source)
         let to = await resolved(destination, engine)
         switch (from, to) {
         case (.container(let name, let path), .here(let target)):
+            let name = try await engine.resolved(name)
             try await copyOut(ContainerArchiveClient(engine: engine, name: name), path, to: target)
         case (.container(let name, let path), .stream):
             guard !Console.isTerminal else {
                 throw CommandFailure("refusing to write a tar archive to the terminal: use a file or a pipe")
             }
+            let name = try await engine.resolved(name)
             let answer = try await ContainerArchiveClient(engine: engine, name: name).archive(of: path)
             try await Download.write(answer.body, to: nil)
         case (.here(let path), .container(let name, let target)):

@@ -18,7 +18,9 @@ struct DiffCommand: EngineCommand {
     @Option(help: "Output format: json or a Go template, with .Type and .Path") var format: String?
 
     func run(_ engine: EngineClient) async throws {
-        let changes = try await engine.get(container.path("changes"), as: [Docker.FileChange]?.self) ?? []
+        let changes = try await engine.reading(container: container) {
+            try await engine.get($0.path("changes"), as: [Docker.FileChange]?.self) ?? []
+        }
         let rows = changes.map { change in
             [
                 "Type": ["C", "A", "D"].indices.contains(change.Kind) ? ["C", "A", "D"][change.Kind] : "?",
@@ -78,7 +80,7 @@ struct ExportCommand: EngineCommand {
         guard output != nil || !Console.isTerminal else {
             throw CommandFailure("refusing to write a tar archive to the terminal: use -o FILE or a pipe")
         }
-        let body = try await engine.stream("GET", container.path("export"))
+        let body = try await engine.reading(container: container) { try await engine.stream("GET", $0.path("export")) }
         try await Download.write(body, to: output)
     }
 }

@@ -31,6 +31,10 @@ struct LogsCommand: EngineCommand {
     @Flag(help: "Show the labels and variables that --log-opt adds to the log") var details = false
 
     func run(_ engine: EngineClient) async throws {
+        try await engine.reading(service: container.text) { try await show(ContainerName($0), engine) }
+    }
+
+    private func show(_ container: ContainerName, _ engine: EngineClient) async throws {
         let found: Docker.Container
         do { found = try await engine.container(container) } catch let failure as CommandFailure
             where failure.httpStatus == 404
@@ -43,7 +47,7 @@ struct LogsCommand: EngineCommand {
             if follow { arguments.append("--follow") }
             if timestamps { arguments.append("--timestamps") }
             var logs = try ServiceLogs.parse(arguments)
-            logs.grep = grep
+            logs.options.grep = grep
             return try await logs.run(engine)
         }
         var request = LogRequest(

@@ -24,10 +24,12 @@ struct StatsCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let output = try OutputOptions.with(format: format, isWhole: isWhole)
         var earlier: [String: Docker.ContainerStats] = [:]
+        var named: [ContainerName] = []
+        for name in containers { named.append(try await engine.resolved(name)) }
         while true {
             // For the first round, the daemon takes two samples itself, which takes a moment.
             let isFirst = earlier.isEmpty
-            let figures = try await figures(engine, earlier, isFirst: isFirst)
+            let figures = try await figures(of: named, engine, earlier, isFirst: isFirst)
             let lines = try Listing(
                 columns: [
                     ("CONTAINER ID", "ID"), ("NAME", "Name"), ("CPU %", "CPUPerc"), ("MEM USAGE / LIMIT", "MemUsage"),
@@ -47,7 +49,8 @@ struct StatsCommand: EngineCommand {
 
     /// - Throws: ``CommandFailure`` if an explicitly named container does not exist.
     private func figures(
-        _ engine: EngineClient, _ earlier: [String: Docker.ContainerStats], isFirst: Bool
+        of containers: [ContainerName], _ engine: EngineClient, _ earlier: [String: Docker.ContainerStats],
+        isFirst: Bool
     ) async throws -> [UsageFigures] {
         var names = containers
         if names.isEmpty {

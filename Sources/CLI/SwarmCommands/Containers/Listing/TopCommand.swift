@@ -34,11 +34,13 @@ struct TopCommand: ProgramCommand {
         }
         let options = words.dropFirst().joined(separator: " ")
         let query = options.isEmpty ? [] : [("ps_args", options)]
-        do {
-            Console.line(try await TopCommand.processes(of: ContainerName(name), query, engine))
-        } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            guard let service = try await engine.service(called: name) else { throw failure }
-            try await TopCommand.show(service, query, engine)
+        try await engine.reading(service: name) { name in
+            do {
+                Console.line(try await TopCommand.processes(of: ContainerName(name), query, engine))
+            } catch let failure as CommandFailure where failure.httpStatus == 404 {
+                guard let service = try await engine.service(called: name) else { throw failure }
+                try await TopCommand.show(service, query, engine)
+            }
         }
     }
 

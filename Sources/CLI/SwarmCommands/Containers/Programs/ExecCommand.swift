@@ -6,7 +6,7 @@ struct ExecCommand: ProgramCommand {
         commandName: "exec", abstract: "Execute a command in a running container",
         usage: "swarmctl exec [OPTIONS] CONTAINER COMMAND [ARGUMENT ...]",
         discussion: """
-            On a manager, web.2 means the second task of the service web, on any node; web alone, if it has only one. The exit \
+            On a manager, web.2 means the second task of the service web or shop_web, on any node; web alone, if it has only one. The exit \
             code is that of the command.
 
             EXAMPLES
@@ -47,7 +47,9 @@ struct ExecCommand: ProgramCommand {
         let request = try request(Surroundings.current)
         // Check first: an exec that is created but never started would be left behind.
         if !detach { try LocalTerminal.check(input: interactive, hasTerminal: tty) }
-        let id = try await create(request, in: name, engine)
+        let id = try await engine.reading(container: name) {
+            try await engine.post($0.path("exec"), [], request, as: Docker.ContainerCreated.self).Id
+        }
         var start = Docker.ExecStart(Detach: detach, Tty: tty)
         start.ConsoleSize = request.ConsoleSize
         guard !detach else {
@@ -63,22 +65,6 @@ struct ExecCommand: ProgramCommand {
             try await copying.copy(&connection)
         }
         if ending == .ended { try ExitCode.pass(try await engine.exitCode(ofExec: id)) }
-    }
-
-    /// Creates the exec and returns its ID. `name` may also be a service with a single running task.
-    private func create(_ request: Docker.ExecCreate, in name: ContainerName, _ engine: EngineClient) async throws
-        -> String
-    {
-        func create(in name: ContainerName) async throws -> String {
-            try await engine.post(name.path("exec"), [], request, as: Docker.ContainerCreated.self).Id
-        }
-        do {
-            return try await create(in: name)
-        } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            guard let tasks = await engine.runningTasks(ofService: name.text), let task = tasks.first, tasks.count == 1
-            else { throw failure }
-            return try await create(in: ContainerName(task.name))
-        }
     }
 
     func request(_ surroundings: Surroundings) throws -> Docker.ExecCreate {

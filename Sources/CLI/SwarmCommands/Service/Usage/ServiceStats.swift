@@ -22,7 +22,12 @@ struct ServiceStats: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         var ids: [String] = []
-        for service in services { ids.append(try await engine.get(["services", service], as: Docker.Service.self).ID) }
+        for service in services {
+            let found = try await engine.reading(service: service) {
+                try await engine.get(["services", $0], as: Docker.Service.self)
+            }
+            ids.append(found.ID)
+        }
         let output = try OutputOptions.with(format: format, isWhole: isWhole)
         try await UsageWatch(engine: engine, services: ids, output: output).run(isRepeated: !noStream)
     }

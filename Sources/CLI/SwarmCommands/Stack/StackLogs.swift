@@ -1,0 +1,22 @@
+import ArgumentParser
+
+struct StackLogs: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "logs", abstract: "Fetch the logs of all services in a stack",
+        discussion: """
+            EXAMPLES
+              swarmctl stack logs -f                  # the stack of this folder
+              swarmctl stack logs --since 10m --grep timeout shop
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var stack: StackArgument
+    @OptionGroup var options: TaskLogOptions
+
+    func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
+        try await engine.newer {
+            try await options.show(["swarm", "logs"], [("stack", name)], isTerminal: false, engine)
+        }
+    }
+}
