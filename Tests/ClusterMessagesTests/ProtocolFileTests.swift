@@ -33,7 +33,7 @@ import Testing
         Checked("ClusterImage", ClusterImage.self), Checked("RegistryLogin", RegistryLogin.self),
         Checked("RegistryAuth", RegistryAuth.self), Checked("Revocation", Revocation.self),
         Checked("NodeSpec", NodeSpec.self), Checked("NodeDescription", NodeDescription.self),
-        Checked("NodeStatus", NodeStatus.self), Checked("NodeVolume", NodeVolume.self),
+        Checked("NodeStatus", NodeStatus.self), Checked("Cause", Cause.self), Checked("NodeVolume", NodeVolume.self),
         Checked("ManagerStatus", ManagerStatus.self), Checked("ContainerAttachment", ContainerAttachment.self),
         Checked("CertificateInfo", CertificateInfo.self), Checked("ServiceSpec", ServiceSpec.self),
         Checked("ServiceMode", ServiceMode.self), Checked("UpdateConfig", UpdateConfig.self),

@@ -13,4 +13,21 @@ extension OneNodeTests {
             "\(result)")
         try lab.on("n1", "service", "rm", "idle")
     }
+
+    @Test func aProgramThatCannotStartEndsTheCommand() throws {
+        let lab = try #require(Lab.current)
+        let create = ["swarmctl", "service", "create", "--no-resolve-image", "--timeout", "60s", "--name", "unfit"]
+        for rest in [["--user", "nope", "box:1", "true"], ["--mode", "replicated-job", "box:1", "/nope"]] {
+            let result = try lab.exec("n1", create + rest)
+            #expect(result.status == 2 && result.errors.contains("nope"), "\(result)")
+            try lab.on("n1", "service", "rm", "unfit")
+        }
+    }
+
+    @Test func tooLargeAnEnvironmentIsRefusedWithItsLimit() throws {
+        let lab = try #require(Lab.current)
+        let script = "seq -f K%g=v 70000 | swarmctl run --rm --pull never --env-file /dev/stdin box:1 true"
+        let result = try lab.exec("n1", ["sh", "-c", script])
+        #expect(result.errors.contains("environment is too large") && result.errors.contains("65536"), "\(result)")
+    }
 }

@@ -98,6 +98,22 @@ import Testing
         #expect(try verdict(error, other: "running") == .working)
     }
 
+    @Test(arguments: TaskCause.allCases) func theCauseDecidesWhateverTheText(cause: TaskCause) throws {
+        var failed = try task("a", slot: 1, "failed", desired: "shutdown", error: "no command: x")
+        failed.Status.cause = cause
+        let verdict = ServiceProgress(try service(), tasks: [failed], current: ["a"]).verdict
+        #expect((verdict != .working) == [.invalidSpec, .cannotExecute].contains(cause))
+    }
+
+    @Test func aRevivedReplicaIsWaitedFor() throws {
+        var (web, failed) = (try service(), try task("a", slot: 1, "failed", error: "why"))
+        (web.UpdatedAt, failed.Status.Timestamp) = ("2026-01-02T00:00:00Z", "2026-01-01T00:00:00Z")
+        web.ExhaustedTasks = ["a"]
+        #expect(ServiceProgress(web, tasks: [failed], current: ["a"]).verdict != .working)
+        (web.ExhaustedTasks, failed.Status.cause) = ([], .cannotExecute)
+        #expect(ServiceProgress(web, tasks: [failed], current: ["a"]).verdict == .working)
+    }
+
     @Test func anImageWithoutAPortForItsRouteFailsAtOnce() throws {
         var spec = TaskSpec(container: ContainerSpec(image: "box:1"))
         spec.httpPorts = [HTTPRoute.exposedPort]
