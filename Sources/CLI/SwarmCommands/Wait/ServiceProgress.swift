@@ -226,6 +226,10 @@ struct ServiceProgress: Hashable {
         guard service.UpdateStatus?.State == "rollback_completed", service.PreviousSpec == nil else { return nil }
         // A canary's message keeps its cause, and a failed task with the same spec may be from an earlier attempt.
         if service.UpdateStatus?.isCanaryTakenBack == true { return nil }
+        if let id = service.UpdateStatus?.causeSubject {
+            return tasks.first { $0.ID == id && $0.Status.Err?.isEmpty == false }.map { problem(of: $0, service) }
+        }
+        // Older managers name no task.
         let outdated = tasks.filter { !current.contains($0.ID) }.sorted { $0.CreatedAt < $1.CreatedAt }
         // The tasks of the failed version are the newest outdated ones.
         guard let newest = outdated.last else { return nil }
