@@ -76,7 +76,12 @@ import Testing
                     ]), engineVersion: "0.1.0"),
             status: NodeStatus(state: .ready, address: "10.1.0.1"))
         let expected = """
-            {"CreatedAt":"\(stamp)","Description":{"Engine":{"EngineVersion":"0.1.0"},"Hostname":"n1","Platform":\
+            {"CreatedAt":"\(stamp)","Description":{"Engine":{"EngineVersion":"0.1.0","Plugins":[\
+            {"Name":"fluentd","Type":"Log"},{"Name":"gelf","Type":"Log"},{"Name":"journald","Type":"Log"},\
+            {"Name":"json-file","Type":"Log"},{"Name":"local","Type":"Log"},{"Name":"none","Type":"Log"},\
+            {"Name":"syslog","Type":"Log"},{"Name":"bridge","Type":"Network"},{"Name":"host","Type":"Network"},\
+            {"Name":"null","Type":"Network"},{"Name":"overlay","Type":"Network"},{"Name":"local","Type":"Volume"}]},\
+            "Hostname":"n1","Platform":\
             {"Architecture":"x86_64","OS":"linux"},"Resources":{"GenericResources":[\
             {"NamedResourceSpec":{"Kind":"gpu","Value":"a"}},{"NamedResourceSpec":{"Kind":"gpu","Value":"b"}},\
             {"DiscreteResourceSpec":{"Kind":"ssd","Value":3}}],"MemoryBytes":1024,"NanoCPUs":2000000000},\

@@ -62,6 +62,8 @@ import Testing
             #expect(created.status == 201, "\(created.text)")
             var own: Docker.Service = try await client.send("GET", "/services/web", headers: Self.swarmctl).decoded()
             #expect(own.Spec.TaskTemplate?.Placement?.Constraints?.first == "node.role==manager")
+            let shown = try await client.send("GET", "/services/web?asSent=1", headers: Self.swarmctl)
+            #expect(shown.text.contains("node.role == manager"))
             own.Spec.Mode?.Replicated?.Replicas = 3
             let path = "/services/web/update?version=\(own.Version.Index)"
             #expect(try await client.send("POST", path, own.Spec, headers: Self.swarmctl).status == 200)

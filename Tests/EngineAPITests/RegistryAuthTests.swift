@@ -42,6 +42,48 @@ import Testing
         }
     }
 
+    private func header(_ password: String) -> [String: String] {
+        ["X-Registry-Auth": Data(#"{"username":"ann","password":"\#(password)"}"#.utf8).base64EncodedString()]
+    }
+
+    @Test(
+        arguments: ["rollback=previous", "rollback=1", "registryAuthFrom=previous-spec"],
+        [("one:5000/web:2", "new", "new"), ("two:5000/web:2", "new", "old"), ("one:5000/web:2", "expired", "old")])
+    func `A rollback keeps the newest working account at its registry`(
+        rollback: String, change: (image: String, password: String, kept: String)
+    ) async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            func update(_ query: String, _ spec: Docker.ServiceSpec, _ headers: [String: String]) async throws {
+                let version = try await client.get("/services/web").decoded(Docker.Service.self).Version.Index
+                let answer = try await client.send(
+                    "POST", "/services/web/update?version=\(version)&\(query)", spec, headers: headers)
+                #expect(answer.status == 200, "\(answer.text)")
+            }
+            let first = serviceSpec("web", image: "one:5000/web:1")
+            _ = try await client.send("POST", "/services/create", first, headers: header("old"))
+            try await update("resolveImage=1", serviceSpec("web", image: change.image), header(change.password))
+            try await update(rollback, first, [:])
+            let container = try await engine.cluster.tables().service(named: "web")?.spec.task.container
+            #expect(container?.image == "one:5000/web:1" && container?.registryAuth?.password == change.kept)
+        }
+    }
+
+    @Test func `A refused account is named, and does not hide the cluster's`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            let spec = serviceSpec("web", image: "one:5000/web:1")
+            _ = try await client.send("POST", "/services/create", spec, headers: header("expired"))
+            let path = "/distribution/one:5000/web:1/json?service=web"
+            #expect(try await client.get(path).message.contains("the service's own account (ann) was used"))
+            var cluster = try #require(try await engine.cluster.tables().cluster)
+            cluster.keep(RegistryLogin(registry: "one:5000", auth: RegistryAuth(username: "bob", password: "right")))
+            try await engine.cluster.apply([.update(.cluster(cluster), bySpec: false)])
+            #expect(try await client.get(path).status == 200)
+            #expect(await engine.images.lookups.last?.username == "bob")
+        }
+    }
+
     @Test func loginVerifiesCredentials() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

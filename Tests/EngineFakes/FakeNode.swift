@@ -211,6 +211,7 @@ public actor FakeImages: ImagePort {
     public func resolveDigest(_ reference: String, credentials: APICredentials?) async throws -> ResolvedImage {
         lookups.append((reference, credentials?.username))
         while isHeld { try await Task.sleep(for: .milliseconds(20)) }
+        if credentials?.password == "expired" { throw Failure(.unauthenticated, "\(reference): access is refused") }
         if reference.hasPrefix("lost") { throw Failure(.notFound, "\(reference) is in no registry") }
         if reference.hasPrefix("away") || silent.contains(where: { reference.hasPrefix($0 + "/") }) {
             throw Failure(.unavailable, "\(reference): its registry does not answer")

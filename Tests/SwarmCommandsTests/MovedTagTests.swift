@@ -108,4 +108,28 @@ import Testing
             #expect(await engine.images.lookups.last?.username == "ann")
         }
     }
+
+    @Test func `An update with the same tag resolves it, and keeps the digest while the registry is away`() async throws
+    {
+        let text = #"services: {web: {image: "reg:5000/web"}}"#
+        let pinned = "reg:5000/web@sha256:" + String(repeating: "d", count: 64)
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", text, "-d", "--resolve-image", "never", on: engine)
+            let other = text.replacing("{image", with: "{user: ann, image")
+            #expect(try await folder.stack("deploy", other, "-d", "--resolve-image", "changed", on: engine).status == 0)
+            #expect(try await image("app_web", engine) == "reg:5000/web")
+            func update(_ tag: String) async throws -> String {
+                try await CommandLineTool.swarmctl("service", "update", "-d", "--image", tag, "app_web", on: engine)
+                    .stderr
+            }
+            _ = try await update("reg:5000/web")
+            #expect(try await image("app_web", engine) == pinned)
+            await engine.images.silence("reg:5000")
+            #expect(try await update("reg:5000/web:latest").contains("keeps its present image"))
+            #expect(try await image("app_web", engine) == pinned)
+            _ = try await update("reg:5000/web:2")
+            #expect(try await image("app_web", engine) == "reg:5000/web:2")
+        }
+    }
 }

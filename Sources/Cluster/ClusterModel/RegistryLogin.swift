@@ -1,6 +1,6 @@
 public import Primitives
 
-/// A cluster-wide registry account. Nodes pull with it if a service has no credentials of its own.
+/// A cluster-wide registry account. Nodes pull with it if a service has no valid credentials of its own.
 public struct RegistryLogin: Hashable, Sendable {
     /// The host as it appears in image names: `docker.io`, `registry.example:5000`.
     public var registry: String
@@ -59,24 +59,33 @@ extension Cluster {
     public func logins(for container: ContainerSpec) -> [RegistryLogin] {
         if logins.isEmpty { return [] }
         let images = container.imageNames
-        return logins.filter { login in
-            images.contains { image in
-                RegistryLogin.registry(ofImage: image) == login.registry && container.ownAccount(for: image) == nil
-            }
-        }
+        return logins.filter { login in images.contains { RegistryLogin.registry(ofImage: $0) == login.registry } }
     }
 }
 
 extension ContainerSpec {
-    /// The credentials for pulling one of the container's images: the service's own, otherwise the cluster's.
-    public func account(for image: String, among logins: [RegistryLogin]) -> RegistryAuth? {
-        if let own = ownAccount(for: image) { return own }
-        let registry = RegistryLogin.registry(ofImage: image)
-        return logins.first { $0.registry == registry }?.auth
+    /// The service's credentials belong to the registry of its main image, and must not be sent to any other.
+    public func ownAccount(for image: String) -> RegistryAuth? {
+        RegistryLogin.registry(ofImage: image) == RegistryLogin.registry(ofImage: self.image) ? registryAuth : nil
     }
 
-    /// The service's credentials belong to the registry of its main image, and must not be sent to any other.
-    fileprivate func ownAccount(for image: String) -> RegistryAuth? {
-        RegistryLogin.registry(ofImage: image) == RegistryLogin.registry(ofImage: self.image) ? registryAuth : nil
+    /// This spec's account as a fallback for another version of it; empty if that has the same account or another
+    /// registry.
+    public func logins(for other: ContainerSpec) -> [RegistryLogin] {
+        guard registryAuth != other.registryAuth, let own = ownAccount(for: other.image) else { return [] }
+        return [RegistryLogin(registry: RegistryLogin.registry(ofImage: image), auth: own)]
+    }
+}
+
+extension ServiceSpec {
+    /// This earlier spec with the service's newest account at its registry. Every rollback uses it, because passwords
+    /// expire.
+    public func withAccount(of present: Service) -> ServiceSpec {
+        let image = task.container.image
+        let newest = present.spec.task.container.ownAccount(for: image)
+        guard let account = newest ?? present.previousSpec?.task.container.ownAccount(for: image) else { return self }
+        var spec = self
+        spec.task.container.registryAuth = account
+        return spec
     }
 }

@@ -20,7 +20,7 @@ public import Primitives
 /// | the successor of a task that still serves on a drained node | Nodes |
 /// | `Cluster.transfers`; the successor and the shutdown of a task whose volumes move | Volumes |
 /// | the successor of a task that is moved to a better node; `Service.rebalance` | Rebalance |
-/// | `nodeID`; `dataTime`; `status` from pending to assigned | Scheduling |
+/// | `nodeID`; `dataTime`; spare numbers of host-mode ports; `status` from pending to assigned | Scheduling |
 /// | `status` pending of a new task that needs no allocation | the loop that creates it |
 /// | `status` from new to pending; addresses; `Service.ports`; `Network.allocation` | Allocation |
 /// | the deletion of networks that are marked as removed | Allocation |

@@ -58,11 +58,16 @@ import Testing
             ]
         }
         let logins = try #require(told(mounting)?.logins)
-        #expect(logins == [login("two:5000")])
-        let container = mounting.spec.container
-        #expect(container.account(for: "two:5000/data", among: logins)?.username == "ann")
-        #expect(container.account(for: "one:5000/d", among: logins)?.username == "own")
-        #expect(container.account(for: "web", among: logins) == nil)
+        #expect(logins == [login("one:5000"), login("two:5000")])
+        func user(_ image: String) -> String? {
+            RegistryAttempts(for: image, of: mounting.spec.container, service: "s", logins: logins).account?.username
+        }
+        #expect(["two:5000/data", "one:5000/d", "web"].map(user) == ["ann", "own", nil])
+        var renewed = try #require(tables.services[mounting.serviceID])
+        renewed.spec.task.container.registryAuth?.password = "renewed"
+        let renewal = try apply([.update(.service(renewed), bySpec: true)])
+        #expect(renewal.allSatisfy { tables.nodesAffected(by: $0) == AffectedNodes.some([node]) })
+        #expect(told(mounting)?.logins.first?.auth.password == "renewed")
         _ = try apply([.observeTask(mounting.id, TaskStatus(state: .failed))])
         #expect(told(mounting)?.logins == [], "it pulls nothing any more")
         // R39: a new password reaches every node that has the old one, before its next attempt.

@@ -81,21 +81,12 @@ extension EngineAPI {
     }
 
     /// The credentials for an image: those in the request, otherwise the cluster's login, which only managers know.
-    ///
-    /// - Parameter service: a service whose own credentials take precedence over the cluster's.
-    func credentials(
-        for image: String, _ exchange: Exchange, ofService service: String? = nil
-    ) async throws -> APICredentials? {
+    func credentials(for image: String, _ exchange: Exchange) async throws -> APICredentials? {
         let given = try exchange.credentials()
         if let given, !given.isAnonymous { return given }
         let member = await cluster.membership()
         guard member.state == .active, member.isManager, let tables = try? await tablesWithTimeout() else {
             return given
-        }
-        if let service, let found = try? Lookup.service(service, in: tables),
-            let own = found.spec.task.container.account(for: image, among: [])
-        {
-            return APICredentials(own)
         }
         return tables.cluster?.login(ofImage: image).map { APICredentials($0.auth) } ?? given
     }

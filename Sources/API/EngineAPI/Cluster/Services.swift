@@ -49,7 +49,7 @@ extension Service: UpdatableKind {
                 && filters.allowsExact("mode", service.spec.mode.kind.rawValue)
                 && filters.allowsExact("runtime", "container")
         }
-        let (withStatus, asSent) = (exchange.query.flag("status"), !exchange.isFromSwarmctl)
+        let (withStatus, asSent) = (exchange.query.flag("status"), exchange.wantsSpecsAsSent)
         return Reply.list(
             texts: try services.map {
                 try api.json($0, tables, status: withStatus ? EngineAPI.status(of: $0, tables) : nil, asSent: asSent)
@@ -59,7 +59,7 @@ extension Service: UpdatableKind {
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let tables = try await api.managerTables()
         let service = try Lookup.service(name, in: tables)
-        return Reply.json(text: try api.json(service, tables, asSent: !exchange.isFromSwarmctl))
+        return Reply.json(text: try api.json(service, tables, asSent: exchange.wantsSpecsAsSent))
     }
 
     static func update(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
@@ -112,8 +112,8 @@ extension Service: UpdatableKind {
         warnings += ServiceChanges.delayOfVirtualIPs(of: wanted, in: tables)
         spec.task.container.registryAuth = try api.registryAuth(for: current, exchange)
         ServiceChanges.dropPlatforms(ofFormer: current.spec, from: &spec)
-        if spec.task.container.image != current.spec.task.container.image {
-            try await api.pinImage(of: &spec, exchange, warnings: &warnings)
+        if spec.task.container.image != current.spec.task.container.image || exchange.resolvesAgain(current.spec) {
+            try await api.pinImage(of: &spec, replacing: current.spec, exchange, warnings: &warnings)
         }
         ServiceChanges.keepPlatforms(of: current.spec, in: &spec)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
@@ -216,38 +216,9 @@ extension EngineAPI {
         if let credentials = try exchange.credentials() { return credentials.stored }
         switch exchange.query["registryAuthFrom"] {
         case nil, "spec": return service.spec.task.container.registryAuth
-        case "previous-spec": return service.previousSpec?.task.container.registryAuth
+        case "previous-spec": return service.previousSpec?.withAccount(of: service).task.container.registryAuth
         case let other?:
             throw Failure(.invalidArgument, "registryAuthFrom: \"\(other)\" is not one of spec, previous-spec")
-        }
-    }
-
-    /// Appends the digest to the image name if the client passes `resolveImage=true`, or uses an API version before
-    /// 1.30, whose clients leave this to the daemon.
-    fileprivate func pinImage(
-        of spec: inout ServiceSpec, _ exchange: Exchange, warnings: inout [String]
-    ) async throws {
-        let image = spec.task.container.image
-        try await images.check(image)
-        guard exchange.query.flag("resolveImage") || exchange.target.isOlder(thanMinor: 30), !image.contains("@") else {
-            return
-        }
-        do {
-            let logins = try await cluster.tables().cluster?.logins ?? []
-            let account = spec.task.container.account(for: image, among: logins).map(APICredentials.init)
-            let resolved = try await resolve(image, credentials: account)
-            spec.task.container.image = "\(image)@\(resolved.digest)"
-            if spec.task.placement.platforms.isEmpty {
-                // Manifests without a platform, such as signatures, are listed with the OS "unknown".
-                spec.task.placement.platforms = resolved.platforms.filter { $0.os != "unknown" }.map {
-                    Platform(architecture: $0.architecture, os: $0.os)
-                }
-            }
-        } catch {
-            warnings.append(
-                "image \(image) could not be accessed on a registry to record its digest. Each node will access "
-                    + "\(image) independently, possibly leading to different nodes running different versions of the "
-                    + "image. (\(error))")
         }
     }
 
@@ -282,11 +253,14 @@ extension EngineAPI {
 }
 
 extension Exchange {
-    fileprivate var specClient: SpecClient {
+    var specClient: SpecClient {
         SpecClient(
             userAgent: request.headers[.userAgent], hasHost: request.head.authority?.isEmpty == false,
             version: target.version)
     }
+
+    /// `swarmctl` asks for this where it shows a spec, and gets the standard form where it compares one.
+    fileprivate var wantsSpecsAsSent: Bool { !isFromSwarmctl || query.flag("asSent") }
 
     var isFromSwarmctl: Bool { if case .swarmctl = specClient { true } else { false } }
 }

@@ -78,10 +78,7 @@ extension EngineAPI {
             guard !names.isEmpty else { throw Failure(.invalidArgument, "names is missing") }
             return Reply.archive(try await images.save(names, platform: try exchange.query.platform()), to: exchange)
         case .distribution(let name):
-            let account = try await credentials(for: name, exchange, ofService: exchange.query["service"])
-            let found = try await describe(
-                name, credentials: account, isOfCluster: exchange.query["registry"] == "cluster")
-            return try Reply.json(Docker.Distribution(found))
+            return try Reply.json(Docker.Distribution(try await distribution(of: name, exchange)))
         case .manifest(let name):
             let credentials = try await credentials(for: name, exchange)
             return Reply.json(text: try await images.manifest(of: name, credentials: credentials))

@@ -96,7 +96,7 @@ actor DashboardBackend {
     }
 
     nonisolated func service(_ id: String) async throws -> DashboardService {
-        let service = try await engine.get(["services", id], as: Docker.Service.self)
+        let service = try await engine.get(["services", id], Inspection.asSent, as: Docker.Service.self)
         let inside = try await tasks(ofServices: [service.ID])[service.ID] ?? .init(tasks: [], current: [])
         let nodes = try await engine.nodeNames()
         let hasNetworks = service.Spec.TaskTemplate?.Networks?.isEmpty == false

@@ -100,6 +100,9 @@ extension Listing {
 
 /// Prints the result of `inspect`: a JSON list, or each object through a template.
 enum Inspection {
+    /// Asks for a service's spec as Docker's clients get it. They remove a constraint only by its exact text.
+    static let asSent = [("asSent", "1")]
+
     /// Fetches and prints the named objects. `kind` is the first part of their API path.
     static func show(
         _ kind: String, _ names: [String], _ query: [(String, String)] = [], format: String?, _ engine: EngineClient

@@ -205,8 +205,9 @@ extension StackDeployment {
             await warnOfVolumes(of: spec, existing)
             try await remember()
             let givers = portGivers(for: spec)
+            let hasNewImage = spec.task.container.image != existing.Spec.TaskTemplate?.ContainerSpec?.Image
             let updated = try await engine.updateService(
-                existing, to: Docker.ServiceSpec(spec), resolvesImage: !asksRegistry.isEmpty,
+                existing, to: Docker.ServiceSpec(spec), resolvesImage: hasNewImage && !asksRegistry.isEmpty,
                 portsFrom: givers.services, headers: headers, printsWarnings: false)
             warn(updated.Warnings ?? [], of: name)
             let move = StackImage.move(

@@ -1,18 +1,14 @@
-/// A normalized image reference: `docker.io/library/web` becomes `web:latest`.
+import ClusterModel
+
+/// Compares the images of files and of services by their normalized names.
 struct StackImage {
     var name: String
     /// `sha256:…`
     var digest: Substring?
 
     init(_ text: String) {
-        let parts = text.split(separator: "@", maxSplits: 1)
-        var name = parts.first ?? ""
-        for prefix in ["index.docker.io/", "docker.io/", "library/"] where name.hasPrefix(prefix) {
-            name = name.dropFirst(prefix.utf8.count)
-        }
-        let hasTag = name.split(separator: "/").last?.contains(":") == true
-        self.name = hasTag ? String(name) : name + ":latest"
-        digest = parts.count > 1 ? parts[1] : nil
+        let image = TaggedImage(text)
+        (name, digest) = (image.name, image.digest)
     }
 
     /// Whether this image matches the reference in a file, whichever digest its tag resolved to.

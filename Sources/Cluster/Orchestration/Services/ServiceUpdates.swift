@@ -86,12 +86,12 @@ public enum ServiceUpdates {
         _ service: Service, to spec: ServiceSpec, now: Timestamp, message: String = "manually requested rollback"
     ) -> Service {
         if spec.mode.isJob {
-            var spec = spec
+            var spec = spec.withAccount(of: service)
             // Do not repeat a run that a user forced outside the schedule.
             if spec.schedule != nil { spec.task.forceUpdate = service.spec.task.forceUpdate }
             return updatedJob(service, to: spec, now: now)
         }
-        let spec = spec.keepingReplicas(of: service.spec)
+        let spec = spec.keepingReplicas(of: service.spec).withAccount(of: service)
         var result = service
         (result.spec, result.asleepSince) = (spec, nil)
         if spec.mode != service.spec.mode || !spec.isAutoscaled { result.autoscale = nil }

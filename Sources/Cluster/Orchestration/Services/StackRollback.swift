@@ -28,7 +28,7 @@ public enum StackRollback {
             guard let present, present.spec.mode.kind == spec.mode.kind else {
                 if let present { removals.append(present) }
                 let former = present == nil ? tables.formerID(ofService: spec.name) : nil
-                var created = ServiceUpdates.created(former ?? id(), spec, now: now)
+                var created = ServiceUpdates.created(former ?? id(), tables.withAccountOfStack(spec), now: now)
                 // Do not start a recreated job: it already ran when it was first created.
                 created.job?.startedAt = nil
                 creations.append(.create(.service(created)))
@@ -38,7 +38,7 @@ public enum StackRollback {
             let former = spec.keepingWhatIsNoRevision(of: present.spec)
             var returned =
                 spec.mode.isJob && spec.schedule == nil
-                ? ServiceUpdates.returnedWithStack(present, to: former, in: tables, now: now)
+                ? ServiceUpdates.returnedWithStack(present, to: former.withAccount(of: present), in: tables, now: now)
                 : ServiceUpdates.returned(present, to: former, now: now, message: message)
                     .withRuns(of: present, in: tables, now: now)
             if forgets { returned.previousSpec = nil }
@@ -106,6 +106,16 @@ public enum StackRollback {
 }
 
 extension ClusterTables {
+    /// The spec of a removed service, with the password that its stack now has for the same user and registry.
+    fileprivate func withAccountOfStack(_ spec: ServiceSpec) -> ServiceSpec {
+        guard let user = spec.task.container.registryAuth?.username, let stack = spec.stack else { return spec }
+        let others = services(ofStack: stack).filter {
+            $0.spec.task.container.ownAccount(for: spec.task.container.image)?.username == user
+        }
+        let newest = others.max { ($0.meta.specVersion, $0.id) < ($1.meta.specVersion, $1.id) }
+        return newest.map { spec.withAccount(of: $0) } ?? spec
+    }
+
     /// The id of a removed service whose anonymous volumes still exist. A service recreated with this id gets them
     /// back.
     func formerID(ofService name: String) -> ServiceID? {
@@ -122,12 +132,10 @@ extension ClusterTables {
 }
 
 extension ServiceSpec {
-    /// This spec with the present registry credentials, since only the newest are valid, and the present force counter,
-    /// since a different one would replace the tasks.
+    /// This spec with the present force counter, since a different one would replace the tasks.
     public func keepingWhatIsNoRevision(of present: ServiceSpec) -> ServiceSpec {
         var spec = self
         spec.task.forceUpdate = present.task.forceUpdate
-        spec.task.container.registryAuth = present.task.container.registryAuth ?? task.container.registryAuth
         return spec
     }
 

@@ -392,12 +392,25 @@ extension ContainerTasks {
     func image(_ name: String, for task: ClusterTask, _ steps: Preparation) async throws -> ImageSummary {
         let reference = try TaskFailure.checkingSpec { try ImageReference(parsing: name) }
         if await images.contains(reference) { return try await images.inspect(name) }
-        let account = task.spec.container.account(for: name, among: task.logins)
-        let credentials = account.map { RegistryCredentials(username: $0.username, password: $0.password) }
-        steps.begin(.pull(reference, credentials))
         do {
-            return try await images.pull(reference, credentials: credentials)
+            return try await pull(reference, named: name, for: task, steps)
         } catch { throw TaskFailure(error, .imageUnavailable) }
+    }
+
+    private func pull(
+        _ reference: ImageReference, named name: String, for task: ClusterTask, _ steps: Preparation
+    ) async throws -> ImageSummary {
+        var attempts = RegistryAttempts(
+            for: name, of: task.spec.container, service: task.serviceName, logins: task.logins)
+        while true {
+            let credentials = attempts.account.map { RegistryCredentials(username: $0.username, password: $0.password) }
+            steps.begin(.pull(reference, credentials))
+            do {
+                let image = try await images.pull(reference, credentials: credentials)
+                if let warning = attempts.warning { log.warning("\(warning)") }
+                return image
+            } catch let failure as Failure { try attempts.retry(after: failure) }
+        }
     }
 
     /// The images that unfinished tasks run or mount, and those of each service's last finished task here. A

@@ -48,6 +48,7 @@ struct InspectCommand: EngineCommand {
     private func object(_ name: String, _ engine: EngineClient) async throws -> JSONValue? {
         for kind in type.map({ [$0] }) ?? Kind.allCases {
             do {
+                if kind == .service { return try await engine.get(kind.path(name), Inspection.asSent) }
                 return try await engine.get(kind.path(name), kind == .container && size ? [("size", "1")] : [])
             } catch let failure as CommandFailure where failure.httpStatus == 404 {
                 continue

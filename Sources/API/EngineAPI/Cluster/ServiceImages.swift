@@ -1,0 +1,98 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Primitives
+
+/// Resolves the tags of services' images to digests.
+extension EngineAPI {
+    /// Appends the digest to the image name if the client passes `resolveImage=true`, or uses an API version before
+    /// 1.30, whose clients leave this to the daemon.
+    ///
+    /// - Parameter current: nil for a new service.
+    func pinImage(
+        of spec: inout ServiceSpec, replacing current: ServiceSpec? = nil, _ exchange: Exchange,
+        warnings: inout [String]
+    ) async throws {
+        let image = spec.task.container.image
+        try await images.check(image)
+        guard exchange.query.flag("resolveImage") || exchange.target.isOlder(thanMinor: 30), !image.contains("@") else {
+            return
+        }
+        do {
+            let former = current?.task.container.logins(for: spec.task.container) ?? []
+            let logins = try await cluster.tables().cluster?.logins ?? []
+            var attempts = RegistryAttempts(
+                for: image, of: spec.task.container, service: spec.name, logins: former + logins)
+            let resolved = try await attempts.run { try await resolve(image, credentials: $0) }
+            if let warning = attempts.warning { warnings.append(warning) }
+            // A refused account does not replace one that works: no rollback would bring that back.
+            if let kept = former.first?.auth, attempts.account == kept { spec.task.container.registryAuth = kept }
+            spec.task.container.image = "\(image)@\(resolved.digest)"
+            if spec.task.placement.platforms.isEmpty {
+                // Manifests without a platform, such as signatures, are listed with the OS "unknown".
+                spec.task.placement.platforms = resolved.platforms.filter { $0.os != "unknown" }.map {
+                    Platform(architecture: $0.architecture, os: $0.os)
+                }
+            }
+        } catch {
+            let fault = "image \(image) could not be accessed on a registry to record its digest."
+            if let pinned = current?.task.container.image, await isLastKnown(pinned, of: image) {
+                spec.task.container.image = pinned
+                warnings.append(
+                    "\(fault) The service keeps its present image: repeat the update later, or let each node use the tag "
+                        + "with --no-resolve-image. (\(error))")
+            } else {
+                warnings.append(
+                    "\(fault) Each node will access \(image) independently, possibly leading to different nodes running "
+                        + "different versions of the image. (\(error))")
+            }
+        }
+    }
+
+    /// Whether a pinned image is the last known meaning of a tag. It is not if this node has another image with the
+    /// tag, which users load when they cannot reach their registry.
+    private func isLastKnown(_ pinned: String, of tag: String) async -> Bool {
+        let known = TaggedImage(pinned)
+        guard let digest = known.digest, known.name == TaggedImage(tag).name else { return false }
+        guard let local = try? await images.inspect(tag) else { return true }
+        return local.digests.contains { TaggedImage($0).digest == digest }
+    }
+
+    /// Answers `GET /distribution/{name}/json`. A request without an account may name a `service`, to use its accounts.
+    func distribution(of image: String, _ exchange: Exchange) async throws -> ResolvedImage {
+        let isOfCluster = exchange.query["registry"] == "cluster"
+        guard let name = exchange.query["service"], try exchange.credentials()?.isAnonymous ?? true,
+            await cluster.membership().isManager, let tables = try? await tablesWithTimeout(),
+            let spec = try? Lookup.service(name, in: tables).spec
+        else {
+            let account = try await credentials(for: image, exchange)
+            return try await describe(image, credentials: account, isOfCluster: isOfCluster)
+        }
+        var attempts = RegistryAttempts(
+            for: image, of: spec.task.container, service: spec.name, logins: tables.cluster?.logins ?? [])
+        return try await attempts.run { try await describe(image, credentials: $0, isOfCluster: isOfCluster) }
+    }
+}
+
+extension RegistryAttempts {
+    fileprivate mutating func run(
+        _ request: (APICredentials?) async throws -> ResolvedImage
+    ) async throws -> ResolvedImage {
+        while true {
+            do {
+                return try await request(account.map { APICredentials($0) })
+            } catch let failure as Failure { try retry(after: failure) }
+        }
+    }
+}
+
+extension Exchange {
+    /// Whether an update asks to resolve the tag that the service already has. Before 0.5.0, `swarmctl stack deploy
+    /// --resolve-image changed` sends the parameter for unchanged images too.
+    func resolvesAgain(_ current: ServiceSpec) -> Bool {
+        if case .swarmctl(let version) = specClient, version < EngineVersion(0, 5, 0), current.stack != nil {
+            return false
+        }
+        return query.flag("resolveImage")
+    }
+}
