@@ -274,6 +274,27 @@ import Testing
         try lab.lab("start", "n1")
     }
 
+    @Test func aHeldRequestEndsWithItsClientAndCountsOnce() throws {
+        try lab.on(
+            "n1", "service", "create", "--detach", "--no-resolve-image", "--name", "held", "--http", "held.test",
+            "--constraint", "node.labels.held==true", "--init", "web:1", "busybox", "httpd", "-f", "-p", "8080")
+        defer { _ = try? lab.on("n1", "service", "rm", "held") }
+        /// The responses by class, from 1xx to 5xx.
+        func counts() throws -> [Int] {
+            try lab.api("n1", "/metrics").split(separator: "\n")
+                .filter { $0.hasPrefix(#"swarm_http_responses_total{host="held.test""#) }
+                .compactMap { $0.split(separator: " ").last.flatMap { Int($0) } }
+        }
+        let url = "http://held.test/server.py"
+        try lab.waitUntil("the route is there") { try !counts().isEmpty }
+        #expect(try get(url, at: "n1", "--max-time", "1") == "")
+        #expect(try get(url, at: "n1", "--max-time", "1", "-d", "body") == "")
+        try lab.waitUntil("both have ended") { try counts() == [0, 0, 0, 2, 0] }
+        try lab.on("n1", "node", "update", "--label-add", "held=true", "n2")
+        #expect(status(try get(url, at: "n1")) == 200)
+        try lab.waitUntil("the answer counts once") { try counts() == [0, 1, 0, 2, 0] }
+    }
+
     @Test func thePortsAreFreeAgainWithoutAHost() throws {
         try deploy("x-http: shop.test")
         try lab.on("n1", "stack", "rm", "shop")

@@ -61,7 +61,7 @@ import Testing
         let lines = ProxyConfiguration(try .sample(labels), name: "").text().split(separator: "\n")
         func rules(_ backend: String) -> [Substring] {
             lines.drop { $0 != "backend \(backend)" }.dropFirst().prefix { $0.hasPrefix(" ") }
-                .filter { $0.hasPrefix("    http-") && !$0.contains("allow") }
+                .filter { $0.hasPrefix("    http-") && !$0.contains("txn.held") }
         }
         #expect(rules("web.1.canary") == rules("web.1"))
         #expect(rules("web.1.canary").first?.hasSuffix(" table web.1") == true)
@@ -78,6 +78,18 @@ import Testing
         #expect(counts == [["1xx": 0, "2xx": 9, "3xx": 0, "4xx": 0, "5xx": 4]])
         #expect(ProxyStatistics(String(table.dropLast(6))) == nil)
         #expect(ProxyStatistics("Can't find the target PID matching the prefix '@!9'\n") == nil)
+    }
+
+    @Test func aHeldRequestCountsOnce() throws {
+        let table = "# pxname,svname,hrsp_2xx,hrsp_4xx,hrsp_5xx\nhold:web.1,FRONTEND,1,0,1\nweb.1,BACKEND,2,1,1\n"
+        let counts = try #require(ProxyStatistics(table)).responses(of: try ProxyPlan.sample().routes).map(\.counts)
+        #expect(counts == [["1xx": 0, "2xx": 1, "3xx": 0, "4xx": 1, "5xx": 0]])
+    }
+
+    @Test func anAbandonedRequestFailsNoReload() {
+        let log = "[ALERT]    (7) : Lua function 'hold': aborting Lua processing on expired timeout.\n"
+        #expect(ProxyProcess.complaint(in: log) == nil)
+        #expect(ProxyProcess.complaint(in: log + "[ALERT]    (7) : cannot bind\n") == "cannot bind")
     }
 
     @Test func aLoginWithoutItsSecretRefusesEverybody() throws {

@@ -4,10 +4,10 @@ import Primitives
 enum ProxyCommands {
     static let showServers = "show servers state"
     static let showNodes = "show acl \(ProxyConfiguration.nodesFile)"
-    static let showBackends = "show stat -1 2 -1"
+    static let showProxies = "show stat -1 3 -1"
     static let showServerCounters = "show stat -1 4 -1"
     static let showFailedCalls = "show table \(ProxyConfiguration.failedCallsTable)"
-    static let showHold = "show stat \(ProxyConfiguration.holdServer) 1 -1"
+    static let showHold = "show table \(ProxyConfiguration.holdTable)"
 
     /// New servers come first, so that no backend is empty in between. A disabled server gets no more requests. A later
     /// call deletes it, and tries again if it still has connections.

@@ -1,55 +1,8 @@
 import ClusterModel
 import Primitives
 
-/// The backends of an entry node's routes, and the frontend in which their requests wait for a task.
+/// The backends of an entry node's routes.
 extension ProxyConfiguration {
-    /// Waits until the backend has a server. A worker that is being replaced learns of none, so it passes the request on
-    /// to its successor. A backend's waiting requests share one look at it, which is the expensive part.
-    static let holdScript = """
-        local looks = {}
-        local function has_server(name)
-          local now = core.now()
-          local tick = (now.sec * 1000 + now.usec // 1000) // \(ProxyLimits.fastHoldPollMilliseconds)
-          if not looks[name] or looks[name].tick ~= tick then
-            looks[name] = { tick = tick, has_server = core.backends[name]:get_stats()["act"] > 0 }
-          end
-          return looks[name].has_server
-        end
-        core.register_action("hold", { "http-req" }, function(txn)
-          local name = txn.f:so_name()
-          local pause = \(ProxyLimits.holdPollMilliseconds)
-          if txn.f:fe_conn() <= \(ProxyLimits.fastHeldRequests) then pause = \(ProxyLimits.fastHoldPollMilliseconds) end
-          local deadline = core.now().sec + \(ProxyLimits.holdSeconds)
-          while core.now().sec <= deadline do
-            core.msleep(pause)
-            if has_server(name) or txn.f:stopping() == 1 then return end
-          end
-          txn:set_var("txn.expired", true)
-        end)
-        """
-
-    /// A backend without tasks sends its requests here, and gets them back once it has one. It is a backup server, so
-    /// that this includes requests that the last task has refused.
-    mutating func addHoldFrontend() {
-        let holding = plan.routes.filter(\.holds)
-        if holding.isEmpty { return }
-        section("frontend \(Self.holdServer)")
-        for route in holding { add("bind \(holdAddress(of: route)) name \(route.backend)") }
-        add(
-            """
-            http-request deny deny_status 503 if { fe_conn gt \(ProxyLimits.heldRequests) }
-            http-request lua.hold
-            http-request deny deny_status 503 if { var(txn.expired) -m found }
-            http-request disable-l7-retry
-            use_backend %[so_name]
-            """)
-    }
-
-    /// Abstract sockets belong to the node's network namespace, which no container is in.
-    private func holdAddress(of route: ProxyPlan.Route) -> String {
-        "abns@\(route.backend)" + (route.settings.usesHTTP2 ? ".h2 proto h2" : "")
-    }
-
     /// Adds the frontend's rules that choose a route's canary. `nbsrv` would count the hold server as a task, whereas
     /// `be_conn_free` is -1 only if a server without `maxconn` is usable.
     mutating func addCanaryChoice(of route: ProxyPlan.Route) {
@@ -99,7 +52,7 @@ extension ProxyConfiguration {
         section("backend \(route.backend)")
         if route.holds {
             add(hold)
-            add("http-request allow if { fe_name \(Self.holdServer) }")
+            add(Self.releaseRules)
         }
         if let rate = settings.rate {
             add(

@@ -17,7 +17,7 @@ struct ProxyConfiguration: Sendable {
     static let nodesFile = "nodes.list"
     /// The root folder of the workers.
     static let emptyFolder = "empty"
-    /// The server to which a backend without tasks sends requests to wait, and the frontend that it leads to.
+    /// The server to which a backend without tasks sends requests to wait.
     static let holdServer = "hold"
 
     let plan: ProxyPlan
@@ -40,7 +40,7 @@ struct ProxyConfiguration: Sendable {
             return
         }
         addFrontend()
-        addHoldFrontend()
+        addHoldFrontends()
         addFailedCalls()
         for route in plan.routes { addBackends(of: route) }
     }

@@ -98,7 +98,7 @@ final class ProxyControl: Sendable {
     /// The responses of each route since the last reload, by their class; empty unless this is a serving entry node.
     func responses() async -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
         guard let plan = entryPlan else { return [] }
-        return await read { $0.statistics(ProxyCommands.showBackends) }?.responses(of: plan.routes) ?? []
+        return await read { $0.statistics(ProxyCommands.showProxies) }?.responses(of: plan.routes) ?? []
     }
 
     var isMeasuring: Bool { entryPlan?.measured.isEmpty == false }
@@ -109,7 +109,7 @@ final class ProxyControl: Sendable {
         while !Task.isCancelled, let plan = entryPlan, !plan.measured.isEmpty {
             var held: UInt64?
             if plan.hasSleepingService {
-                held = await read { $0.statistics(ProxyCommands.showHold)?.rows.first?["req_tot"] }
+                held = await read { $0.heldRequests }
             }
             if meter.begins(held: held, now: Clock.now), let workers = await read({ $0.serverCounters() }),
                 let traffic = meter.take(workers, held: held, entryPlan ?? plan, now: Clock.now)

@@ -31,13 +31,14 @@ enum ProxyLimits {
     static let closingSeconds = 30
     static let taskSilenceSeconds = 3600
     static let tunnelSilenceSeconds = 24 * 3600
-    /// How long a request waits for a service without a task, and how often it looks.
+    /// How long a request waits for a service without a task.
     static let holdSeconds = 30
-    static let holdPollMilliseconds = 50
-    /// The first requests to wait look more often, which shortens the wake-up of a service.
-    static let fastHeldRequests = 100
-    static let fastHoldPollMilliseconds = 10
-    /// The connections of waiting requests, for all services together.
+    /// A waiting request's poll interval grows from the first to the second, which shortens the wake-up of a service.
+    static let firstHoldPollMilliseconds = 10
+    static let holdPollMilliseconds = 100
+    /// The polls of all waiting requests together. More requests get longer intervals.
+    static let holdPollsPerSecond = 2_000
+    /// The open requests that wait or have waited, for all services together.
     static let heldRequests = 5_000
     /// A connection to a lost node fails after this many retransmissions (12 s) or, if it is idle, keep-alive probes.
     static let retransmissions = 5

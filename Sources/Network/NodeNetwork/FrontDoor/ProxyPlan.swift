@@ -18,6 +18,7 @@ struct ProxyPlan: Hashable, Sendable {
         var backend: String { "\(service).\(settings.number)" }
         /// Exists as long as the service has a ``canary`` rule, so that no update needs a reload.
         var canaryBackend: String { backend + ".canary" }
+        var holdFrontend: String { "hold:" + backend }
     }
 
     struct Server: Hashable, Comparable, Sendable, CustomStringConvertible {

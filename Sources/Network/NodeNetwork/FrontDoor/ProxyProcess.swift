@@ -41,6 +41,11 @@ struct ProxyProcess: Sendable {
         return found.isEmpty ? nil : found
     }
 
+    /// The number of requests that the current worker has held so far; nil if it does not answer.
+    var heldRequests: UInt64? {
+        (try? ask([ProxyCommands.showHold])).map { ProxyStatistics.counters(inTable: $0).values.first ?? 0 }
+    }
+
     var hasKeeper: Bool { keeper?.isAlive == true }
 
     /// A proxy that has lost its keeper is left running.
@@ -58,10 +63,11 @@ struct ProxyProcess: Sendable {
         ProxyProcess.complaint(in: (try? File.readText("\(folder)/\(ProxyKeeper.logFile)")) ?? "")
     }
 
-    private static func complaint(in output: String) -> String? {
+    static func complaint(in output: String) -> String? {
         // A reload goes on after this alert, which only says that the old worker had no socket of its own to pass on.
         let harmless = "Failed to get the sockets from the old process"
-        return output.split(separator: "\n").first { $0.hasPrefix("[ALERT]") && !$0.contains(harmless) }
+        return output.split(separator: "\n")
+            .first { $0.hasPrefix("[ALERT]") && !$0.contains(harmless) && !$0.contains(ProxyConfiguration.holdAlert) }
             .map { String(($0.split(separator: " : ", maxSplits: 1).last ?? $0).stripped) }
     }
 

@@ -30,23 +30,31 @@ struct ProxyStatistics: Sendable {
         rows = lines.dropFirst().map { Row(columns: columns, values: $0) }
     }
 
-    /// - Parameter table: the answer to ``ProxyCommands/showFailedCalls``, whose lines are like
-    ///   `0x55: key=web.1/10.0.1.2:80 use=0 exp=3599999 gpc0=2`.
-    mutating func readFailedCalls(_ table: String) {
+    /// - Parameter table: the answer to ``ProxyCommands/showFailedCalls``.
+    mutating func readFailedCalls(_ table: String) { failedCalls = ProxyStatistics.counters(inTable: table) }
+
+    /// The `gpc0` of each key in an answer to `show table`, whose lines are like
+    /// `0x55: key=web.1/10.0.1.2:80 use=0 exp=3599999 gpc0=2`.
+    static func counters(inTable table: String) -> [String: UInt64] {
+        var counters: [String: UInt64] = [:]
         for line in table.split(separator: "\n") {
             let words = line.split(separator: " ")
             func value(_ name: String) -> Substring? { words.first { $0.hasPrefix(name) }?.dropFirst(name.count) }
-            if let key = value("key=") { failedCalls[String(key)] = value("gpc0=").flatMap { UInt64($0) } }
+            if let key = value("key=") { counters[String(key)] = value("gpc0=").flatMap { UInt64($0) } }
         }
+        return counters
     }
 
-    /// The responses of each route by their class, such as `2xx`, in the answer to ``ProxyCommands/showBackends``.
+    /// The responses of each route by their class, such as `2xx`, in the answer to ``ProxyCommands/showProxies``.
+    /// A held request passes its backend once more for each time that it passes the hold frontend.
     func responses(of routes: [ProxyPlan.Route]) -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
-        let backends = Dictionary(grouping: rows, by: \.proxy)
+        let proxies = Dictionary(rows.map { ($0.proxy, $0) }) { first, _ in first }
         return routes.map { route in
             var counts: [String: UInt64] = [:]
-            for row in [route.backend, route.canaryBackend].flatMap({ backends[$0] ?? [] }) {
-                for code in 1...5 { counts["\(code)xx", default: 0] += row["hrsp_\(code)xx"] }
+            for code in 1...5 where proxies[route.backend] != nil {
+                func count(_ proxy: String) -> UInt64 { proxies[proxy]?["hrsp_\(code)xx"] ?? 0 }
+                let passes = count(route.backend) + count(route.canaryBackend)
+                counts["\(code)xx"] = passes - min(passes, count(route.holdFrontend))
             }
             return (route, counts)
         }

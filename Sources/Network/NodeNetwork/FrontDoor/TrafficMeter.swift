@@ -23,12 +23,12 @@ struct TrafficMeter: Sendable {
     private var failedCalls: [Int32: [String: UInt64]] = [:]
     private var readAt: Instant?
     private var triedAt: Instant?
-    /// The hold frontend's count of requests just before the last report.
+    /// The count of held requests just before the last report.
     private var reportedHeld: UInt64?
 
     /// Whether to read the servers' counters now, which counts as an attempt.
     ///
-    /// - Parameter held: the hold frontend's count of requests; nil unless a service sleeps.
+    /// - Parameter held: the count of held requests; nil unless a service sleeps.
     mutating func begins(held: UInt64?, now: Instant) -> Bool {
         if let triedAt, now < triedAt + .milliseconds(ProxyLimits.trafficGapMilliseconds) { return false }
         if let readAt, now < readAt + DoorTraffic.interval, held == nil || held == reportedHeld { return false }
