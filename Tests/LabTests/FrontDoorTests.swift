@@ -20,7 +20,8 @@ import Testing
                     return self.rfile.read()
                 left = size = int(self.headers["Content-Length"] or 0)
                 while left: left -= len(self.rfile.read(min(left, 1 << 20)))
-                text = ("version %s, %s, %d bytes\\n%s" % (os.environ["VERSION"], self.path, size, self.headers)).encode()
+                target = self.requestline.split()[1]  # self.path has its leading slashes merged
+                text = ("version %s, %s, %d bytes\\n%s" % (os.environ["VERSION"], target, size, self.headers)).encode()
                 status = 500 if os.environ["VERSION"] == "5" else 200
                 self.wfile.write(b"HTTP/1.1 %d OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s" % (status, len(text), text))
             do_POST = do_PUT = do_GET
@@ -144,9 +145,13 @@ import Testing
         try deploy(
             """
             x-http: [{host: [shop.test, "*.shop.test"], redirect_from: old.test, max_body: 1k, headers: {X-A: "%[src] 'b' # $$c"}}, \
-            {host: shop.test, path: /admin, strip_path: true, auth: users}, {host: rate.test, rate: 2/h}]
+            {host: shop.test, path: /admin, strip_path: true, auth: users}, {host: rate.test, rate: 2/h}, \
+            {host: shop.test, path: /login, rate: 2/h}, {host: api.test, path: /api}]
             """)
-        try lab.waitUntil("the routes are there") { status(try get("http://a.shop.test/")) == 200 }
+        try lab.on("n1", "http", "set", "--trusted-proxy", lab.address(of: "outside"))
+        try lab.waitUntil("the routes are there, and a trusted proxy's header passes") {
+            try get("http://a.shop.test/", "-H", "X-Original-URL: /a").contains("x-original-url: /a")
+        }
         #expect(try get("http://shop.test/").contains("x-a: %[src] 'b' # $c\r\n"))
         #expect(try get("http://old.test/a?b").contains("location: http://shop.test/a?b\r\n"))
         for path in ["/admin", "/admin//", "/%61dmin", "/admin;x"] {
@@ -184,16 +189,30 @@ import Testing
         func request(_ target: String, host: String = "shop.test", _ headers: String = "") -> String {
             "GET \(target) HTTP/1.1\r\nHost: \(host)\r\n\(headers)\r\n"
         }
-        let targets = [
-            "//admin/", "//x/admin", #"/\x/admin"#, "/ADMIN", "/%2561dmin", "/ad%09min", "/admin%3f", "/admin#",
-            "x/admin", "http://a.shop.test/",
+        let login = "Authorization: Basic YW5uOnNlY3JldA==\r\n"
+        for target in ["//admin/", "//x/admin", #"/\x/admin"#, "/ADMIN", "/%2561dmin", "/ad%09min", "/admin%3f"] {
+            #expect(status(try raw(request(target))) == 401, "\(target)")
+            #expect(status(try raw(request(target, login))) == 200, "\(target)")
+        }
+        for target in ["/admin#", "x/admin", "http://a.shop.test/", "/x/%252e%252e/admin"] {
+            #expect(status(try raw(request(target))) == 400, "\(target)")
+        }
+        let merged = [
+            ("a.shop.test", "/shop.test/admin"), ("shop.test", "/static/app.js"), ("shop.test", "/a%2f@b/admin"),
+            ("api.test", "/api/x"),
         ]
-        for target in targets { #expect(status(try raw(request(target))) == 400, "\(target)") }
-        #expect(status(try raw(request("//shop.test/admin", host: "a.shop.test"))) == 400)
+        for (host, path) in merged { #expect(try get("http://\(host)/\(path)").contains("version 1, \(path),")) }
+        let limited = ["/Login", "//x/login", "/login", "/LOGIN", "/other"]
+        #expect(try limited.map { status(try get("http://shop.test" + $0)) } == [200, 200, 429, 429, 200])
+        #expect(try !get("http://shop.test/", "-H", "X-Original-URL: /Admin").contains("x-original-url"))
+        for (host, name) in [("shop.test", "tcp"), ("a.shop.test", "DERP")] {
+            let upgrade = request("/", host: host, "Connection: upgrade\r\nUpgrade: \(name)\r\n")
+            #expect(try raw(upgrade, "echo\n").contains("ECHO"), "\(name)")
+        }
         #expect(status(try raw(request("/admin", host: "a.shop.test:@shop.test"))) == 400)
         #expect(status(try raw(request("/Administrator//100%25?a=//b"))) == 200)
         #expect(status(try raw("CONNECT shop.test:80 HTTP/1.1\r\nHost: shop.test:80\r\n\r\n")) == 405)
-        for name in ["h2c", "x\r\nUpgrade: H2C", "TLS/1.0", "SPDY/3.1"] {
+        for name in ["h2c", "x\r\nUpgrade: H2C", "TLS/1.0", "SPDY/3.1", "DERP"] {
             let headers = "Connection: Upgrade, HTTP2-Settings\r\nHTTP2-Settings: AA\r\nUpgrade: \(name)\r\n"
             let response = try raw(request("/", headers))
             #expect(status(response) == 200 && !response.lowercased().contains("http2-settings: "), "\(name)")

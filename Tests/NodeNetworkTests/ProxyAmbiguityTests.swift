@@ -27,15 +27,23 @@ import Testing
 
     @Test func hostsWithoutGuardsRefuseNoSpellingButGetNoHTTPTunnel() throws {
         let text = try configuration([:]).text()
-        #expect(!text.contains("txn.strict") && !text.contains("del-header upgrade unless"))
+        #expect(!text.contains("txn.strict") && !text.contains("may_pass_login"))
         #expect(text.contains("del-header upgrade if") && text.contains("405 if { method CONNECT }"))
     }
 
     @Test(arguments: [["auth": "users"], ["rate": "5/s"]])
-    func guardedPathsAreListedInLowerCase(settings: [String: String]) throws {
-        let files = try configuration(settings, ["swarm.http.3": "a.test", "swarm.http.3.path": "/api"]).files
-        #expect(files["strict.list"] == "a.test\n")
-        #expect(files["guards.map"] == "a.test/ open\na.test/admin/ web.2\na.test/api/ open\n")
+    func aGuardCoversTheOtherReadingsOfItsPath(settings: [String: String]) throws {
+        let made = try configuration(settings, ["swarm.http.3": "a.test", "swarm.http.3.path": "/api"])
+        #expect(made.files["strict.list"] == "a.test\n")
+        #expect(made.ambiguity.guardedPaths == ["a.test/ open", "a.test/admin/ web.2", "a.test/api/ open"])
+        #expect(backends(of: made, with: "acl reads:web.2 var(txn.lenient) -m beg a.test/admin/") == ["web.1"])
+        #expect(backends(of: made, with: " if reads:web.2") == ["web.1"])
+    }
+
+    @Test func theLowestRateOfTheReadingsComesFirst() throws {
+        let third = ["swarm.http.3": "a.test", "swarm.http.3.path": "/Admin/login", "swarm.http.3.rate": "9/m"]
+        let overlap = try configuration(["rate": "5/s"], third).ambiguity.overlaps["web.1"]
+        #expect(overlap?.neighbours.map(\.route.backend) == ["web.3", "web.2"])
     }
 
     @Test func aHostWithUnpublishedPathsIsStrict() throws {
@@ -49,15 +57,16 @@ import Testing
 
     @Test func anExceptionFromALoginNeedsItsExactPrefix() throws {
         let made = try configuration([:], ["swarm.http.auth": "users"])
-        #expect(backends(of: made, with: "400 unless { path_reg '^/Admin(/|$)' }") == ["web.2"])
-        #expect(backends(of: try configuration(["auth": "users"]), with: "400 unless").isEmpty)
+        #expect(backends(of: made, with: "if reads:web.1 !{ path_reg '^/Admin(/|$)' }") == ["web.2"])
+        #expect(backends(of: try configuration(["auth": "users"]), with: "reads:web.1").isEmpty)
     }
 
-    @Test func onlyTunnelsThatMayPassALoginAreLimitedToWebSockets() throws {
+    @Test func onlyTunnelsThatMayPassALoginAreLimited() throws {
         func limited(_ second: [String: String], _ others: [String: String] = [:]) throws -> [String] {
-            backends(of: try configuration(second, others), with: "del-header upgrade unless")
+            backends(of: try configuration(second, others), with: "may_pass_login var(txn.host)")
         }
         #expect(try limited(["auth": "users"]) == ["web.1"])
+        #expect(try limited(["auth": "users"], ["swarm.http.2": "b.test"]).isEmpty)
         #expect(try limited(["auth": "users", "port": "81"]) == ["web.1"])
         #expect(try limited(["auth": "users"], ["swarm.http.auth": "others"]) == ["web.1", "web.2"])
         #expect(try limited(["auth": "users"], ["swarm.http.auth": "users"]).isEmpty)

@@ -4,8 +4,6 @@ import Primitives
 /// The rules that keep a request from avoiding a route's guards by a tunnel, or by a spelling that tasks read
 /// differently than the proxy.
 extension ProxyConfiguration {
-    /// The value in the map of guarded paths for a route that has no guard and is below none.
-    private static let unguarded = "open"
     private static let asksForWebSocket = "{ req.hdr(upgrade) -i websocket }"
 
     // MARK: Tunnels
@@ -24,83 +22,120 @@ extension ProxyConfiguration {
             """)
     }
 
-    /// Allows only WebSockets to tasks that also serve a login: any other protocol may carry requests, as SPDY does.
+    /// Limits the tunnels to tasks that also serve a login. SPDY carries requests, for any host. An unknown protocol
+    /// may do so too, and is refused on the login's own host. WebSockets and Docker's `tcp` carry only data.
     mutating func addUpgradeRules(of route: ProxyPlan.Route) {
-        guard route.sharesTasksWithLogin else { return }
+        guard !route.otherLogins.isEmpty, let overlap = ambiguity.overlaps[route.backend] else { return }
+        add("acl may_pass_login req.fhdr(upgrade) -m sub -i spdy")
+        for host in overlap.hostsWithLogin { add("acl may_pass_login var(txn.host) -m str \(host)") }
+        let isRefused = "{ req.fhdr(upgrade) -m found } may_pass_login !{ req.hdr(upgrade) -i websocket tcp }"
         add(
             """
             http-request set-header upgrade websocket if \(Self.asksForWebSocket)
-            http-request del-header connection if { req.fhdr(upgrade) -m found } !\(Self.asksForWebSocket)
-            http-request del-header upgrade unless \(Self.asksForWebSocket)
+            http-request set-header upgrade tcp if { req.hdr(upgrade) -i tcp }
+            http-request del-header connection if \(isRefused)
+            http-request del-header upgrade if \(isRefused)
             """)
     }
 
     // MARK: Spellings
 
-    /// Refuses requests that a task may read as those of a guarded route, or of a path that is not published.
-    /// The rules follow the choice of the backend, and apply only to hosts where that is possible.
-    ///
-    /// - Parameter backends: the backend for each path of each host.
-    mutating func addSpellingRules(_ backends: [(key: HostName, value: [String: String])]) {
-        let guarded = Set(plan.routes.filter(\.isGuarded).map(\.backend))
-        let sharing = Set(plan.routes.filter(\.sharesTasksWithLogin).map(\.backend))
-        var hosts: [String] = []
-        var lines: [String] = []
-        for (host, paths) in backends {
-            let guardedPaths = paths.filter { guarded.contains($0.value) }.map { $0.key.lowercased() + "/" }
-            let differsByPath = paths[""] == nil || (paths.count > 1 && !guardedPaths.isEmpty)
-            guard differsByPath || paths.values.contains(where: { sharing.contains($0) }) else { continue }
-            hosts.append(host.description)
-            var folded: [String: String] = [:]
-            for (path, backend) in paths.sorted(by: { $0.key < $1.key }) {
-                let key = path.lowercased() + "/"
-                let isCovered = guardedPaths.contains { key.hasPrefix($0) }
-                if folded[key] == nil || guarded.contains(backend) {
-                    folded[key] = isCovered ? backend : Self.unguarded
-                }
-                if guardedPaths.contains(where: { $0 != key && key.hasPrefix($0) }) { belowGuards.insert(backend) }
-            }
-            lines += folded.map { "\(host)\($0.key) \($0.value)" }.sorted()
-        }
-        if hosts.isEmpty { return }
-        let list = file("strict.list", hosts)
-        add("http-request set-var(txn.strict) bool(true) if { var(txn.host) -m str -f \(list) }")
-        addTargetRules()
-        addLenientReading(guards: file("guards.map", lines))
-    }
-
     private static let isStrict = "{ var(txn.strict) -m found }"
     private static let refuse = "http-request deny deny_status 400 if \(ProxyConfiguration.isStrict)"
+    /// The spellings of a slash.
+    private static let slash = #"(?:/|\x5c|%2[fF]|%5[cC])"#
+    private static let decoding = #"regsub("%(?![0-9a-f]{2})|%00",_,gi),url_dec"#
+    /// Converters that read a decoded path as the most lenient task would: decoded again, up to a `?` or `#`, without
+    /// white space and control characters, in any case.
+    private static let lenientReading = [
+        ProxyConfiguration.decoding, #"regsub("[\x01-\x20\x7f]|\xc2?[\x85\xa0]|;[^/]*",,g)"#,
+        #"regsub("[?\x23].*",/)"#, #"regsub("[/\x5c]+",/,g)"#, "lower",
+    ].joined(separator: ",")
 
-    /// URL parsers read `//x/admin` as the path `/admin` of the host `x`, and `a:@b` as the host `b`. Some PHP
-    /// frameworks prefer the two headers to the target. HAProxy itself refuses a second host, in a header or the target.
-    private mutating func addTargetRules() {
+    /// Adds the frontend's rules that find a request's other readings, each as host and path: `txn.lenient`, and
+    /// `txn.relative` for URL parsers, which read `//x/admin` as the path `/admin` of the host `x`.
+    ///
+    /// A request is refused only if it may mean any host or path, so that no guard can be chosen: parsers read `a:@b`
+    /// as the host `b`, and differ about `..`. HAProxy itself refuses a second host, in a header or the target.
+    mutating func addSpellingRules() {
+        if ambiguity.strictHosts.isEmpty { return }
+        let list = file("strict.list", ambiguity.strictHosts.map(\.description))
         let authority = #"[-\w.]+(:\d*)?"#
-        add(
-            #"""
-            \#(Self.refuse) !{ req.fhdr(host) -m reg '^\#(authority)$' }
-            \#(Self.refuse) !{ url_reg -i '^(/|[*]$|https?://\#(authority)(/|$))' }
-            \#(Self.refuse) { path_reg -i '^/(/|%2f|%5c)|[\x01-\x20\x23\x5c\x7f]' }
-            http-request del-header ^x[-_](original|rewrite)[-_]url$ -m reg if \#(Self.isStrict)
-            """#)
-    }
-
-    /// Reads the path as the most lenient task would: decoded twice, up to a decoded `?` or `#`, without white space
-    /// and control characters, in any case. That reading must lead to the chosen route, or to one without guards.
-    private mutating func addLenientReading(guards: String) {
-        let reading = [
-            "var(txn.path)", #"regsub("%(?![0-9a-f]{2})|%00",_,gi)"#, "url_dec",
-            #"regsub("[\x01-\x20\x7f]|\xc2?[\x85\xa0]|;[^/]*",,g)"#, #"regsub("[?\x23].*",/)"#,
-            #"regsub("[/\x5c]+",/,g)"#, "lower",
-        ].joined(separator: ",")
         let isRead = "{ var(txn.lenient) -m found }"
         add(
-            """
-            http-request set-var(txn.lenient) '\(reading)' if \(Self.isStrict)
-            \(Self.refuse) { var(txn.lenient) -m sub /./ /../ }
-            http-request set-var(txn.guard) var(txn.host),concat(,txn.lenient),map_beg(\(guards)) if \(isRead)
-            \(Self.refuse) \(isRead) !{ var(txn.guard) -m str \(Self.unguarded) } \
-            !{ var(txn.guard),strcmp(txn.backend) eq 0 }
-            """)
+            #"""
+            http-request set-var(txn.strict) bool(true) if { var(txn.host) -m str -f \#(list) }
+            \#(Self.refuse) !{ req.fhdr(host) -m reg '^\#(authority)$' }
+            \#(Self.refuse) !{ url_reg -i '^(/|[*]$|https?://\#(authority)(/|$))' }
+            \#(Self.refuse) { path_reg '[\x01-\x20\x23\x7f]' }
+            http-request set-var(txn.lenient) 'var(txn.path),\#(Self.lenientReading)' if \#(Self.isStrict)
+            \#(Self.refuse) { var(txn.path) -m found } !\#(isRead)
+            \#(Self.refuse) { var(txn.lenient) -m sub /./ /../ }
+            http-request set-var(txn.lenient) var(txn.host),concat(,txn.lenient) if \#(isRead)
+            http-request set-var(txn.relative) 'var(txn.lenient),regsub("/[^/]+",)' \#
+            if \#(isRead) { path_reg '^/\#(Self.slash)' }
+            """#)
+        addTargetHeaderRules()
     }
+
+    /// Some PHP frameworks prefer two headers to the target. Only a trusted proxy may send them, and not for another
+    /// route with guards, because it may have passed on its client's.
+    private mutating func addTargetHeaderRules() {
+        let removal = "http-request del-header ^x[-_](original|rewrite)[-_]url$ -m reg if \(Self.isStrict)"
+        if plan.door.settings.trustedProxies.isEmpty { return add(removal) }
+        let (proxies, guards) = (trusted(), file("guards.map", ambiguity.guardedPaths))
+        add("\(removal) !{ src \(proxies) }")
+        add("http-request del-header ^x(?=.*_)[-_](original|rewrite)[-_]url$ -m reg if \(Self.isStrict)")
+        for name in ["original", "rewrite"] {
+            let (header, path, route) = ("x-\(name)-url", "txn.\(name)_path", "txn.\(name)_route")
+            let isSent = "\(Self.isStrict) { req.fhdr(\(header)) -m found }"
+            let remove = "http-request del-header \(header) if \(isSent)"
+            let origin = #"https?://[-\w.:]+"#
+            add(
+                #"""
+                \#(remove) { req.fhdr_cnt(\#(header)) gt 1 }
+                \#(remove) !{ req.fhdr(\#(header)) -m reg '^(\#(origin))?(/(?!\#(Self.slash)|\s)|$)' }
+                http-request set-var(\#(path)) 'req.fhdr(\#(header)),regsub("^\#(origin)",),\#(Self.decoding),\#
+                concat(/),\#(Self.lenientReading)' if \#(isSent)
+                \#(remove) { var(\#(path)) -m sub /./ /../ }
+                http-request set-var(\#(route)) \#
+                var(txn.host),concat(,\#(path)),map_beg(\#(guards),\#(RouteOverlaps.unguarded)) if \#(isSent)
+                \#(remove) !{ var(\#(route)) -m str \#(RouteOverlaps.unguarded) } \#
+                !{ var(\#(route)),strcmp(txn.backend) eq 0 }
+                """#)
+        }
+    }
+
+    /// Merges a path's leading slashes wherever the guards of `txn.relative` do not cover what a URL parser makes of
+    /// them: a path outside of the route, a login's host, or an authority that parsers end at different places.
+    mutating func addSlashRule(of route: ProxyPlan.Route) {
+        guard let overlap = ambiguity.overlaps[route.backend] else { return }
+        let merge = #"http-request replace-path '^/\#(Self.slash)+(.*)' '/\1' if \#(Self.isStrict)"#
+        let isCovered = route.settings.path.isEmpty && !overlap.hasLoginElsewhere
+        add(isCovered ? #"\#(merge) !{ path_reg '^/\#(Self.slash)+([-\w.~]+(/(?!\#(Self.slash))|$)|$)' }"# : merge)
+    }
+
+    /// Declares in a route's backend which of its requests can be read as those of other routes with guards.
+    ///
+    /// - Returns: those routes, the lowest rate first, each with the condition for its guards.
+    mutating func addReadings(of route: ProxyPlan.Route) -> [(route: ProxyPlan.Route, condition: String)] {
+        let readings = route.settings.path.isEmpty ? ["txn.lenient", "txn.relative"] : ["txn.lenient"]
+        var found: [(route: ProxyPlan.Route, condition: String)] = []
+        for other in ambiguity.overlaps[route.backend]?.neighbours ?? [] {
+            let name = "reads:\(other.route.backend)"
+            for host in other.hosts {
+                for reading in readings { add("acl \(name) var(\(reading)) -m beg \(host)\(other.route.foldedPath)") }
+            }
+            // A task that does not decode paths reads any other spelling of the prefix as a path of the route above.
+            found.append((other.route, other.isAbove ? "\(name) !\(route.hasExactPrefix)" : name))
+        }
+        return found
+    }
+}
+
+extension ProxyPlan.Route {
+    var pathPattern: String { settings.path.replacing(".", with: "[.]") }
+
+    /// The condition that a request spells the route's path as the route does.
+    var hasExactPrefix: String { "{ path_reg '^\(pathPattern)(/|$)' }" }
 }

@@ -43,11 +43,6 @@ extension ProxyConfiguration {
 
     mutating func addBackends(of route: ProxyPlan.Route) {
         let settings = route.settings
-        if let file = route.users, userLists[file] == nil {
-            userLists[file] = route.backend
-            section("userlist \(route.backend)")
-            for user in file.users { add("user \(user.name) password \(user.hash)") }
-        }
         let hold = "server \(Self.holdServer) \(holdAddress(of: route)) backup"
         section("backend \(route.backend)")
         if route.holds {
@@ -75,16 +70,13 @@ extension ProxyConfiguration {
 
     private mutating func addRules(of route: ProxyPlan.Route) {
         let settings = route.settings
+        addSlashRule(of: route)
         addGuards(of: route)
         addUpgradeRules(of: route)
         if route.canary != nil { countFailedCalls() }
-        let prefix = settings.path.replacing(".", with: "[.]")
-        // A task that does not decode paths reads any other spelling of the prefix as a path of the route above.
-        if settings.stripsPath || belowGuards.contains(route.backend) {
-            add("http-request deny deny_status 400 unless { path_reg '^\(prefix)(/|$)' }")
-        }
         if settings.stripsPath {
-            add("http-request replace-path '^\(prefix)/*(.*)' '/\\1'")
+            add("http-request deny deny_status 400 unless \(route.hasExactPrefix)")
+            add("http-request replace-path '^\(route.pathPattern)/*(.*)' '/\\1'")
             add("http-request set-header x-forwarded-prefix %[req.fhdr(x-forwarded-prefix),rtrim(/)]\(settings.path)")
         }
         for (action, headers) in [
@@ -94,31 +86,5 @@ extension ProxyConfiguration {
                 add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
             }
         }
-    }
-
-    /// The rate comes first, because it also limits guesses at passwords.
-    private mutating func addGuards(of route: ProxyPlan.Route) {
-        if let rate = route.settings.rate {
-            // An IPv6 client usually has a whole /64.
-            add("http-request track-sc0 var(txn.client),ipmask(32,64) table \(route.backend)")
-            // Only admitted requests count. HAProxy keeps a count of 1 for a second period, so that one is doubled.
-            let weight: UInt32 = rate.requests == 1 ? 2 : 1
-            add("http-request deny deny_status 429 if { sc_gpc0_rate(0) ge \(rate.requests * weight) }")
-            for _ in 0..<weight { add("http-request sc-inc-gpc0(0)") }
-        }
-        if let list = route.users.flatMap({ userLists[$0] }) {
-            add("http-request auth realm login unless { http_auth(\(list)) }")
-        } else if route.settings.auth != nil {
-            add("http-request deny deny_status 503")
-        }
-        guard let bytes = route.settings.maxBodyBytes else { return }
-        let hasLength = "{ req.hdr(content-length) -m found }"
-        add(
-            """
-            http-request deny deny_status 413 if { req.hdr_val(content-length) gt \(bytes) }
-            http-request wait-for-body time \(ProxyLimits.headSeconds)s at-least 1 unless \(hasLength)
-            http-request return status 411 content-type text/plain string \(literal("Content-Length is required.\n")) \
-            if !\(hasLength) { req.body_len gt 0 }
-            """)
     }
 }

@@ -26,8 +26,7 @@ struct ProxyConfiguration: Sendable {
     var lines: [Line] = []
     /// Routes share a list, because HAProxy computes each hash when it reads the configuration.
     var userLists: [PasswordFile: String] = [:]
-    /// The backends of routes whose path is below that of a guarded route. The frontend's rules find them.
-    var belowGuards: Set<String> = []
+    private(set) var ambiguity = RouteOverlaps()
     private(set) var files: [String: String] = [:]
 
     /// - Parameter name: the name of the files' folder, which the running proxy also reports as its description.
@@ -42,6 +41,7 @@ struct ProxyConfiguration: Sendable {
         addFrontend()
         addHoldFrontends()
         addFailedCalls()
+        addUserLists()
         for route in plan.routes { addBackends(of: route) }
     }
 
@@ -133,7 +133,7 @@ struct ProxyConfiguration: Sendable {
     }
 
     /// The pattern option that matches the trusted proxies.
-    private mutating func trusted() -> String { "-f \(file("trusted.list", plan.door.settings.trustedProxies))" }
+    mutating func trusted() -> String { "-f \(file("trusted.list", plan.door.settings.trustedProxies))" }
 
     private mutating func addRelay(_ port: UInt16, _ variable: String) {
         section("listen \(ProxyPlan.relayBackend(port))")
@@ -259,7 +259,8 @@ extension ProxyConfiguration {
             http-request deny deny_status 404 if \(isByPath)
             http-request disable-l7-retry unless { method GET HEAD OPTIONS }
             """)
-        addSpellingRules(backends)
+        ambiguity = RouteOverlaps(plan.routes, backends)
+        addSpellingRules()
         for route in plan.routes { addCanaryChoice(of: route) }
         add("use_backend %[var(txn.backend)]")
     }

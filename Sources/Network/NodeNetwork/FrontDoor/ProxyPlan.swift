@@ -11,8 +11,8 @@ struct ProxyPlan: Hashable, Sendable {
         /// Whether requests wait for a task.
         var holds: Bool
         var canary: CanaryRule?
-        /// Whether another route, with a login that this one lacks, may lead to the same port of the same tasks.
-        var sharesTasksWithLogin = false
+        /// The service's routes that may lead to the same port, with a login that this one lacks.
+        var otherLogins: [HTTPRoute] = []
 
         var isGuarded: Bool { settings.auth != nil || settings.rate != nil }
         var backend: String { "\(service).\(settings.number)" }
@@ -119,14 +119,14 @@ struct ProxyPlan: Hashable, Sendable {
         if site.isAsleep { hasSleepingService = true }
         for settings in all {
             let users = settings.auth.flatMap { site.secrets[$0] }.flatMap { try? PasswordFile(Array($0.utf8)) }
-            let sharesTasks = all.contains { other in
+            let otherLogins = all.filter { other in
                 let mayShare =
                     other.port == settings.port || [other.port, settings.port].contains(HTTPRoute.exposedPort)
                 return mayShare && other.auth != nil && other.auth != settings.auth
             }
             let route = Route(
                 service: site.name, settings: settings, users: users, holds: !site.isStopped, canary: canary,
-                sharesTasksWithLogin: sharesTasks)
+                otherLogins: otherLogins)
             routes.append(route)
             if let name = settings.auth, users == nil {
                 faults.append("\(settings.hosts[0]) refuses all requests: the secret \(name) is no password file")
