@@ -183,15 +183,31 @@ extension World {
         #expect(world.tables.servedCertificate(of: try HostName("b.a.example.com")) == nil)
     }
 
-    @Test(arguments: [false, true]) func aUserCanRenewACertificate(drops: Bool) throws {
+    @Test(arguments: [CertificateDrop.never, .ifUnneeded, .now])
+    func aUserCanRenewACertificate(drop: CertificateDrop) throws {
         let (host, other) = (try HostName("a.example.com"), try HostName("b.example.com"))
         var world = try World(hosts: ["a.example.com"])
         try world.attempt("a.example.com", days: 90)
         let tables = world.tables
-        #expect(throws: Failure.self) { try tables.renewal(of: other, drops: drops) }
-        try world.apply([try tables.renewal(of: host, drops: drops)])
+        #expect(throws: Failure.self) { try tables.renewal(of: other, drop: drop) }
+        try world.apply([try tables.renewal(of: host, drop: drop)])
         #expect(world.certificatePlan().starts == [host])
-        #expect((world.tables.servedCertificate(of: host) == nil) == drops)
+        #expect((world.tables.servedCertificate(of: host) == nil) == (drop == .now))
+    }
+
+    @Test func onlyACertificateThatNoHostNeedsIsDroppedAtOnce() throws {
+        let (host, gone) = (try HostName("a.example.com"), try HostName("gone.example.org"))
+        var world = try World(hosts: ["*.example.com", "a.example.com"])
+        try world.setACME { $0.dnsHook = "/hook" }
+        for name in [host, gone] { try world.attempt(name.description, days: 90) }
+        let early = world.tables
+        #expect(throws: Failure.self) { try early.renewal(of: host, drop: .ifUnneeded) }
+        try world.attempt("*.example.com", days: 90)
+        for name in [host, gone] {
+            let change = try world.tables.renewal(of: name, drop: .ifUnneeded)
+            try world.apply([change])
+            #expect(world.tables.certificate(of: name) == nil)
+        }
     }
 
     @Test func theFirstFailedChecksAreNotReported() {

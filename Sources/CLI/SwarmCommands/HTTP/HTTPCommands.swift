@@ -60,15 +60,29 @@ struct HTTPRenew: EngineCommand {
         discussion: "EXAMPLE: swarmctl http renew shop.example.com")
 
     @OptionGroup var connection: ConnectionOptions
-    @Flag(help: "Delete the present certificate and its key instead of serving it meanwhile") var drop = false
+    @Flag(
+        help: "Delete the present certificate and its key: at once if no service needs it, else when the next is there")
+    var drop = false
+    @Flag(help: "With --drop: delete it at once, although the host then has no HTTPS until the next is there")
+    var force = false
     @Argument(help: "The host, as `http ls` shows it, without the scheme") var host: String
 
     func run(_ engine: EngineClient) async throws {
+        if force, !drop { throw CommandFailure("--force has no effect without --drop") }
         let name = try HostName(host)
-        let query = [("host", name.description)] + (drop ? [("drop", "true")] : [])
+        let query: [(String, String)] = [("host", name.description), ("drop", "\(drop)"), ("force", "\(force)")]
         try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath + ["renew"], query) }
+        var isServed = !drop
+        if drop, !force {
+            isServed = try await engine.doorReport().status.Routes.contains {
+                $0.Host == name.description && $0.Certificate.Kind == .acme && $0.Certificate.NotAfter != nil
+            }
+        }
         Console.line(
-            "\(drop ? "Dropped" : "Renewing") the certificate of \(name): `swarmctl http ls` shows the next one")
+            "\(isServed ? "Renewing" : "Dropped") the certificate of \(name): `swarmctl http ls` shows the next one")
+        if drop, isServed {
+            Console.error("The present one is served until the next is there; --force deletes it now.")
+        }
     }
 }
 

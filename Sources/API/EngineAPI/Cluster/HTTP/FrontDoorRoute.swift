@@ -25,7 +25,8 @@ enum FrontDoorRoute: SubjectRoute {
         }
         if self == .renew {
             let (host, drops) = (try HostName(exchange.query["host"] ?? ""), exchange.query.flag("drop"))
-            try await api.write { tables in [try tables.renewal(of: host, drops: drops)] }
+            let drop: CertificateDrop = !drops ? .never : exchange.query.flag("force") ? .now : .ifUnneeded
+            try await api.write { tables in [try tables.renewal(of: host, drop: drop)] }
             return Reply.empty()
         }
         let request = try await exchange.body(Docker.HTTPSettings.self).value
