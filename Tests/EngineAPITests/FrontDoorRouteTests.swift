@@ -57,16 +57,17 @@ import Testing
             }
             for json in [
                 #"{"TrustedProxies":["10.0.0.1\n"]}"#, #"{"ProxyProtocol":true}"#,
-                #"{"ACMEDirectory":"http://ca.test"}"#,
+                #"{"ACMEDirectory":"http://ca.test"}"#, #"{"DNSHookCNAME":"yes"}"#,
                 #"{"ACMECACert":"x"}"#, #"{"DNSHook":"hook"}"#, #"{"DNSServer":"ns.test"}"#, #"{"Pages":{"500":"x"}}"#,
             ] {
                 #expect(try await post(json) == 400, "\(json)")
             }
             #expect(try await post(#"{"DNSServer":"ns.test","DNSKey":"hmac-sha256:acme:c2VjcmV0"}"#) == 200)
-            #expect(try await post(#"{"TrustedProxies":["10.0.0.0/8"]}"#) == 200)
+            #expect(try await post(#"{"TrustedProxies":["10.0.0.0/8"],"DNSHookCNAME":"ignore"}"#) == 200)
             let status: Docker.HTTPStatus = try await client.send("GET", "/swarm/http").decoded()
             #expect(status.Settings.DNSServer == "ns.test:53" && status.Settings.TrustedProxies == ["10.0.0.0/8"])
             #expect(status.Settings.DNSKey == nil && status.Settings.DNSKeyName == "acme")
+            #expect(status.Settings.DNSHookCNAME == "ignore")
         }
     }
 

@@ -37,7 +37,8 @@ private struct LabAuthority {
     private mutating func startNameServer() throws {
         let addresses = lab.nodes.map { "shop A \(lab.address(of: $0))" }
         let head = ["$TTL 1", "@ SOA ns root 1 60 60 60 1", "@ NS ns", "ns A \(lab.address(of: "outside"))"]
-        try write((head + addresses).joined(separator: "\n"), to: "zone")
+        let aliases = ["plain", "strict", "silent", "told"].map { "_acme-challenge.\($0) CNAME \($0).proofs" }
+        try write((head + addresses + aliases).joined(separator: "\n"), to: "zone")
         try write("hmac-sha256:acme:" + LabAuthority.secret, to: "tsig")
         try write(
             """
@@ -83,11 +84,14 @@ private struct LabAuthority {
     }
 
     /// Sets a hook that stops at `present` or `cleanup` if the file `hold-VERB` exists, and renames that to `held`.
-    func useHook() throws {
+    ///
+    /// - Parameter prelude: shell commands that run first.
+    func useHook(prelude: String = "") throws {
         try write(
             """
             #!/bin/sh
             cd \(folder)
+            \(prelude)
             if [ -e "hold-$1" ]; then mv "hold-$1" held; sleep 20; exit 1; fi
             if [ "$1" = present ]; then change="add $2 1"; else change="delete $2"; fi
             printf 'server \(lab.address(of: "outside"))\\nupdate %s TXT "%s"\\nsend\\n' "$change" "$3" | nsupdate -y "$(cat tsig)"
@@ -157,6 +161,34 @@ private struct LabAuthority {
             try authority.waitUntilServed("any.inner.lab.test")
             try authority.waitUntilServed("inner.lab.test")
             #expect(try authority.records("TXT", of: "_acme-challenge.inner.lab.test") == "")
+        }
+    }
+
+    /// The hook takes the target for `plain`. It maps the other names itself, and fails or does nothing for their targets.
+    @Test func aHookGetsTheNameThatItUnderstands() throws {
+        try LabAuthority.with(port: 14004) { authority in
+            let lab = authority.lab
+            try authority.useHook(
+                prelude: """
+                    echo "$1 $2" >>calls
+                    case $2 in
+                        strict.*) exit 1 ;;
+                        silent.*) exit 0 ;;
+                        _acme*) set -- "$1" "$(echo "$2" | cut -d. -f2).proofs.lab.test." "$3" ;;
+                    esac
+                    """)
+            try authority.serve("*.plain.lab.test,*.strict.lab.test,*.silent.lab.test")
+            for name in ["plain", "strict", "silent"] {
+                try authority.waitUntilServed("any.\(name).lab.test")
+                #expect(try authority.records("TXT", of: "\(name).proofs.lab.test") == "")
+            }
+            try lab.on("n1", "http", "set", "--dns-hook-cname", "ignore")
+            defer { _ = try? lab.on("n1", "http", "set", "--dns-hook-cname", "auto") }
+            try authority.serve("*.told.lab.test", as: "told")
+            try authority.waitUntilServed("any.told.lab.test")
+            let calls = try String(contentsOfFile: "\(authority.folder)/calls", encoding: .utf8)
+            #expect(!calls.contains("_acme-challenge.plain") && !calls.contains("told.proofs"), "\(calls)")
+            #expect(try authority.count("Added order") == 4)
         }
     }
 

@@ -52,6 +52,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     /// The ports at which tasks listen, and a start period without a readiness probe.
     case listeningPort
     case failedRevision
+    case hookAlias
     /// The ``Cause`` of a status.
     case cause
 
@@ -66,7 +67,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository,
             .frontDoor:
             EngineVersion(0, 3, 0)
-        case .cause, .listeningPort, .failedRevision:
+        case .cause, .listeningPort, .failedRevision, .hookAlias:
             EngineVersion(0, 5, 0)
         }
     }
@@ -114,6 +115,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .volumeTransfer: "a move or standby copy of a volume"
         case .backupRepository: "a repository for backups"
         case .failedRevision: "a revision that is marked as failed"
+        case .hookAlias: "a choice of the name that the DNS hook gets"
         case .frontDoor: "the front door for HTTP"
         case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"

@@ -11,6 +11,7 @@ extension RandomObjects {
         }
         (door.acme.skipsCheck, door.acme.accountKey) = (flag(), someBytes())
         door.hasAccessLog = flag()
+        door.acme.hookAlias = flag() ? .auto : flag() ? .follow : .ignore
         return door
     }
 

@@ -31,6 +31,8 @@ enum ACMELimits {
     static let nameServers = 8
     /// The wait for a record to reach the zone's name servers.
     static let propagation = Duration.seconds(180)
+    /// The wait for a record before a hook that got a CNAME's target gets the challenge's own name too.
+    static let hookFallback = Duration.seconds(20)
     static let propagationPoll = Duration.seconds(2)
     /// The wait instead, if none of them can be asked.
     static let blindPropagation = Duration.seconds(30)

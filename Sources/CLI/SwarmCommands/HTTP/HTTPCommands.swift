@@ -119,6 +119,10 @@ struct HTTPSet: EngineCommand {
     var dnsHook: String?
     @Option(
         help: ArgumentHelp(
+            "Whether the hook gets a CNAME's target: follow, ignore, or auto to try both", valueName: "mode"))
+    var dnsHookCname: String?
+    @Option(
+        help: ArgumentHelp(
             "Address or subnet of a proxy in front of the nodes, or none; repeatable, replaces the list",
             valueName: "subnet"))
     var trustedProxy: [String] = []
@@ -130,6 +134,9 @@ struct HTTPSet: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let request = try request(contents: Surroundings.current.contents)
+        if dnsHookCname != nil, try await engine.doorReport().status.Settings.DNSHookCNAME == nil {
+            throw CommandFailure("this manager would ignore --dns-hook-cname: upgrade it first")
+        }
         try await engine.newer { _ = try await engine.send("POST", EngineClient.doorPath, [], request) }
         Console.line("Changed the front door's settings")
     }
@@ -147,7 +154,7 @@ struct HTTPSet: EngineCommand {
         (request.ACMEEmail, request.ACMESkipCheck) = (acmeEmail, acmeSkipCheck)
         request.ACMECACert = try acmeCacert.map(read)
         (request.DNSServer, request.DNSHook, request.ProxyProtocol) = (dnsServer, dnsHook, proxyProtocol)
-        request.AccessLog = accessLog
+        (request.AccessLog, request.DNSHookCNAME) = (accessLog, dnsHookCname)
         request.DNSKey = try dnsKeyFile.map(read).map(HTTPSet.key)
         if !trustedProxy.isEmpty {
             request.TrustedProxies = [["none"], [""]].contains(trustedProxy) ? [] : trustedProxy

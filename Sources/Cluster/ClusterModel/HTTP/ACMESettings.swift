@@ -2,6 +2,21 @@ public import Primitives
 
 /// Where and how the leader orders certificates (RFC 8555).
 public struct ACMESettings: Hashable, Sendable {
+    /// Whether the DNS hook gets the target of a challenge's name that is a CNAME.
+    public enum HookAlias: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
+        /// The target, and then the name itself if that does not set the record.
+        case auto
+        case follow, ignore
+
+        public var name: String {
+            switch self {
+            case .auto: "auto"
+            case .follow: "follow"
+            case .ignore: "ignore"
+            }
+        }
+    }
+
     public static let defaultDirectory = "https://acme-v02.api.letsencrypt.org/directory"
 
     /// The authority's directory URL; empty for ``defaultDirectory``.
@@ -18,6 +33,7 @@ public struct ACMESettings: Hashable, Sendable {
     public var dnsKey = ""
     /// A program on the managers that sets the records for DNS-01 instead; empty if there is none.
     public var dnsHook = ""
+    public var hookAlias = HookAlias.auto
     /// The account's P-256 key; empty until the leader has made it. No API returns it.
     public var accountKey: [UInt8] = []
     /// The key's thumbprint (RFC 7638), with which entry nodes answer every HTTP-01 challenge.
@@ -32,7 +48,9 @@ public struct ACMESettings: Hashable, Sendable {
 
     /// Changes with the settings that users make (FNV-1a). It is stored, so the computation must not change.
     public var digest: UInt64 {
-        [directoryURL, email, roots, "\(skipsCheck)", dnsServer, dnsKey, dnsHook].joined(separator: "\0").utf8
+        var parts = [directoryURL, email, roots, "\(skipsCheck)", dnsServer, dnsKey, dnsHook]
+        if hookAlias != .auto { parts.append(hookAlias.name) }
+        return parts.joined(separator: "\0").utf8
             .reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
     }
 }
@@ -50,5 +68,7 @@ extension ACMESettings: StructMessage {
         try coder.field(7, "dns_hook", &dnsHook)
         try coder.field(8, "account_key", &accountKey)
         try coder.field(9, "thumbprint", &thumbprint)
+        try coder.field(10, "hook_alias", &hookAlias)
+        coder.uses(.hookAlias, if: hookAlias != .auto)
     }
 }

@@ -20,6 +20,8 @@ final class CertificateAttempt {
     private let store: CertificateStore
     private let log: Logger
     private var record: HostCertificate
+    /// The TXT record that this attempt has set.
+    private var published: ChallengeRecord?
 
     init(host: HostName, settings: ACMESettings, usesDNS: Bool, store: CertificateStore, log: Logger) {
         self.host = host
@@ -146,7 +148,7 @@ final class CertificateAttempt {
     }
 
     private var dnsRecord: ChallengeRecord {
-        ChallengeRecord(name: host.challengeName, value: record.dnsValue, settings: settings)
+        published ?? ChallengeRecord(name: host.challengeName, value: record.dnsValue, settings: settings)
     }
 
     /// - Returns: a name server that did not get it in time.
@@ -156,8 +158,10 @@ final class CertificateAttempt {
             record.dnsValue = value
             try await save()
         }
-        try await dnsRecord.present()
-        return try await dnsRecord.waitForNameServers()
+        var challenge = dnsRecord
+        let lagging = try await challenge.publish(isRetry: record.attempts > 1)
+        published = challenge
+        return lagging
     }
 
     /// A record that stays does no harm, so a failure here does not hold up the certificate.
@@ -168,6 +172,6 @@ final class CertificateAttempt {
         } catch {
             log.warning("certificate for \(host): a TXT record may be left at \(host.challengeName): \(error)")
         }
-        record.dnsValue = ""
+        (record.dnsValue, published) = ("", nil)
     }
 }

@@ -9,6 +9,8 @@ public struct ChallengeRecord: Sendable {
     private let name: String
     private let value: String
     private let settings: ACMESettings
+    /// The names with which ``publish(isRetry:)`` has set the record.
+    private var presented: [String] = []
 
     /// - Parameter name: without the final dot.
     public init(name: String, value: String, settings: ACMESettings) {
@@ -17,15 +19,64 @@ public struct ChallengeRecord: Sendable {
         self.settings = settings
     }
 
-    public func present() async throws { try await change(adds: true) }
+    private enum Propagation {
+        case complete
+        case lagging(server: String)
+        /// No name server can be asked from here.
+        case unknown
+    }
 
-    public func cleanUp() async throws { try await change(adds: false) }
+    /// Sets the record, and waits until the zone's name servers have it.
+    ///
+    /// - Parameter isRetry: an earlier attempt has failed, perhaps because the hook needs the other name.
+    /// - Returns: a server that still lacks it at the limit. The authority may see other servers than the leader does.
+    public mutating func publish(isRetry: Bool) async throws -> String? {
+        let names = await candidateNames()
+        var failure: (any Error)?
+        for name in names {
+            do {
+                try await change(name, adds: true)
+            } catch {
+                failure = failure ?? error
+                continue
+            }
+            presented.append(name)
+            if name == names.last { break }
+            let state = try await propagation(within: ACMELimits.hookFallback)
+            if case .complete = state { return nil }
+            if case .unknown = state, !isRetry { break }
+        }
+        if presented.isEmpty, let failure { throw failure }
+        switch try await propagation(within: ACMELimits.propagation) {
+        case .complete: break
+        case .lagging(let server): return server
+        case .unknown: try await Task.sleep(for: ACMELimits.blindPropagation)
+        }
+        return nil
+    }
+
+    /// Removes the record, under each name that an earlier leader may have used if this one has not set it.
+    public func cleanUp() async throws {
+        let names = presented.isEmpty ? await candidateNames() : presented
+        var failures: [any Error] = []
+        for name in names {
+            do { try await change(name, adds: false) } catch { failures.append(error) }
+        }
+        if let failure = failures.first, !presented.isEmpty || failures.count == names.count { throw failure }
+    }
+
+    /// The names to try, in order. Some hooks need a CNAME's target, and others map the challenge's name themselves.
+    private func candidateNames() async -> [String] {
+        guard !settings.dnsHook.isEmpty, settings.hookAlias != .ignore, let resolver = ZoneServer.system else {
+            return [name]
+        }
+        let target = await ZoneServer.target(of: name) { try await resolver.ask(.soa, of: $0) }
+        return target == name || settings.hookAlias == .follow ? [target] : [target, name]
+    }
 
     /// Waits until the zone's name servers have the record. Those that cannot be asked from here are left out.
-    ///
-    /// - Returns: a server that still lacks it at the limit. The authority may see other servers than the leader does.
-    public func waitForNameServers() async throws -> String? {
-        let deadline = Clock.now + ACMELimits.propagation
+    private func propagation(within timeout: Duration) async throws -> Propagation {
+        let deadline = Clock.now + timeout
         let guide = settings.dnsHook.isEmpty ? try? ZoneServer(address: settings.dnsServer) : ZoneServer.system
         var (waiting, owner, isSeen): ([String], String, Bool) = ([], name, false)
         if let guide, let place = try? await guide.locate(name), let answer = try? await guide.ask(.ns, of: place.zone)
@@ -36,19 +87,18 @@ public struct ChallengeRecord: Sendable {
         while let server = waiting.first {
             let response = try? await ZoneServer(host: server).ask(.txt, of: owner)
             if response?.has(text: value) == false {
-                guard Clock.now < deadline else { return server.quotable }
+                guard Clock.now < deadline else { return .lagging(server: server.quotable) }
                 try await Task.sleep(for: ACMELimits.propagationPoll)
             } else {
                 isSeen = isSeen || response != nil
                 waiting.removeFirst()
             }
         }
-        if !isSeen { try await Task.sleep(for: ACMELimits.blindPropagation) }
-        return nil
+        return isSeen ? .complete : .unknown
     }
 
-    private func change(adds: Bool) async throws {
-        guard settings.dnsHook.isEmpty else { return try await runHook(adds ? "present" : "cleanup") }
+    private func change(_ name: String, adds: Bool) async throws {
+        guard settings.dnsHook.isEmpty else { return try await runHook(adds ? "present" : "cleanup", name) }
         let key = try TransactionKey(settings.dnsKey)
         do {
             try await ZoneServer(address: settings.dnsServer).update(name, text: value, adds: adds, key: key)
@@ -60,14 +110,10 @@ public struct ChallengeRecord: Sendable {
     }
 
     /// The hook's output goes to the daemon's log and not into the error, because it may show a provider's credentials.
-    private func runHook(_ verb: String) async throws {
+    private func runHook(_ verb: String, _ name: String) async throws {
         let hook = settings.dnsHook
         guard hook.hasPrefix("/"), access(hook, X_OK) == 0 else {
             throw Failure(.notFound, "the DNS hook \(hook) is not a program on the leader: install it on every manager")
-        }
-        var name = name
-        if let resolver = ZoneServer.system {
-            name = await ZoneServer.target(of: name) { try await resolver.ask(.soa, of: $0) }
         }
         try Task.checkCancellation()
         let pid = try spawn([hook, verb, name + ".", value])

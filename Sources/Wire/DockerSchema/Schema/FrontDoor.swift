@@ -87,6 +87,8 @@ extension Docker {
         /// Only in answers.
         public var DNSKeyName: String?
         public var DNSHook: String?
+        /// `auto`, `follow` or `ignore`.
+        public var DNSHookCNAME: String?
         public var TrustedProxies: [String]?
         public var ProxyProtocol: Bool?
         public var AccessLog: Bool?

@@ -12,7 +12,7 @@ extension Docker.HTTPSettings {
         (ACMESkipCheck, DNSServer, DNSHook) = (acme.skipsCheck, acme.dnsServer, acme.dnsHook)
         DNSKeyName = acme.dnsKey.split(separator: ":").dropFirst().first.map(String.init) ?? ""
         (TrustedProxies, ProxyProtocol) = (door.trustedProxies, door.expectsProxyProtocol)
-        AccessLog = door.hasAccessLog
+        (AccessLog, DNSHookCNAME) = (door.hasAccessLog, acme.hookAlias.name)
         Pages = Dictionary(uniqueKeysWithValues: door.pages.map { (String($0.key), $0.value) })
     }
 }
@@ -140,6 +140,12 @@ extension ACMESettings {
                 throw refusal("DNSHook", "\(path.debugDescription) is not an absolute path")
             }
             dnsHook = path
+        }
+        if let text = request.DNSHookCNAME {
+            guard let mode = text.isEmpty ? HookAlias.auto : HookAlias.allCases.first(where: { $0.name == text }) else {
+                throw refusal("DNSHookCNAME", "\(text.debugDescription) is not auto, follow or ignore")
+            }
+            hookAlias = mode
         }
         guard dnsServer.isEmpty == dnsKey.isEmpty else {
             throw refusal("DNSServer", "a name server and its key go together")
