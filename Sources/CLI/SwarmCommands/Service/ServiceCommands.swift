@@ -164,7 +164,9 @@ struct ServiceInspect: EngineCommand {
         var found: [JSONValue] = []
         for name in services {
             found.append(
-                try await engine.reading(service: name) { try await engine.get(["services", $0], as: JSONValue.self) })
+                try await engine.reading(service: name) {
+                    try await engine.get(["services", $0], Inspection.asSent, as: JSONValue.self)
+                })
         }
         try Inspection.print(found, format: format)
     }
