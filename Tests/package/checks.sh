@@ -156,13 +156,20 @@ second_start() {
     does "all of it is purged" apt-get purge -y swarmd
     same "nothing is left" "" "$(ls -d /var/lib/swarm /run/swarm /etc/swarm /usr/bin/docker /etc/needrestart/conf.d/swarm* \
         /etc/systemd/system/*/swarm* 2>/dev/null)"
-    own_installation
-    own_unit
-    echo "the checks have ended"
-    systemctl poweroff
 }
 
-if [ -e /begun ]; then second_start; else
-    touch /begun
-    first_start
+scenario=$(cat scenario)
+if [ "$scenario" != installations ]; then
+    if [ ! -e /begun ]; then
+        touch /begun
+        first_start
+        exit
+    fi
+    second_start
 fi
+if [ "$scenario" != lifecycle ]; then
+    own_installation
+    own_unit
+fi
+echo "the checks have ended"
+systemctl poweroff

@@ -1,11 +1,15 @@
 #!/bin/bash
-# package.sh: tests the Debian package on a fresh machine. Boots Debian with systemd in a virtual machine (QEMU in
-# software, as KVM is not always available) and runs Tests/package/checks.sh there twice, with a reboot in between.
+# package.sh [SCENARIO]: tests the Debian package on a fresh machine. Boots Debian with systemd in a virtual machine (QEMU
+# in software, as KVM is not always available) and runs Tests/package/checks.sh there. The scenarios, by default all:
+#   files          the contents of package and archive, without a machine
+#   lifecycle      installation, upgrade, reboot and removal
+#   installations  the package alongside `make install` and a handwritten unit
 # Needs root to create the machine's files. The last line is "package: N passed, N failed".
 set -eu
 cd "$(dirname "$0")/../.."
 programs=${PROGRAMS:-.build/release}
 timeout_seconds=${PACKAGE_TIMEOUT_SECONDS:-1800}
+scenario=${1:-all}
 work=.build/package
 kernel=.build/cgroup2/kernel
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
@@ -24,12 +28,48 @@ fail() {
     exit 1
 }
 
+case $scenario in
+all | lifecycle) boots="1 2" ;;
+installations) boots=1 ;;
+files) boots= ;;
+*) fail "there is no scenario $scenario, only: files lifecycle installations" ;;
+esac
 [ "$(id -u)" = 0 ] || fail "only root can make the machine's files"
 [ "$(uname -m)" = x86_64 ] || fail "the virtual machine runs programs for x86_64, this machine's are for $(uname -m)"
 for tool in qemu-system-x86_64 debootstrap mkfs.ext4 cpio busybox dpkg-deb zsh fish; do
     command -v $tool >/dev/null || fail "$tool is missing: make package-deps"
 done
 Tests/scripts/cgroup2.sh fetch || fail "there is no kernel for the virtual machine"
+
+finish() {
+    passed=$(grep -c '^ok ' $work/console || true)
+    failed=$(grep -c '^not ok ' $work/console || true)
+    if [ "$failed" != 0 ]; then
+        for file in console $(for number in $boots; do echo "boot.$number"; done); do
+            echo "--- the end of $work/$file"
+            tail -n 40 "$work/$file"
+        done
+    fi
+    echo "package: $passed passed, $failed failed"
+    exit $((failed != 0))
+}
+
+# --- the package -----------------------------------------------------------------------------------------------------
+
+rm -rf $work/first $work/second
+mkdir -p $work
+: >$work/console
+version=$("$programs/swarmctl" --version | sed 's/.* //')
+export FOREIGN_LIBRARIES=1 PACKAGE_COMPRESSION=none
+PACKAGE_VERSION=$version deploy/package.sh "$programs" $work/first >/dev/null
+# The file for needrestart is this project's own.
+tar -tzf $work/first/*.tar.gz | grep -vx etc/needrestart/conf.d/swarmd-local.conf | grep -E '/$|^etc/.*\.conf$' &&
+    fail "unpacking the archive would change these folders or settings of the machine"
+if [ "$scenario" = all ] || [ "$scenario" = files ]; then
+    PACKAGE_VERSION=$version Tests/package/files.sh "$programs" $work/first $work/files | tee $work/console
+    [ "${PIPESTATUS[0]}" = 0 ] || fail "files.sh did not run to its end"
+fi
+[ -n "$boots" ] || finish
 
 # --- the machine's disk --------------------------------------------------------------------------------------------
 
@@ -63,20 +103,14 @@ cp -r $kernel/lib $start/
 cp "$(command -v busybox)" $start/bin/busybox
 install -m 755 Tests/package/init $start/init
 install -m 644 Tests/package/{checks,support,installations}.sh Tests/package/stack.yml $start/checks/
+echo "$scenario" >$start/checks/scenario
 mkdir $start/checks/source
 cp -r deploy $start/checks/source/
-version=$("$programs/swarmctl" --version | sed 's/.* //')
 # Programs that were built for tests need Swift's libraries, which are in no package.
 for library in $(ldd "$programs/swarmd" "$programs/swarmctl" | awk '$3 ~ /swift/ { print $3 }' | sort -u); do
     install -D -m 644 "$library" "$start/swift$library"
 done
-export FOREIGN_LIBRARIES=1 PACKAGE_COMPRESSION=none
-PACKAGE_VERSION=$version deploy/package.sh "$programs" $work/first >/dev/null
 PACKAGE_VERSION=$version+1 deploy/package.sh "$programs" $work/second >/dev/null
-# The file for needrestart is this project's own.
-tar -tzf $work/first/*.tar.gz | grep -vx etc/needrestart/conf.d/swarmd-local.conf | grep -E '/$|^etc/.*\.conf$' &&
-    fail "unpacking the archive would change these folders or settings of the machine"
-PACKAGE_VERSION=$version Tests/package/files.sh "$programs" $work/first $work/files | tee $work/console
 mv $work/first/*.deb $start/checks/first.deb
 mv $work/first/*.tar.gz $start/checks/archive.tar.gz
 mv $work/second/*.deb $start/checks/second.deb
@@ -103,20 +137,8 @@ boot() { # boot NUMBER: until the machine powers off or starts again
         { grep --line-buffered -E '^(ok |not ok |# )' || true; }
     [ "${PIPESTATUS[0]}" != 124 ] || fail "start $1 took more than $timeout_seconds s: raise PACKAGE_TIMEOUT_SECONDS"
 }
-boot 1
-boot 2
+for number in $boots; do boot "$number"; done
 rm -f $work/disk $work/initramfs
-passed=$(grep -c '^ok ' $work/console || true)
-failed=$(grep -c '^not ok ' $work/console || true)
-if ! grep -q '^the checks have ended$' $work/console; then
-    failed=$((failed + 1))
-    echo "not ok the checks run to their end: $(tail -n 3 $work/qemu.log)"
-fi
-if [ "$failed" != 0 ]; then
-    for file in console boot.1 boot.2; do
-        echo "--- the end of $work/$file"
-        tail -n 40 "$work/$file"
-    done
-fi
-echo "package: $passed passed, $failed failed"
-[ "$failed" = 0 ]
+grep -q '^the checks have ended$' $work/console ||
+    echo "not ok the checks run to their end: $(tail -n 3 $work/qemu.log)" | tee -a $work/console
+finish
