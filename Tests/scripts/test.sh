@@ -2,6 +2,7 @@
 # test.sh [all]: runs the runtime tests on cgroup v2 in a virtual machine while the lab's tests compile, then those (as
 # root) while the other tests compile, then the unit and simulation tests. All tests use the optimized code of
 # `make build`, which users get. `all` adds the lab suites that `lab-budgets` reserves for it.
+# test.sh all PART runs one part, and builds nothing: unit, simulation, cgroup2, or `lab K N`, the Kth of N shares.
 # Prints each step's duration and its budget, which assumes two cores. The last line is "N passed, N failed";
 # skipped tests are in neither number.
 set -u
@@ -13,7 +14,7 @@ export PROGRAMS=.build/test
 # Number of lab suites run in parallel: each has its own cluster and mostly waits. More gain no time while the compiler
 # needs the rest of the processors, and delay the daemons by seconds.
 lanes=${LAB_LANES:-3}
-runs=${1:-each}
+runs=${1:-each} part=${2:-} share=${3:-1} shares=${4:-1}
 [ "$runs" != all ] || export SEEDS=${SEEDS:-400}
 mkdir -p "$work"
 rm -rf "$work"/* .build/lab-logs
@@ -86,12 +87,6 @@ machine() {
     CGROUP2_TIMEOUT_SECONDS=${CGROUP2_TIMEOUT_SECONDS:-800} PROGRAMS=.build/release $here/cgroup2.sh >"$work/cgroup2.log" 2>&1
     echo "$((SECONDS - start)) $?" >"$work/cgroup2.result"
 }
-[ -z "$has_machine" ] || machine &
-build lab
-wait
-report_build lab 200
-# The compiler gets only the processor time and the disk that the lab leaves unused.
-build unit chrt --idle 0 ionice --class idle &
 
 # "SUITE BUDGET LAB", those with the largest budget first; one that is not in the list has 100 s.
 suites() {
@@ -102,10 +97,11 @@ suites() {
         cat - <(echo Matrix -) | while read -r name lab; do
         read -r budget when < <(awk -v name="$name" '$1 == name { print $2, $3 }' $here/lab-budgets)
         [ "${when:-$runs}" != "$runs" ] || echo "$name ${budget:-100} $lab"
-    done | sort -k 2,2nr -k 1,1
+    done | sort -k 2,2nr -k 1,1 | sed -n "$share~${shares}p"
 }
 
-if [ -n "$root" ]; then
+lab_tests() {
+    [ -n "$root" ] || { echo "skipped: the lab's tests need root"; return; }
     start=$SECONDS
     suites >"$work/suites"
     awk '{ print $1, $2 }' "$work/suites" | xargs -P "$lanes" -L 1 $here/lab-suite.sh
@@ -135,12 +131,7 @@ if [ -n "$root" ]; then
         cat "$work/leaks"
         failed=$((failed + 1))
     fi
-else
-    echo "skipped: the lab's tests need root"
-fi
-
-wait
-report_build unit 1200
+}
 
 run() { # run NAME BUDGET_SECONDS OPTION...: runs tests that need no lab; NAME.result gets "SECONDS STATUS"
     local name=$1 budget=$2 start=$SECONDS
@@ -160,31 +151,50 @@ report() { # report NAME BUDGET_SECONDS
     took "$name" "$seconds" "$2"
 }
 
-# Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
-# separate process.
-waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
-# Parallel tests all start at once, and one that awaits resumes only after those that compute meanwhile. That can take
-# longer than the product's timeouts, so the tests of modules with async tests run one after the other.
-awaiting=$(grep -rlE 'func .*\basync\b' Tests/*Tests | cut -d / -f 2 | sort -u | grep -vE '^(Lab|Simulation)Tests$')
-run "namespaces" 150 --filter "$waiting" &
-run "unit" 120 --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
-wait
-for name in "unit 120" "namespaces 150"; do report $name; done
-in_turn() { run "$1" "$2" --no-parallel --filter "^${1%-*}\." --skip "$waiting" "${@:3}"; }
-# The commands' tests mostly wait, and take longer than the others together, so they run in two halves.
-first_half='^SwarmCommandsTests\.[A-R]'
-others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
-run SwarmCommandsTests-1 200 --no-parallel --filter "$first_half" &
-in_turn SwarmCommandsTests-2 200 --skip "$first_half" &
-for module in $others; do in_turn "$module" 100; done
-wait
-for half in 1 2; do report SwarmCommandsTests-$half 200; done
-for module in $others; do report "$module" 100; done
-# Run the simulations alone: they occupy all threads for so long that other tests would time out.
-run "simulation" 100 --filter SimulationTests
-report "simulation" 100
+unit_tests() {
+    # Tests that wait for programs in namespaces block a thread, and there is only one thread per CPU. So they run in a
+    # separate process.
+    waiting='\.(TwoNodesTests|PairTests|VolumeLaneTests|RootLaneTests)/'
+    # Parallel tests all start at once, and one that awaits resumes only after those that compute meanwhile. That can take
+    # longer than the product's timeouts, so the tests of modules with async tests run one after the other.
+    awaiting=$(grep -rlE 'func .*\basync\b' Tests/*Tests | cut -d / -f 2 | sort -u | grep -vE '^(Lab|Simulation)Tests$')
+    run "namespaces" 150 --filter "$waiting" &
+    run "unit" 120 --skip SimulationTests --skip "$waiting" --skip "^($(paste -sd '|' <<<"$awaiting"))\."
+    wait
+    for name in "unit 120" "namespaces 150"; do report $name; done
+    in_turn() { run "$1" "$2" --no-parallel --filter "^${1%-*}\." --skip "$waiting" "${@:3}"; }
+    # The commands' tests mostly wait, and take longer than the others together, so they run in two halves.
+    first_half='^SwarmCommandsTests\.[A-R]'
+    others=$(grep -vx SwarmCommandsTests <<<"$awaiting")
+    run SwarmCommandsTests-1 200 --no-parallel --filter "$first_half" &
+    in_turn SwarmCommandsTests-2 200 --skip "$first_half" &
+    for module in $others; do in_turn "$module" 100; done
+    wait
+    for half in 1 2; do report SwarmCommandsTests-$half 200; done
+    for module in $others; do report "$module" 100; done
+}
 
-if [ -n "$has_machine" ]; then
+# The tests of the project's own scripts: test_*.py in any folder of Tests.
+script_tests() {
+    local folder name start status
+    for folder in $(dirname Tests/*/test_*.py | sort -u); do
+        name=python-${folder#Tests/} start=$SECONDS
+        timeout --kill-after 30 240 $here/python-tests.py "$folder" "$work/$name.xml" >"$work/$name.log" 2>&1
+        status=$?
+        echo "$((SECONDS - start)) $status" >"$work/$name.result"
+        [ $status = 0 ] || tail -n 60 "$work/$name.log"
+        report "$name" 60
+    done
+}
+
+# Run the simulations alone: they occupy all threads for so long that other tests would time out.
+simulations() {
+    run "simulation" 100 --filter SimulationTests
+    report "simulation" 100
+}
+
+report_machine() {
+    [ -n "$has_machine" ] || { echo "skipped: cgroup v2 needs qemu-system-x86 on x86-64 (make test-deps)"; return; }
     read -r seconds status <"$work/cgroup2.result"
     grep -vE '^(ok|#) ' "$work/cgroup2.log"
     counts=$(sed -n 's/^cgroup v2: \([0-9]*\) passed, \([0-9]*\) failed$/\1 \2/p' "$work/cgroup2.log")
@@ -194,9 +204,34 @@ if [ -n "$has_machine" ]; then
     failed=$((failed + ${counts##* }))
     [ $status = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
     took "cgroup v2, in a virtual machine" "$seconds" 200
-else
-    echo "skipped: cgroup v2 needs qemu-system-x86 on x86-64 (make test-deps)"
-fi
+}
+
+case $part in
+"")
+    [ -z "$has_machine" ] || machine &
+    build lab
+    wait
+    report_build lab 200
+    # The compiler gets only the processor time and the disk that the lab leaves unused.
+    build unit chrt --idle 0 ionice --class idle &
+    lab_tests
+    wait
+    report_build unit 1200
+    unit_tests
+    script_tests
+    simulations
+    report_machine
+    ;;
+lab) lab_tests ;;
+unit) unit_tests; script_tests ;;
+simulation) simulations ;;
+cgroup2)
+    [ -n "$has_machine" ] || { report_machine; exit; }
+    machine
+    report_machine
+    ;;
+*) echo "test.sh: there is no part $part, only: lab unit simulation cgroup2" >&2; exit 2 ;;
+esac
 
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ]

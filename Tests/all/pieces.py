@@ -1,0 +1,74 @@
+"""The pieces of `make test-all`. Each aims at 20 minutes at most, and runs in the root of the project's copy."""
+
+import re
+import subprocess
+from pathlib import Path
+
+from planner import Piece, Refusal
+
+SCRIPTS = "Tests/scripts"
+INSIDE = f"{SCRIPTS}/inside.sh"
+PROGRAMS = ".build/release"
+LAB_SHARES = 5
+
+
+def tests() -> list[Piece]:
+    script = f"{SCRIPTS}/test.sh all"
+    lab, unit = frozenset({"lab.xctest"}), frozenset({"unit.xctest"})
+    # Tests skip without Docker's client and the other peers.
+    peers = ("client-deps", "bench-deps")
+    return [
+        Piece("tests/unit", f"{script} unit", 600, peers, unit),
+        Piece("tests/simulation", f"{script} simulation", 300, (), unit),
+        Piece("tests/cgroup2", f"{script} cgroup2", 300),
+        *(
+            Piece(f"tests/lab-{share}", f"{script} lab {share} {LAB_SHARES}", 600, peers, lab)
+            for share in range(1, LAB_SHARES + 1)
+        ),
+    ]
+
+
+def matrix(root: Path, step: str, options: str, seconds: int) -> list[Piece]:
+    command = f"Tests/matrix/matrix.py {PROGRAMS} {options}"
+    listed = subprocess.run([*command.split(), "--list-labs"], cwd=root, stdout=subprocess.PIPE, text=True, check=True)
+    if not (labs := listed.stdout.split()):
+        raise Refusal(f"{command} --list-labs names no lab")
+    return [Piece(f"{step}/{lab}", f"{INSIDE} {command} --lab {lab}", seconds, ("client-deps",)) for lab in labs]
+
+
+def benchmarks(makefile: str) -> list[Piece]:
+    """Reads the Makefile's rules, so that a new benchmark needs no change here."""
+    return [
+        Piece(
+            f"benchmarks/{name}",
+            f"{SCRIPTS}/benchmarks.sh {PROGRAMS} {name}",
+            120,
+            tuple(re.findall(r"\w+-deps", prerequisites)),
+            frozenset(re.findall(r"--product (\S+)", recipe)),
+        )
+        for prerequisites, recipe in re.findall(r"^bench-[\w-]+:([^#\n]*).*\n((?:\t.*\n)+)", makefile, re.MULTILINE)
+        for name in re.findall(r"Tests/benchmarks/([\w-]+)\.py", recipe)
+    ]
+
+
+def all_pieces(root: Path) -> list[Piece]:
+    runtimes = f"RUNTIMES_TIMEOUT_SECONDS=1200 ROUNDS=1 RUNS=2 {SCRIPTS}/runtimes.sh"
+    dashboard = f"{INSIDE} Tests/dashboard/screenshots.sh {PROGRAMS} .build/screenshots"
+    return [
+        *tests(),
+        *matrix(root, "matrix", "--all --shrink", 900),
+        *matrix(root, "release", "--seed 2 --release", 1100),
+        Piece("oracle", f"Tests/oracle/oracle.py {PROGRAMS}", 600, ("bench-deps",)),
+        Piece("docker-py", f"{SCRIPTS}/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
+        Piece("shop", f"{SCRIPTS}/shop.sh {PROGRAMS}", 1100, ("client-deps",)),
+        *benchmarks((root / "Makefile").read_text()),
+        Piece("package/files", f"{SCRIPTS}/package.sh files", 300, ("package-deps",)),
+        Piece("package/lifecycle", f"{SCRIPTS}/package.sh lifecycle", 1100, ("package-deps",)),
+        Piece("package/installations", f"{SCRIPTS}/package.sh installations", 700, ("package-deps",)),
+        Piece("storage", f"STORAGE_TIMEOUT_SECONDS=2400 {SCRIPTS}/storage.sh", 800, ("storage-deps",)),
+        Piece("runtimes", runtimes, 300, ("bench-deps",), frozenset({"runtime-bench"})),
+        Piece("clone", f"{SCRIPTS}/clone.sh {PROGRAMS}", 90),
+        # A folder of its own spares the cluster of `make demo`.
+        Piece("demo", f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/demo.sh {PROGRAMS}", 120),
+        Piece("dashboard", dashboard, 300, ("client-deps",)),
+    ]
