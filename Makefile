@@ -78,6 +78,8 @@ build: ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf
 .PHONY: clean
 clean: ## Remove .build, and the compiled objects that all checkouts share.
 	Tests/scripts/mirror.py --clean
+	@folder=$$(Tests/scripts/cache-folder.sh)/test-all; [ ! -d "$$folder" ] || \
+	    flock --nonblock "$$folder/lock" rm -rf --one-file-system "$$folder/copy" || echo "$$folder/copy is in use, and stays"
 	rm -rf --one-file-system .build
 
 .PHONY: package
@@ -116,8 +118,8 @@ test-one: ## Run the tests whose names match T. They start the programs of the l
 	@Tests/scripts/test-one.sh '$(value T)'
 
 .PHONY: test-all
-test-all: client-deps storage-deps bench-deps build ## Run all tests: also more simulations, third-party clients, the demo, the package and all benchmarks; or only STEPS.
-	@Tests/scripts/test-all.sh $(STEPS)
+test-all: test-deps ## Run all tests in pieces, the oldest results first: for MINUTES, only STEPS, with built PROGRAMS.
+	@Tests/scripts/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
 
 .PHONY: test-matrix
 test-matrix: test-deps build ## Take every setting of a service through every operation. MATRIX=--help lists the options.
