@@ -343,7 +343,7 @@ let shells: [Target] = [
         "WorkerNode",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "LinuxSystem", "ContainerRuntime",
-            "ImageStore", "DockerSchema",
+            "ImageStore", "DockerSchema", "LaunchProtocol",
             logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),

@@ -1,16 +1,20 @@
+import ClusterModel
+import DockerSchema
 import Testing
 
 @testable import SwarmCommands
 
 @Suite struct ServiceWarningsTests {
     @Test func aMissingVirtualIPIsReportedOnceForEachNetwork() {
-        let back = "for now, the service has no virtual IP in network back"
+        let back = "in other words: no virtual IP in network back"
         let front = "for now, the service has no virtual IP in network front"
         var warnings = ServiceWarnings()
-        var atOnce = warnings.add([front, "another"], of: "web")
-        for number in 1...300 { atOnce += warnings.add([back], of: "s\(number)") }
+        // An older daemon states no causes.
+        var atOnce = warnings.add(Docker.Updated(Warnings: [front, "another"]).warnings, of: "web")
+        let answer = Docker.Updated().adding([DaemonWarning(.noVirtualIP, back)])
+        for number in 1...300 { atOnce += warnings.add(answer.warnings, of: "s\(number)") }
         #expect(atOnce == ["another"])
-        let expected = ["300 services (s1, s2, s3 and 297 more): \(back)", "service web: \(front)"]
+        let expected = ["service web: \(front)", "300 services (s1, s2, s3 and 297 more): \(back)"]
         #expect(warnings.grouped == expected)
     }
 }

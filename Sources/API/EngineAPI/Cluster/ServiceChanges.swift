@@ -57,6 +57,7 @@ enum ServiceChanges {
         try Jobs.checkStart(service, spec, tables)
         let now = tables.startOfRun(of: spec, at: now)
         let updated = ServiceUpdates.updated(service, to: spec, now: now).withRuns(of: service, in: tables, now: now)
+            .revived(in: tables)
         return updated == service ? nil : updated
     }
 
@@ -165,19 +166,21 @@ enum ServiceChanges {
     }
 
     /// - Returns: warnings if the service cannot get its virtual IPs yet, because of old nodes or a full subnet.
-    static func delayOfVirtualIPs(of service: Service, in tables: ClusterTables) -> [String] {
+    static func delayOfVirtualIPs(of service: Service, in tables: ClusterTables) -> [DaemonWarning] {
         let isVIP = service.spec.endpointMode == .vip
         guard isVIP || service.spec.hasStableNames, !service.spec.task.networks.isEmpty else { return [] }
         if let refusal = StoredFeature.refusal(of: [isVIP ? .virtualIP : .stableName], in: tables) {
             // No warning for stable names: swarmctl enables them without the user asking.
             if !isVIP { return [] }
-            return [
-                "\(CauseText.noVirtualIP), and its name resolves to its tasks' addresses: \(refusal.message)"
-            ]
+            let text = "\(CauseText.noVirtualIP), and its name resolves to its tasks' addresses: \(refusal.message)"
+            return [DaemonWarning(.noVirtualIP, text)]
         }
         return AllocationLoop.networksWithoutRoom(for: service, in: tables).map { network in
-            "\(CauseText.noVirtualIP) in network \(network.spec.name), and its name resolves to its tasks' "
-                + "addresses: the free addresses of the subnet are reserved for tasks; use a network with a larger subnet"
+            DaemonWarning(
+                .noVirtualIP,
+                "\(CauseText.noVirtualIP) in network \(network.spec.name), and its name resolves to its tasks' "
+                    + "addresses: the free addresses of the subnet are reserved for tasks; use a network with a larger subnet"
+            )
         }
     }
 

@@ -109,7 +109,7 @@ extension Service: UpdatableKind {
         if !exchange.isFromSwarmctl { warnings += ServiceChanges.lostHosts(from: current.spec, to: spec) }
         var wanted = current
         wanted.spec = spec
-        warnings += ServiceChanges.delayOfVirtualIPs(of: wanted, in: tables)
+        let delays = ServiceChanges.delayOfVirtualIPs(of: wanted, in: tables)
         spec.task.container.registryAuth = try api.registryAuth(for: current, exchange)
         ServiceChanges.dropPlatforms(ofFormer: current.spec, from: &spec)
         if spec.task.container.image != current.spec.task.container.image || exchange.resolvesAgain(current.spec) {
@@ -137,8 +137,7 @@ extension Service: UpdatableKind {
             } + api.changes(from: service, to: updated, in: tables, now: now)
         }
         return try Reply.json(
-            Docker.Updated(
-                Warnings: warnings.isEmpty ? nil : warnings, Version: written ?? Docker.ObjectVersion(Index: version)))
+            Docker.Updated(Warnings: warnings, Version: written ?? Docker.ObjectVersion(Index: version)).adding(delays))
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
@@ -196,7 +195,7 @@ extension EngineAPI {
         warnings += try OwnCertificate.check(spec, in: tables, now: now)
         var service = ServiceUpdates.created(
             ServiceID(value: cluster.freshID()), spec, now: tables.startOfRun(of: spec, at: now))
-        warnings += ServiceChanges.delayOfVirtualIPs(of: service, in: tables)
+        let delays = ServiceChanges.delayOfVirtualIPs(of: service, in: tables)
         warnings += await shareImages(of: spec)
         let written = try await write(picksName: picksName) { tables in
             if picksName { service.spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
@@ -206,8 +205,7 @@ extension EngineAPI {
             } + [.create(.service(service))]
         }
         return try Reply.json(
-            Docker.Created(
-                ID: service.id.description, Warnings: warnings.isEmpty ? nil : warnings, Version: written),
+            Docker.Created(ID: service.id.description, Warnings: warnings, Version: written).adding(delays),
             status: .created)
     }
 

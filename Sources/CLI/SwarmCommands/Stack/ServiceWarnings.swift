@@ -9,13 +9,13 @@ struct ServiceWarnings {
     private var services: [String: [String]] = [:]
 
     /// - Returns: the warnings to print now.
-    mutating func add(_ warnings: [String], of service: String) -> [String] {
+    mutating func add(_ warnings: [DaemonWarning], of service: String) -> [String] {
         var others: [String] = []
         for warning in warnings {
-            if warning.hasPrefix(CauseText.noVirtualIP) {
-                services[warning, default: []].append(service)
+            if warning.cause == .noVirtualIP {
+                services[warning.text, default: []].append(service)
             } else {
-                others.append(warning)
+                others.append(warning.text)
             }
         }
         return others

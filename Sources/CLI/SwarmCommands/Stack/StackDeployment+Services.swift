@@ -190,7 +190,7 @@ extension StackDeployment {
             let created = try await engine.post(
                 ["services", "create"], asksRegistry + givers.query, Docker.ServiceSpec(spec), headers: headers,
                 as: Docker.Created.self)
-            warn(created.Warnings ?? [], of: name)
+            warn(created.warnings, of: name)
             noteCreated(StackObjects.Unused(kind: "services", id: created.ID, name: name))
             try await note(RequestedSpec(Docker.ServiceSpec(spec), version: created.Version), of: created.ID)
             try await notePorts(of: givers)
@@ -209,7 +209,7 @@ extension StackDeployment {
             let updated = try await engine.updateService(
                 existing, to: Docker.ServiceSpec(spec), resolvesImage: hasNewImage && !asksRegistry.isEmpty,
                 portsFrom: givers.services, headers: headers, printsWarnings: false)
-            warn(updated.Warnings ?? [], of: name)
+            warn(updated.warnings, of: name)
             let move = StackImage.move(
                 from: existing.Spec.TaskTemplate?.ContainerSpec?.Image, to: spec.task.container.image)
             var details = move.map { [$0] } ?? []
@@ -224,7 +224,7 @@ extension StackDeployment {
         }
     }
 
-    private mutating func warn(_ warnings: [String], of service: String) {
+    private mutating func warn(_ warnings: [DaemonWarning], of service: String) {
         for warning in serviceWarnings.add(warnings, of: service) { Console.error("WARNING: \(warning)") }
     }
 

@@ -62,7 +62,7 @@ extension HostCertificate: StructMessage {
         try coder.field(14, "order_directory", &orderDirectory)
         try coder.field(15, "order_key", &orderKey)
         try coder.field(16, "dns_value", &dnsValue)
-        try coder.field(20, "cause", &statedCause)
+        try coder.field(17, "cause", &statedCause)
         coder.uses(.frontDoor, if: true)
     }
 }

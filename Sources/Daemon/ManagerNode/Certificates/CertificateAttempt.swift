@@ -20,6 +20,7 @@ final class CertificateAttempt {
     private let store: CertificateStore
     private let log: Logger
     private var record: HostCertificate
+    private var failureCause: CertificateCause?
     /// The TXT record that this attempt has set.
     private var published: ChallengeRecord?
 
@@ -56,7 +57,8 @@ final class CertificateAttempt {
             try Task.checkCancellation()
             await removeDNSRecord()
             let reason = (error as? Failure)?.message ?? "\(error)"
-            record.failAttempt(reason, retryAfter: (error as? ACMERefusal)?.retryAfter, at: Clock.wallTime)
+            record.failAttempt(
+                reason, cause: failureCause, retryAfter: (error as? ACMERefusal)?.retryAfter, at: Clock.wallTime)
             log.warning("certificate for \(host): \(reason); next attempt at \(record.retryAt.rfc3339)")
         }
         try await save()
@@ -136,6 +138,7 @@ final class CertificateAttempt {
         authorization = try await client.authorization(at: url, after: [.pending])
         if authorization.status == .valid { return }
         let problem = authorization.challenges.compactMap(\.error).first
+        if !usesDNS { failureCause = .httpValidation }
         throw abandon(
             record.validationFault(usesDNS: usesDNS) + (problem?.description ?? authorization.status.rawValue)
                 + (lagging.map { "; the name server \($0) did not get the TXT record in time" } ?? ""))
