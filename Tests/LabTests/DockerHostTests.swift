@@ -84,7 +84,7 @@ import Testing
         try checks.portAnswersEverywhere(8080)
         try checks.namesLeadToEveryTask(network: "front")
         try checks.tasksReachOutside()
-        for node in lab.nodes { try lab.waitUntilNetworkMatches(on: node) }
+        for node in lab.nodes { try lab.waitUntilNetworkMatches(on: node, provoked: "foreign chain") }
         try lab.on("n1", "service", "rm", "web")
     }
 

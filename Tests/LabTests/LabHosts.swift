@@ -15,15 +15,27 @@ extension Lab {
         try waitUntil("swarmd of \(node) answers") { try exec(node, ["swarmctl", "node", "ls"]).status == 0 }
     }
 
-    /// A check during a change, or while a busy node is slow to answer, may find differences that pass.
-    func waitUntilNetworkMatches(on node: String, sourceLocation: SourceLocation = #_sourceLocation) throws {
+    /// A check during a change, or while a busy node is slow to answer, may find differences that pass. The periodic
+    /// repair would hide real ones meanwhile, so swarmd must not have repaired anything since its start.
+    ///
+    /// - Parameter provoked: part of the text of a difference that the test has caused.
+    func waitUntilNetworkMatches(
+        on node: String, provoked: String? = nil, sourceLocation: SourceLocation = #_sourceLocation
+    ) throws {
+        let format = "{{range .Repairs}}{{println .Difference}}{{end}}"
+        var repairs: [String] = []
         try waitUntil(
             "the check of \(node) finds no difference",
             {
-                let check = try exec(node, ["swarmctl", "network", "check"])
-                if check.status != 0 { throw LabError(check.output + check.errors) }
+                let check = try exec(node, ["swarmctl", "network", "check", "--format", format])
+                if check.status != 0 {
+                    throw LabError(try exec(node, ["swarmctl", "network", "check"]).output + check.errors)
+                }
+                repairs = check.output.split(separator: "\n").map { String($0) }
                 return true
             }, sourceLocation: sourceLocation)
+        if let provoked { repairs.removeAll { $0.contains(provoked) } }
+        #expect(repairs.isEmpty, "\(node) had to repair its network: \(repairs)", sourceLocation: sourceLocation)
     }
 
     /// The leader according to the first of the nodes that knows one.
