@@ -2,7 +2,7 @@
 from typing import TYPE_CHECKING
 
 from setting import Fault, Trait
-from traffic import ask, ask_udp
+from traffic import Traffic, ask, ask_udp
 
 if TYPE_CHECKING:
     from service import Service
@@ -11,6 +11,11 @@ if TYPE_CHECKING:
 def expect(what: str, found: object, wanted: object) -> None:
     if found != wanted:
         raise Fault(f"{what}: {found!r} instead of {wanted!r}")
+
+
+def expect_no_loss(traffic: Traffic, may_expire: bool) -> None:
+    if failures := traffic.failures(may_expire):
+        raise Fault(f"{len(failures)} of {len(traffic.answers)} requests to the {traffic.way} failed: {failures[0]}")
 
 
 def published(name: str):

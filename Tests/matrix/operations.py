@@ -11,9 +11,9 @@ from pathlib import Path
 import baseline
 from cluster import PYTHON
 from effects import expect
-from service import SETTLE_SECONDS, Service, flattened
+from service import BROKEN, SETTLE_SECONDS, Service, flattened
 from setting import SCALABLE, Fault, Mode, Setting, Trait
-from testbed import FULL, Testbed, eventually, run
+from testbed import FULL, IMAGE, OTHER_IMAGE, Testbed, eventually, run
 from traffic import IdleClient
 
 BUILD = baseline.ROOT / ".build"
@@ -58,8 +58,11 @@ class Operation:
     # Runs for each service, concurrently, and sets what is expected of it. Commands that wait check their result.
     act: Callable[[Service], object] = lambda service: None
     # Runs once, after `act`.
-    act_on_cluster: Callable[[Testbed], object] = lambda cluster: None
+    act_on_cluster: Callable[[Testbed], object] | None = None
+    # False only if the operation makes no sense for a service, or the manual gives it another result.
     applies: Callable[[Service], bool] = lambda service: True
+    # The fault of docs/roadmap.md that a service may meet. Its result is reported, and fails nothing.
+    known_fault: Callable[[Service], str | None] = lambda service: None
     # The operation that has to precede this one.
     after: str | None = None
     # Why it cannot run on this machine.
@@ -68,6 +71,7 @@ class Operation:
     during: Callable[[Testbed], contextlib.AbstractContextManager[None]] = lambda cluster: contextlib.nullcontext()
     # Runs only with --all, or if --only names it.
     is_slow: bool = False
+    needs_spares: bool = False
 
 
 def next_version(service: Service) -> str:
@@ -86,13 +90,15 @@ def create(service: Service) -> None:
 
 
 def change(service: Service, must_succeed: bool = True) -> int:
-    """Applies the expected version and order, by the file if it has all settings. Returns the exit code."""
+    """Applies the expected version, image and order, by the file if it has all settings. Returns the exit code."""
     if service.case.is_all_in_file:
         return service.deploy(must_succeed=must_succeed)
-    order = [] if service.mode.is_job else ["--update-order", service.order]
-    return service.cluster.swarmctl(
-        "service", "update", "--env-add", f"VERSION={service.version}", *order, service.name, must_succeed=must_succeed
-    ).returncode
+    options = ["--env-add", f"VERSION={service.version}"]
+    if service.inspect()["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] != service.image:
+        options += ["--no-resolve-image", "--image", service.image]
+    if not service.mode.is_job:
+        options += ["--update-order", service.order, "--update-monitor", service.monitor]
+    return service.cluster.swarmctl("service", "update", *options, service.name, must_succeed=must_succeed).returncode
 
 
 def change_version(service: Service) -> None:
@@ -109,6 +115,9 @@ def update(order: str) -> Callable[[Service], None]:
             for node, idle in clients.items():
                 expect(f"the published port of {node}", idle.open(), service.version)
             service.order = order
+            # Platforms belong to an image, so another one would remove that setting.
+            if "platforms" not in service.case.names:
+                service.image = OTHER_IMAGE if service.image == IMAGE else IMAGE
             change_version(service)
             eventually(service.check_settled)
         finally:
@@ -133,7 +142,7 @@ def roll_back(service: Service) -> None:
 
 
 def fail_update(service: Service) -> None:
-    good, service.version = service.version, "broken"
+    good, service.version = service.version, BROKEN
     code = change(service, must_succeed=False)
     service.version = good
     if code == 0:
@@ -183,7 +192,7 @@ def scale_up(service: Service) -> None:
         scale(service, service.replicas + 1)
 
 
-def update_while_replica_waits(service: Service) -> None:
+def begin_update(service: Service) -> None:
     service.cluster.swarmctl("service", "update", "--detach", "--env-add", next_version(service), service.name)
 
 
@@ -225,7 +234,7 @@ def remove_settings(service: Service) -> None:
 
 def change_values(service: Service) -> None:
     """The deployment also removes the settings that a file cannot express."""
-    # A canary cannot mount a volume with new options while an old task uses it: docs/roadmap.md.
+    # A canary cannot mount a volume with new options while an old task uses it. serving.py runs that known fault.
     kept = "volume-options" if "canary" in service.case.names else None
     deploy_rows(service, [row if row.name == kept else row.with_second_value() for row in service.rows if not row.spec])
 
@@ -358,10 +367,12 @@ def is_scalable(service: Service) -> bool:
 
 
 def can_grow(service: Service) -> bool:
-    # A second replica would leave a volume of the same name on the other worker, so that the drain finds no target.
-    if service.is_tied_to_volume and not service.has(Trait.STICKY):
-        return False
     return (is_scalable(service) or service.mode is Mode.REPLICATED_JOB) and not service.has(Trait.ONE_TASK)
+
+
+def grows_early(service: Service) -> bool:
+    """A second replica leaves a volume of the same name on the other worker, so that a later drain finds no target."""
+    return can_grow(service) and (not service.is_tied_to_volume or service.has(Trait.STICKY))
 
 
 def can_start_first(service: Service) -> bool:
@@ -369,9 +380,15 @@ def can_start_first(service: Service) -> bool:
 
 
 def can_avoid_full_disk(service: Service) -> bool:
-    """A refused canary is not tried elsewhere, nor a task that needs its predecessor's place: docs/roadmap.md."""
-    has_room = not service.has(Trait.ONE_PER_NODE) or len({*service.eligible_nodes()} - {FULL}) > service.replicas
-    return is_scalable(service) and not service.is_tied_to_volume and has_room and "canary" not in service.case.names
+    return is_scalable(service) and not service.is_tied_to_volume
+
+
+def fault_with_full_disk(service: Service) -> str | None:
+    if "canary" in service.case.names:
+        return "a refused canary is not tried on another node"
+    if service.has(Trait.ONE_PER_NODE) and len({*service.eligible_nodes()} - {FULL}) <= service.replicas:
+        return "a refused task does not take its predecessor's place"
+    return None
 
 
 def operations(programs: str) -> list[Operation]:
@@ -400,16 +417,16 @@ def operations(programs: str) -> list[Operation]:
             applies=can_start_first,
             after="update start-first",
         ),
-        Operation("scale up", Tasks.KEPT, Requests.ALWAYS, scale_up, applies=can_grow),
+        Operation("scale up", Tasks.KEPT, Requests.ALWAYS, scale_up, applies=grows_early),
         Operation(
             "update while a replica waits",
             Tasks.REPLACED,
             Requests.IN_UPDATE,
-            update_while_replica_waits,
-            applies=lambda service: can_grow(service) and service.has(Trait.ONE_PER_NODE),
+            begin_update,
+            applies=lambda service: grows_early(service) and service.has(Trait.ONE_PER_NODE),
             after="scale up",
         ),
-        Operation("scale down", Tasks.ANY, Requests.ALWAYS, scale_down, applies=can_grow, after="scale up"),
+        Operation("scale down", Tasks.ANY, Requests.ALWAYS, scale_down, applies=grows_early, after="scale up"),
         Operation("scale to 0", Tasks.ANY, Requests.NEVER, lambda service: scale(service, 0), applies=is_scalable),
         Operation("scale from 0", Tasks.ANY, Requests.NEVER, scale_down, applies=is_scalable, after="scale to 0"),
         Operation("drain", Tasks.MOVED, Requests.IN_DRAIN, expect_waiting(DRAINED, is_lost=False), drain),
@@ -456,8 +473,28 @@ def operations(programs: str) -> list[Operation]:
             Requests.IN_UPDATE,
             change_version,
             applies=can_avoid_full_disk,
+            known_fault=fault_with_full_disk,
             during=Testbed.full_disk,
             is_slow=True,
+        ),
+        Operation(
+            "another leader",
+            Tasks.KEPT,
+            Requests.ALWAYS,
+            act_on_cluster=Testbed.change_leader,
+            is_slow=True,
+            needs_spares=True,
+        ),
+        # A spare leads by now, so the node that gets the requests keeps its swarmd.
+        Operation(
+            "update that loses its leader",
+            Tasks.REPLACED,
+            Requests.IN_UPDATE,
+            begin_update,
+            Testbed.change_leader,
+            after="another leader",
+            is_slow=True,
+            needs_spares=True,
         ),
         Operation("removal of all settings", Tasks.ANY, Requests.NEVER, remove_settings, applies=is_service),
         Operation(
@@ -477,5 +514,12 @@ def operations(programs: str) -> list[Operation]:
             applies=is_service,
             after="second values",
             is_slow=True,
+        ),
+        Operation(
+            "scale up from one volume",
+            Tasks.KEPT,
+            Requests.NEVER,
+            scale_up,
+            applies=lambda service: can_grow(service) and not grows_early(service),
         ),
     ]

@@ -4,11 +4,16 @@ import os
 import random
 from dataclasses import dataclass
 
-from setting import Mode
+from setting import Mode, Trait
 from settings import SETTINGS
 
 # Each case is the best of so many random ones.
 CANDIDATES = 20
+
+# Nearly every random service has a setting under which updates may lose requests. The cases at these positions have
+# none: a replicated one among the first five, then one of each mode that serves.
+LOSSLESS_POSITIONS = (1, 5, 6, 7)
+LOSSY = Trait.ONE_PER_NODE | Trait.ONE_TASK | Trait.ALL_AT_ONCE | Trait.LOCAL_PORTS | Trait.NAMELESS
 
 Pair = frozenset[str]
 
@@ -48,6 +53,14 @@ class Case:
     def is_all_in_file(self) -> bool:
         return not any(SETTINGS[name].spec for name in self.names)
 
+    def lossless(self) -> "Case":
+        """The most similar case that is reached in all ways, and whose updates must lose no request."""
+        added = {"port", "route"}
+        kept = {
+            name for name in self.names
+            if not SETTINGS[name].traits & LOSSY and name != "canary" and Case.of(self.mode, added | {name}).is_valid}
+        return Case.of(self.mode, added | kept)
+
     @property
     def pairs(self) -> set[Pair]:
         return {frozenset(pair) for pair in itertools.combinations([self.mode.value, *self.names], 2)}
@@ -65,7 +78,7 @@ def unavailable() -> list[str]:
     return [name for name, row in SETTINGS.items() if row.requires and not any(map(os.path.exists, row.requires))]
 
 
-def all_pairs(seed: int) -> list[Case]:
+def all_pairs(seed: int, limit: int | None = None) -> list[Case]:
     """Returns cases in which each setting meets every mode and every other setting that it can.
 
     The modes take turns, so the first five cases have all of them.
@@ -79,13 +92,15 @@ def all_pairs(seed: int) -> list[Case]:
     cases: list[Case] = []
     for mode in itertools.cycle(Mode):
         smallest = [case for case in smallest if case.pairs & missing]
-        if not smallest:
+        if not smallest or len(cases) == limit:
             break
         if starts := [case for case in smallest if case.mode == mode]:
             # Every other case has only settings of compose files, so that all its updates are deployments.
             in_file = [case for case in starts if case.is_all_in_file] if len(cases) % 2 else []
             allowed = [name for name in names if not (in_file and SETTINGS[name].spec)]
             grown = [grow(chance.choice(in_file or starts), allowed, chance) for _ in range(CANDIDATES)]
+            if len(cases) in LOSSLESS_POSITIONS:
+                grown = [case.lossless() for case in grown]
             cases.append(max(grown, key=lambda case: len(case.pairs & missing)))
             missing -= cases[-1].pairs
     return cases

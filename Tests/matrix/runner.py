@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from effects import expect
-from operations import DRAINED, LOST, Operation, Requests, Tasks, activate, return_daemon, return_node
+from effects import expect, expect_no_loss
+from operations import DRAINED, LOST, Operation, Requests, Tasks, activate, change_version, return_daemon, return_node
 from plan import Case
 from service import Service
 from setting import Fault, Trait
 from testbed import MANAGER, Testbed, eventually
-from traffic import Traffic, ask, ask_by_name
+from traffic import Traffic, Way, ask, ask_by_name
 
 # A service is given up after so many failures in a row, since one fault often fails all later operations.
 MAXIMUM_FAILURES = 3
@@ -22,9 +22,18 @@ SHRINK_PARTS = 4
 
 @dataclass(frozen=True)
 class Result:
-    case: Case
+    # None for a row of serving.py.
+    case: Case | None
     operation: str
     fault: str | None
+    known_fault: str | None = None
+    # The order and ways in which requests were judged while several tasks were replaced, one at a time.
+    judged: frozenset[tuple[str, Way]] = frozenset()
+
+    @property
+    def options(self) -> str:
+        """The options of matrix.py that repeat it."""
+        return f"--case {self.case} --only '^{self.operation}$'" if self.case else f"--serving '^{self.operation}$'"
 
 
 class Step:
@@ -36,6 +45,8 @@ class Step:
         service.stranded = {}
         self.fault: str | None = None
         self.traffic: list[Traffic] = []
+        self.judged: set[tuple[str, Way]] = set()
+        self.known_fault = operation.known_fault(service)
 
     def attempt(self, action: Callable[[], object]) -> None:
         try:
@@ -44,18 +55,18 @@ class Step:
         except Fault as fault:
             self.fault = str(fault)
 
-    def send(self, way: str, request: Callable[..., str], *arguments: object) -> None:
+    def send(self, way: Way, request: Callable[..., str], *arguments: object) -> None:
         self.traffic.append(Traffic(way, functools.partial(request, *arguments)))
 
     def begin(self) -> None:
         service, address = self.service, self.service.cluster.address(MANAGER)
         if self.before and self.operation.requests is not Requests.NEVER:
             if service.has(Trait.PUBLISHED) and not service.has(Trait.LOCAL_PORTS):
-                self.send("published port", ask, address, service.published_port)
+                self.send(Way.PORT, ask, address, service.published_port)
             if service.has(Trait.ROUTED):
-                self.send("front door", ask, address, 80, service.host)
+                self.send(Way.DOOR, ask, address, 80, service.host)
             if is_called_by_name(service):
-                self.send("name", ask_by_name, str(service.cluster.caller), service.name, service.target_port)
+                self.send(Way.NAME, ask_by_name, str(service.cluster.caller()), service.name, service.target_port)
         self.operation.act(service)
 
     def judge(self) -> None:
@@ -76,7 +87,11 @@ class Step:
         elif kind is not Tasks.ANY and {id for id, task in self.before.items() if service.node(task) not in away} - now:
             raise Fault(f"tasks were replaced without a reason: {service.describe_tasks()}")
 
-    def is_promised(self, way: str) -> bool:
+    @property
+    def is_one_at_a_time(self) -> bool:
+        return len(self.before) > 1 and not self.service.has(Trait.ALL_AT_ONCE)
+
+    def is_promised(self, way: Way) -> bool:
         service, requests = self.service, self.operation.requests
         if requests is Requests.IN_DRAIN:
             return any(service.node(task) != DRAINED for task in self.before.values())
@@ -89,8 +104,7 @@ class Step:
                 return False
             # A node that has room for only one task stops the old one first.
             starts_first = service.order == "start-first" and not service.has(Trait.ONE_PER_NODE)
-            has_spare = len(self.before) > 1 and not service.has(Trait.ALL_AT_ONCE)
-            return way == "front door" or starts_first or has_spare
+            return way == Way.DOOR or starts_first or self.is_one_at_a_time
         return requests is Requests.ALWAYS
 
     def check_requests(self) -> None:
@@ -98,12 +112,13 @@ class Step:
             traffic.stop()
         for traffic in self.traffic:
             # On a busy machine a new task can take longer to start than the front door holds requests.
-            may_expire = traffic.way == "front door" and self.operation.requests is Requests.IN_UPDATE
-            may_expire = may_expire and not self.is_promised("published port")
-            if self.is_promised(traffic.way) and (failures := traffic.failures(may_expire)):
-                raise Fault(
-                    f"{len(failures)} of {len(traffic.answers)} requests to the {traffic.way} failed: {failures[0]}"
-                )
+            may_expire = traffic.way == Way.DOOR and self.operation.requests is Requests.IN_UPDATE
+            may_expire = may_expire and not self.is_promised(Way.PORT)
+            if self.is_promised(traffic.way):
+                # Answers of both versions show that the requests spanned the update.
+                if self.operation.tasks is Tasks.REPLACED and self.is_one_at_a_time and len(traffic.versions) > 1:
+                    self.judged.add((self.service.order, traffic.way))
+                expect_no_loss(traffic, may_expire)
 
 
 def is_called_by_name(service: Service) -> bool:
@@ -117,24 +132,38 @@ def concurrently(actions: Iterable[Callable[[], object]]) -> None:
 
 
 def run(
-    cluster: Testbed, cases: list[Case], operations: list[Operation], report: Callable[[str], None]
+    cluster: Testbed,
+    cases: list[Case],
+    operations: list[Operation],
+    report: Callable[[str], None],
+    await_others: Callable[[], object] = lambda: None,
 ) -> list[Result]:
-    """A service that fails an operation continues only if its tasks are as expected."""
+    """A service that fails an operation continues only if its tasks are as expected.
+
+    `await_others` returns once no other test uses the cluster's nodes.
+    """
     services = everyone = [Service(cluster, case, next(cluster.numbers)) for case in cases]
     results = []
     for operation in operations:
+        if operation.act_on_cluster:
+            await_others()
         began = time.monotonic()
         steps = [Step(service, operation) for service in services if operation.applies(service)]
         with operation.during(cluster):
             concurrently(lambda step=step: step.attempt(step.begin) for step in steps)
-            operation.act_on_cluster(cluster)
+            if operation.act_on_cluster:
+                operation.act_on_cluster(cluster)
             concurrently(lambda step=step: step.attempt(step.judge) for step in steps)
         expect(f"the bystander's tasks after {operation.name}", cluster.bystanders(), cluster.bystander)
         report(f"{operation.name}: {len(steps)} services, {time.monotonic() - began:.0f} s")
         for step in steps:
             for traffic in step.traffic:
                 traffic.stop()
-            results.append(Result(step.service.case, operation.name, step.fault))
+            judged = frozenset(step.judged)
+            results.append(Result(step.service.case, operation.name, step.fault, step.known_fault, judged))
+            if step.fault and step.known_fault:
+                step.fault = recover(step.service)
+                results.append(Result(step.service.case, operation.name, step.fault))
             step.service.failures = step.service.failures + 1 if step.fault else 0
             if step.fault:
                 report(f"  FAILED {step.service.name}, {step.service.mode.value}, {operation.name}: {step.fault}")
@@ -144,6 +173,14 @@ def run(
             cluster.start_caller([network for service in called for network in service.networks()])
     clean_up(cluster, everyone)
     return results
+
+
+def recover(service: Service) -> str | None:
+    """A known fault does not excuse the next update. Returns that update's fault."""
+    step = Step(service, Operation("recovery", Tasks.ANY, Requests.NEVER, change_version))
+    step.attempt(step.begin)
+    step.attempt(step.judge)
+    return step.fault and f"in the update after a known fault: {step.fault}"
 
 
 def can_continue(service: Service) -> bool:
@@ -193,7 +230,7 @@ def shrink(cluster: Testbed, failure: Result, operations: list[Operation]) -> Ca
         failing = [
             result.case
             for result in run(cluster, candidates, operations, lambda _: None)
-            if result.fault and result.operation == failure.operation
+            if result.fault and not result.known_fault and result.operation == failure.operation
         ]
         if failing:
             case, parts = min(failing, key=lambda other: len(other.names)), SHRINK_PARTS

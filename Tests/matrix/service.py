@@ -10,13 +10,14 @@ from effects import expect
 from plan import Case
 from setting import JSON, Fault, Mode, Trait
 from settings import SETTINGS
-from testbed import MANAGER, WORKERS, Testbed, eventually
+from testbed import IMAGE, MANAGER, WORKERS, Testbed, eventually
 
 # Lists whose order has a meaning. Clients sort the others.
 ORDERED = {"Args", "Command", "Test", "Preferences", "PostStart", "PreStop"}
 # Time for a task's log, or a change of the network, to arrive. Ports and names follow the tasks' states a little later.
 SETTLE_SECONDS = 20
-MONITOR = "3s"
+# The version that exits at once.
+BROKEN = "broken"
 
 
 def merged(first: Any, second: Any) -> Any:
@@ -48,7 +49,7 @@ class Service:
         self.stack, self.name, self.host = f"m{number}", f"m{number}_app", f"m{number}.test"
         self.target_port, self.published_port = 22000 + number, 23000 + number
         # The expected values of what operations change.
-        self.version, self.order = "1", "stop-first"
+        self.version, self.order, self.image = "1", "stop-first", IMAGE
         self.replicas = 1 if case.mode is Mode.SINGLE else 2
         # Tasks that wait for a drained or lost node.
         self.waiting = 0
@@ -70,6 +71,11 @@ class Service:
         has_only_copy = self.has(Trait.LOCAL_VOLUME) and self.mode is Mode.SINGLE
         return self.has(Trait.STICKY) or has_only_copy
 
+    @property
+    def monitor(self) -> str:
+        """A good version's update waits this long. A broken one must exit within it, also on a busy machine."""
+        return "30s" if self.version == BROKEN else "500ms"
+
     def filled(self, value: Any) -> Any:
         text = json.dumps(value).replace("@N@", str(self.number)).replace("@WORK@", str(self.cluster.work))
         return json.loads(text.replace("@VERSION@", self.version))
@@ -82,7 +88,8 @@ class Service:
         if self.mode not in (Mode.GLOBAL, Mode.GLOBAL_JOB):
             deploy["replicas"] = self.replicas
         if not self.mode.is_job:
-            deploy |= {"update_config": {"order": self.order, "monitor": MONITOR}, "rollback_config": {"monitor": "1s"}}
+            deploy["update_config"] = {"order": self.order, "monitor": self.monitor}
+            deploy["rollback_config"] = {"monitor": "500ms"}
         environment = {
             "VERSION": self.version,
             "NUMBER": "@N@",
@@ -91,7 +98,7 @@ class Service:
             "PROBES": " ".join(row.name for row in self.rows if row.probe and row.at_start),
         }
         app = {
-            "image": "box:1",
+            "image": self.image,
             "command": ["/matrix/start.sh"],
             "environment": environment,
             "deploy": deploy,
@@ -102,19 +109,7 @@ class Service:
         return self.filled(functools.reduce(merged, parts, {"services": {"app": app}}))
 
     def deploy(self, *options: str, must_succeed: bool = True, file: JSON | None = None) -> int:
-        path = self.cluster.work / f"{self.stack}.yml"
-        path.write_text(json.dumps(file or self.file(), indent=1, ensure_ascii=False))
-        return self.cluster.swarmctl(
-            "stack",
-            "deploy",
-            "--resolve-image",
-            "never",
-            "-c",
-            str(path),
-            *options,
-            self.stack,
-            must_succeed=must_succeed,
-        ).returncode
+        return self.cluster.deploy(self.stack, file or self.file(), *options, must_succeed=must_succeed).returncode
 
     def post(self, *additions: JSON, environment: list[str] | None = None) -> None:
         """Sends the spec back to the API with additions."""
@@ -211,6 +206,8 @@ class Service:
         found = self.inspect()
         spec = found["Spec"]
         expect("the spec's version", version_of(spec["TaskTemplate"]), self.version)
+        expect("the spec's image", spec["TaskTemplate"]["ContainerSpec"].pop("Image"), self.image)
+        spec["Labels"].pop("com.docker.stack.image", None)
         if not self.mode.is_job:
             expect("the update's order", spec["UpdateConfig"].pop("Order"), self.order)
         if "Replicated" in spec["Mode"]:
@@ -236,6 +233,7 @@ class Service:
         report = {name: text.strip() for name, text in re.findall(r"^probe ([\w-]+)=(.*)$", output, re.MULTILINE)}
         if "end" not in report:
             raise Fault(f"{source} has no complete report: {output[-300:]!r}")
+        expect(f"the image in {source}", report.get("image"), self.image)
         if wrong := [
             f"{row.name}: `{row.probe[0]}` prints {report.get(row.name)!r}"
             for row in self.rows

@@ -1,9 +1,11 @@
-"""The lab that the matrix runs in: one manager and two workers, with the image and the files that settings mount."""
+"""The lab that the matrix runs in: one manager and two workers, with the images and the files that settings mount."""
 
 import contextlib
 import io
 import itertools
+import json
 import os
+import shutil
 import subprocess
 import tarfile
 import tempfile
@@ -13,12 +15,15 @@ from pathlib import Path
 from typing import Any
 
 from cluster import PYTHON, Lab, add_libraries
-from setting import Fault
+from setting import JSON, Fault
 from settings import SETTINGS
 
 HERE = Path(__file__).resolve().parent
 MANAGER = "n1"
 WORKERS = {"n2": "a", "n3": "b"}
+# Drained nodes, which become managers for a change of the leader. Only labs with such an operation have them.
+SPARES = ("n4", "n5")
+IMAGE, OTHER_IMAGE = "box:1", "box:2"
 # The worker whose disk fills up. Its tasks' records are on a small file system of their own.
 FULL = "n2"
 SMALL_DISK = "/var/lib/swarm/small-disk"
@@ -68,13 +73,17 @@ def run(*command: str, must_succeed: bool = True, **environment: str) -> subproc
     return result
 
 
-def add_program(archive: str) -> None:
+def add_program(archive: str, tag: str) -> None:
     with tarfile.open(archive, "a") as image:
         add_libraries(image)
         image.add(HERE / "image", "matrix")
         image.add(HERE / "traffic.py", "matrix/traffic.py")
+        # A new volume takes this owner, so that the row `user` can write to it.
+        data = tarfile.TarInfo("data")
+        data.type, data.uid, data.gid, data.mode = tarfile.DIRTYPE, 1000, 1001, 0o775
+        image.addfile(data)
         files = {f"matrix/probes/{name}": row.probe[0] for name, row in SETTINGS.items() if row.probe}
-        for path, text in (files | {"data/file": "image", "seeded/file": "image"}).items():
+        for path, text in (files | {"data/file": "image", "seeded/file": "image", "matrix/tag": f"{tag}\n"}).items():
             content = text.replace("@N@", "${NUMBER}").encode()
             entry = tarfile.TarInfo(path)
             entry.size = len(content)
@@ -90,8 +99,6 @@ class Testbed:
         self.is_daemon_away = False
         # Services' numbers are part of their ports and subnets.
         self.numbers = itertools.cycle(range(100, 250))
-        # The socket of the container that sends requests to services' names.
-        self.caller = work / "caller/socket"
         self.hostnames = {node["ID"]: node["Description"]["Hostname"] for node in self.get("/nodes")}
 
     @property
@@ -119,6 +126,14 @@ class Testbed:
     def swarmctl(self, *words: str, node: str = MANAGER, must_succeed: bool = True) -> subprocess.CompletedProcess[str]:
         return run(self.lab.swarmctl, "-H", self.socket(node), *words, must_succeed=must_succeed)
 
+    def deploy(
+        self, stack: str, file: JSON, *options: str, must_succeed: bool = True
+    ) -> subprocess.CompletedProcess[str]:
+        path = self.work / f"{stack}.yml"
+        path.write_text(json.dumps(file, indent=1, ensure_ascii=False))
+        words = ("stack", "deploy", "--resolve-image", "never", "-c", str(path), *options, stack)
+        return self.swarmctl(*words, must_succeed=must_succeed)
+
     def control(self, action: str, *words: str) -> str:
         return run(self.lab.swarmctl, "lab", action, "--dir", self.lab.folder, *words).stdout
 
@@ -142,6 +157,35 @@ class Testbed:
             self.start_daemon(node)
         self.wait_for_nodes()
 
+    def managers(self, asked: str = MANAGER) -> dict[str, JSON]:
+        nodes = self.get("/nodes", node=asked)
+        return {node["Description"]["Hostname"]: node["ManagerStatus"] for node in nodes if node.get("ManagerStatus")}
+
+    def change_leader(self) -> None:
+        """Kills the leader's swarmd, and starts it again once another manager leads."""
+
+        def are_complete() -> None:
+            for node in (MANAGER, *SPARES):
+                found = self.managers(node)
+                if [status["Reachability"] for status in found.values()] != ["reachable"] * (1 + len(SPARES)):
+                    raise Fault(f"according to {node}, the managers are {found}")
+
+        if len(self.managers()) == 1:
+            self.swarmctl("node", "promote", *SPARES)
+        eventually(are_complete)
+        old = self.lab.leader()
+
+        def has_changed() -> None:
+            found = self.managers(SPARES[0] if old == MANAGER else MANAGER)
+            if not any(status.get("Leader") for node, status in found.items() if node != old):
+                raise Fault(f"no manager has succeeded {old}: {found}")
+
+        self.control("kill", old)
+        eventually(has_changed)
+        self.start_daemon(old)
+        eventually(are_complete)
+        self.wait_for_nodes()
+
     @contextlib.contextmanager
     def full_disk(self) -> Iterator[None]:
         self.on(FULL, "sh", "-c", FILL_SMALL_DISK)
@@ -154,28 +198,42 @@ class Testbed:
         options = ("--no-resolve-image", "--init", "--update-monitor", "1s", "--constraint", "node.role==manager")
         self.swarmctl("service", "create", "--name", name, *options, *words)
 
-    def start_caller(self, networks: list[str]) -> None:
-        self.caller.parent.mkdir(exist_ok=True)
-        self.caller.unlink(missing_ok=True)
+    def caller(self, name: str = "caller") -> Path:
+        """The socket of a container that sends requests to services' names."""
+        return self.work / name / "socket"
+
+    def start_caller(self, networks: list[str], name: str = "caller") -> None:
+        path = self.caller(name)
+        path.parent.mkdir(exist_ok=True)
+        path.unlink(missing_ok=True)
         self.create_on_manager(
-            "caller",
+            name,
             *(f"--network={network}" for network in networks),
             # A name without tasks is not looked up outside the container.
             "--dns=127.0.0.53",
             "--mount=type=bind,src=/usr,dst=/usr,readonly",
-            f"--mount=type=bind,src={self.caller.parent},dst=/caller",
+            f"--mount=type=bind,src={path.parent},dst=/caller",
             "box:1",
-            *(PYTHON, "-IS", "/matrix/caller.py", f"/caller/{self.caller.name}"),
+            *(PYTHON, "-IS", "/matrix/caller.py", f"/caller/{path.name}"),
         )
 
         def listens() -> None:
-            if not self.caller.exists():
-                raise Fault(f"the caller does not listen: {self.swarmctl('service', 'logs', 'caller').stdout}")
+            if not path.exists():
+                raise Fault(f"the caller does not listen: {self.swarmctl('service', 'logs', name).stdout}")
 
         eventually(listens)
 
+    def add_images(self, archive: str) -> None:
+        other = shutil.copy(archive, f"{archive}.other")
+        add_program(archive, IMAGE)
+        add_program(other, OTHER_IMAGE)
+        for node in self.lab.nodes:
+            self.swarmctl("image", "import", other, OTHER_IMAGE, node=node)
+
     def prepare(self) -> None:
-        self.lab.import_image(add_program)
+        self.lab.import_image(self.add_images)
+        for node in sorted({*SPARES} & {*self.lab.nodes}):
+            self.swarmctl("node", "update", "--availability", "drain", node)
         self.on(FULL, "sh", "-c", MOUNT_SMALL_DISK)
         self.restart_daemons()
         for node, zone in WORKERS.items():
@@ -191,9 +249,10 @@ class Testbed:
 
 
 @contextlib.contextmanager
-def testbed(programs: str, number: int) -> Iterator[Testbed]:
+def testbed(programs: str, number: int, has_spares: bool) -> Iterator[Testbed]:
     """Labs with different numbers can run side by side."""
     prefix = f"10.213.{60 + number}"
+    workers = len(WORKERS) + (len(SPARES) if has_spares else 0)
     with tempfile.TemporaryDirectory(prefix="swarm-matrix.", dir="/var/tmp") as folder:
         work = Path(folder)
         work.chmod(0o755)
@@ -203,7 +262,7 @@ def testbed(programs: str, number: int) -> Iterator[Testbed]:
         run("mount", "-t", "tmpfs", "tmpfs", str(below))
         (below / "file").write_text("below\n")
         try:
-            with Lab(programs, managers=1, workers=len(WORKERS), folder=f"/run/{work.name}", prefix=prefix) as lab:
+            with Lab(programs, managers=1, workers=workers, folder=f"/run/{work.name}", prefix=prefix) as lab:
                 bed = Testbed(lab, work)
                 bed.prepare()
                 yield bed

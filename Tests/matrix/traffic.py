@@ -6,6 +6,7 @@ import struct
 import threading
 import time
 from collections.abc import Callable
+from enum import StrEnum
 
 # The front door holds a request for so long while a service has no task.
 HOLD_SECONDS = 30
@@ -19,6 +20,12 @@ CLOSE_TIMEOUT_MILLISECONDS = 500
 CLIENT_PORTS = itertools.cycle(range(10000, 20000))
 # struct tcp_info, up to tcpi_unacked.
 UNACKNOWLEDGED_SEGMENTS = struct.Struct("24xI")
+
+
+class Way(StrEnum):
+    PORT = "published port"
+    DOOR = "front door"
+    NAME = "name"
 
 
 def progress(peer: socket.socket | None) -> str:
@@ -106,7 +113,7 @@ class IdleClient:
 class Traffic:
     """Sends requests on new connections, one after the other, until `stop`."""
 
-    def __init__(self, way: str, request: Callable[[], str]):
+    def __init__(self, way: Way, request: Callable[[], str]):
         self.way = way
         # Each with the seconds that it took.
         self.answers: list[tuple[str, float]] = []
@@ -122,10 +129,14 @@ class Traffic:
     def stop(self) -> None:
         self.is_over.set()
 
+    @property
+    def versions(self) -> set[str]:
+        return {answer for answer, _ in self.answers if not answer.startswith("<")}
+
     def failures(self, may_expire: bool) -> list[str]:
-        """Stops, and waits for the request that is under way. `may_expire` excuses those held for the full time."""
+        """Stops, and waits for the request that is under way. `may_expire` excuses the 503 that ends a full hold."""
         self.stop()
         self.thread.join()
         return [
             f"{answer} after {seconds:.1f} s" for answer, seconds in self.answers
-            if answer.startswith("<") and not (may_expire and seconds >= HOLD_SECONDS)]
+            if answer.startswith("<") and not (may_expire and answer == "<status 503>" and seconds >= HOLD_SECONDS)]

@@ -11,4 +11,6 @@ file() { stat -c '%u %g %a' "$1" && cat "$1"; }
 for name in $PROBES; do
     echo "probe $name=$( (. "/matrix/probes/$name") 2>&1 | tr -s '\n\t ' ' ')"
 done
+read -r image </matrix/tag
+echo "probe image=$image"
 echo "probe end="

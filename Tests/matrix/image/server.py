@@ -1,13 +1,17 @@
-"""Answers HTTP and UDP on PORT with VERSION. On a signal it answers the clients that have connected, and exits."""
+"""Answers HTTP and UDP on PORT with VERSION. On a signal it answers the clients that have connected, and exits.
+
+LISTEN replaces the TCP port with any number of ADDRESS:PORT, which open after DELAY seconds.
+"""
 import os
 import select
 import signal
 import socket
+import time
 
 PORT = int(os.environ["PORT"])
 VERSION = os.environ["VERSION"].encode()
 REQUEST_TIMEOUT_SECONDS = 5
-# Connections that stay open until the program exits, because their clients have sent "idle".
+# Connections that stay open until the program exits, because their clients have sent "idle" or asked for /stream.
 idle: list[socket.socket] = []
 
 
@@ -20,11 +24,20 @@ def answer(listener: socket.socket) -> None:
             if request == b"idle":
                 idle.append(peer.dup())
                 peer.sendall(VERSION)
+            elif request.startswith(b"GET /stream "):
+                idle.append(peer.dup())
+                peer.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\ndata: open\n\n")
             elif request:
                 head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\nConnection: close\r\n\r\n" % len(VERSION)
                 peer.sendall(head + VERSION)
         except OSError:
             pass
+
+
+def listen(place: str) -> socket.socket:
+    address, _, port = place.rpartition(":")
+    family = socket.AF_INET if "." in address else socket.AF_INET6
+    return socket.create_server((address, int(port)), family=family, backlog=128, dualstack_ipv6=not address)
 
 
 def main() -> None:
@@ -35,11 +48,13 @@ def main() -> None:
         signal.signal(number, lambda *_: None)
     datagrams = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     datagrams.bind(("", PORT))
-    listener = socket.create_server(("", PORT), family=socket.AF_INET6, backlog=128, dualstack_ipv6=True)
+    time.sleep(int(os.environ.get("DELAY", "0")))
+    listeners = [listen(place) for place in os.environ.get("LISTEN", f":{PORT}").split()]
+    print("listening since", time.time(), flush=True)
     while True:
-        ready = select.select([listener, datagrams, signals], [], [])[0]
-        if listener in ready:
-            answer(listener)
+        ready = select.select([*listeners, datagrams, signals], [], [])[0]
+        if ready[0] in listeners:
+            answer(ready[0])
         elif datagrams in ready:
             datagrams.sendto(VERSION, datagrams.recvfrom(100)[1])
         else:
