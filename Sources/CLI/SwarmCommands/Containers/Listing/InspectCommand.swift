@@ -36,7 +36,13 @@ struct InspectCommand: EngineCommand {
         var found: [JSONValue] = []
         var missing: [String] = []
         for name in names {
-            if let object = try await object(name, engine) { found.append(object) } else { missing.append(name) }
+            var object = try await self.object(name, engine)
+            if object == nil, type == nil || type == .container || type == .service,
+                let full = try await engine.fullName(of: name)
+            {
+                object = try await self.object(full, engine)
+            }
+            if let object { found.append(object) } else { missing.append(name) }
         }
         if !found.isEmpty || missing.isEmpty { try Inspection.print(found, format: format) }
         guard missing.isEmpty else {
@@ -74,7 +80,12 @@ struct ContainerInspectCommand: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         var found: [JSONValue] = []
-        for name in containers { found.append(try await engine.get(name.path("json"), size ? [("size", "1")] : [])) }
+        for name in containers {
+            let object: JSONValue = try await engine.reading(container: name) {
+                try await engine.get($0.path("json"), size ? [("size", "1")] : [])
+            }
+            found.append(object)
+        }
         try Inspection.print(found, format: format)
     }
 }
