@@ -1,4 +1,5 @@
 public import ArgumentParser
+import ClusterModel
 import Foundation
 
 /// `swarmctl`: every subcommand is named here.
@@ -239,6 +240,8 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
     var description: String { message }
     /// The HTTP status, if the daemon rejected the request.
     var httpStatus: Int?
+    /// The requested names of services that the daemon does not know.
+    var missingServices: [String] = []
     /// Whether another command has overwritten this one's change, so that a rollback would undo the other's work.
     var isOvertaken = false
     /// Set if the daemon went away.
@@ -281,7 +284,7 @@ extension EngineCommand {
         if self is any WaitingCommand { engine.restart = DaemonRestart() }
         do {
             try await run(engine)
-        } catch var failure as CommandFailure where failure.message.contains("No such container: ") {
+        } catch var failure as CommandFailure where failure.cause == .noSuchContainer {
             if let tasks = await engine.tasks(insteadOf: failure, for: self) {
                 failure.message = tasks
             } else if await engine.isWorker {

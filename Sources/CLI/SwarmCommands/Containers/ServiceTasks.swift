@@ -31,9 +31,7 @@ extension EngineClient {
 
     /// Returns a message that suggests task names, or the command for services, if the missing container is a service; otherwise nil.
     func tasks(insteadOf failure: CommandFailure, for command: any EngineCommand) async -> String? {
-        guard let start = failure.message.firstRange(of: "No such container: ")?.upperBound else { return nil }
-        let name = String(failure.message[start...].prefix { !$0.isWhitespace })
-        guard let tasks = await runningTasks(ofService: name) else { return nil }
+        guard let name = failure.missingContainer, let tasks = await runningTasks(ofService: name) else { return nil }
         // Tasks refuse these commands too.
         switch command {
         case is RestartCommand, is StartCommand:

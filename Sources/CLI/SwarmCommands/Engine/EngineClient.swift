@@ -123,6 +123,7 @@ struct EngineClient: Sendable {
             }
         }
         guard var failure = refusals.last else { return }
+        failure.missingServices = refusals.flatMap(\.missingServices)
         var seen: Set<String> = []
         failure.message = refusals.map(\.message).filter { seen.insert($0).inserted }.joined(separator: "\n")
         throw failure
@@ -168,7 +169,11 @@ struct EngineClient: Sendable {
             throw unreachable(error)
         }
         guard response.status.code < 400 else {
-            throw CommandFailure.refusal(Int(response.status.code), try await EngineClient.collect(response))
+            var failure = CommandFailure.refusal(Int(response.status.code), try await EngineClient.collect(response))
+            if failure.httpStatus == 404, method != "POST", path.count == 2, path[0] == "services" {
+                failure.missingServices = [path[1]]
+            }
+            throw failure
         }
         return response
     }

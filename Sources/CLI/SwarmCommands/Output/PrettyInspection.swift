@@ -15,7 +15,9 @@ enum PrettyInspection {
         let byID = Dictionary(networks.map { ($0.Id, $0.Name) }) { first, _ in first }
         let output = try OutputOptions.with(isWhole: true)
         for name in names {
-            let service = try await engine.get(["services", name], Inspection.asSent, as: Docker.Service.self)
+            let service = try await engine.reading(service: name) {
+                try await engine.get(["services", $0], Inspection.asSent, as: Docker.Service.self)
+            }
             // Only the list endpoint returns a service's status.
             let listed = try await engine.get(
                 ["services"], try EngineClient.filters([("id", service.ID)]) + [("status", "true")],

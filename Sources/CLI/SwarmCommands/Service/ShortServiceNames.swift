@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterModel
 import Compose
 import DockerSchema
 
@@ -147,12 +148,12 @@ extension EngineClient {
     /// Lines to append to a failure that reports missing services or containers, with the full names for each key.
     func fullNameHints(for failure: CommandFailure) async -> String {
         var hints = ""
-        for name in failure.missingNames {
+        for name in failure.missingContainer.map({ [$0] }) ?? failure.missingServices {
             let key = name.prefix { $0 != "." }
             // The hint is optional: a worker, for example, cannot list services.
             guard let found = try? await services(withKey: String(key)), !found.isEmpty else { continue }
             // Only container commands take the name of a task.
-            let slot = failure.message.contains("No such container: ") ? String(name.dropFirst(key.count)) : ""
+            let slot = failure.missingContainer != nil ? String(name.dropFirst(key.count)) : ""
             let names = found.compactMap(\.Spec.Name).map { $0 + slot }
             hints += "\nDid you mean \(names.joined(separator: " or "))?"
         }
@@ -178,14 +179,8 @@ extension Docker.Service {
 }
 
 extension CommandFailure {
-    /// The names that the message reports as unknown, where a service may have been meant.
-    fileprivate var missingNames: [String] {
-        message.split(separator: "\n").compactMap { line -> String? in
-            let words = line.split(separator: " ").map { String($0) }
-            guard words.count == 4 else { return nil }
-            if words[0] == "service", line.hasSuffix(" not found") { return words[1] }
-            let starts = ["No such container: ", "no such container: ", "no such service: ", "no such object: "]
-            return starts.contains(where: { line.hasPrefix($0) }) ? words[3] : nil
-        }
+    /// The requested name, if the daemon knows no such container.
+    var missingContainer: String? {
+        cause == .noSuchContainer ? causeSubject.map { String($0.prefix { !$0.isWhitespace }) } : nil
     }
 }
