@@ -47,7 +47,7 @@ count() { # count FILE NAME: adds up an xunit file
 problems() {
     awk '/recorded an issue/ { rest = 5 } rest-- > 0 || /✘|Fatal error/' "$1" | cut -c 1-1000 | head -60
     # Tests that run in a second process are skipped here without a reason.
-    grep 'skipped: ' "$1" | cut -c 1-1000 | head -60
+    grep -E 'skipped: |known fault: ' "$1" | cut -c 1-1000 | head -60
 }
 
 # The tests in a log that began and did not end.
