@@ -1,3 +1,4 @@
+import Compose
 import DockerSchema
 
 /// The last line of a failed change, with the command that returns to what worked. Pure.

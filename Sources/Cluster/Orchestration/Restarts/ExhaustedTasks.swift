@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Primitives
+public import Primitives
 
 extension ClusterTables {
     /// The ended tasks of the current version that are not replaced because their slots have used up their restarts.

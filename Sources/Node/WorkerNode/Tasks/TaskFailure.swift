@@ -1,3 +1,4 @@
+import AgentCore
 import ClusterModel
 import ContainerRuntime
 import Glibc
