@@ -78,6 +78,20 @@ import Testing
         }
     }
 
+    @Test(arguments: [(2, 1), (3, 4)])
+    mutating func aServiceThatStaysBrokenDoesNotUndoTheOthers(deployments: Int, target: Int) throws {
+        for image in ["v1", "bad"] { try deploy(image) }
+        var history = stack
+        var other = try web.spec
+        other.name = "worker"
+        for number in 1...deployments {
+            other.task.container.image = "v\(number)"
+            history.note([try web.spec, other], since: world.now)
+            history.entries[number + 1].failed = ["web"]
+        }
+        #expect(try history.rollbackTarget(of: [], "it").number == UInt64(target))
+    }
+
     @Test mutating func aPreviousSpecThatNeverStartedIsSkipped() throws {
         for image in ["v1", "stuck", "v2"] { try deploy(image) }
         #expect(try RevisionHistory.substitute(forPreviousSpecOf: web, in: world.tables, now: world.now) == 1)

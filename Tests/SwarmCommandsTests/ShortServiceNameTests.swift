@@ -77,7 +77,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
             _ = try await folder.stack("deploy", file, on: engine)
-            for verb in ["update", "rm", "rollback"] {
+            for verb in ["inspect", "update", "rm", "rollback"] {
                 let result = try await swarmctl("service", verb, "web", on: engine)
                 #expect(result.status == 1 && result.stdout.isEmpty, "\(verb): \(result)")
                 #expect(

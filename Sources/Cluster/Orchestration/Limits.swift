@@ -126,6 +126,8 @@ public enum OrchestrationLimits {
     static let trialPasses = 10
     /// Revisions kept per service and stack, including the current one.
     public static let revisions = 10
+    /// Deployments of other services that a failed version may outlast before rollbacks no longer skip it.
+    static let deploymentsPastFailure = 2
     public static let memoryMinimumBytes: Int64 = 4 << 20
     public static let cpuMinimumNanoCPUs: Int64 = 1_000_000
     /// Consecutive runs with all transactions refused after which a loop backs off. The backoff doubles with each

@@ -164,7 +164,7 @@ struct ServiceInspect: EngineCommand {
         var found: [JSONValue] = []
         for name in services {
             found.append(
-                try await engine.reading(service: name) {
+                try await engine.reading(service: name, for: .inspect) {
                     try await engine.get(["services", $0], Inspection.asSent, as: JSONValue.self)
                 })
         }
@@ -212,7 +212,7 @@ struct ServiceScale: EngineCommand {
         }
         var changes: [(name: String, service: Docker.Service, count: UInt64)] = []
         for (given, count) in wanted {
-            let (name, service) = try await engine.service(orKey: given, isChanged: true)
+            let (name, service) = try await engine.service(orKey: given, for: .change)
             changes.append((name, service, count))
         }
         let specs = try changes.map { try $0.service.Spec.scaled(to: $0.count, named: $0.name) }

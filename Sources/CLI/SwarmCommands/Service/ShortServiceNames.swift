@@ -9,6 +9,17 @@ import DockerSchema
 //
 // Commands that change something only suggest the full name, except for `service scale`, which takes a unique key.
 
+/// The purpose for which a command looks up a key, which decides the stacks that count.
+enum KeyUse {
+    case read
+    /// Scripts test with `inspect` whether a name is taken, so only the folder's stack counts.
+    case inspect
+    /// `exec` may change data, so it never leaves the folder's stack if that is deployed.
+    case execute
+    /// The folder never chooses among several services.
+    case change
+}
+
 /// The stack that a command reads.
 struct StackArgument: ParsableArguments {
     @Argument(help: "Name of the stack (default: as for `stack deploy` in this folder)", transform: Pasted.name)
@@ -33,7 +44,7 @@ extension EngineClient {
     ///
     /// - Returns: the service, and the name for messages.
     /// - Throws: ``CommandFailure`` for a key, such as `db`, with which the ID of another service begins.
-    func service(orKey name: String, isChanged: Bool = false) async throws -> (name: String, service: Docker.Service) {
+    func service(orKey name: String, for use: KeyUse = .read) async throws -> (name: String, service: Docker.Service) {
         do {
             let service = try await get(["services", name], as: Docker.Service.self)
             let isPrefix = service.Spec.Name != name && service.ID != name
@@ -44,32 +55,38 @@ extension EngineClient {
             }
             return (name, service)
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            guard let service = try await onlyService(withKey: name, isChanged: isChanged) else { throw failure }
+            guard let service = try await onlyService(withKey: name, for: use) else { throw failure }
             return (service.Spec.Name ?? service.ID, service)
         }
     }
 
     /// Runs a request for a service, and repeats it with the full name if the given one is a key.
-    func reading<Value>(service name: String, _ request: (String) async throws -> Value) async throws -> Value {
-        if let full = try await fullName(ofIDPrefix: name) { return try await request(full) }
+    func reading<Value>(service name: String, for use: KeyUse = .read, _ request: (String) async throws -> Value)
+        async throws -> Value
+    {
+        if let full = try await fullName(ofIDPrefix: name, use) { return try await request(full) }
         do {
             return try await request(name)
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            guard let full = try await fullName(of: name) else { throw failure }
+            guard let full = try await fullName(of: name, for: use) else { throw failure }
             return try await request(full)
         }
     }
 
     /// Runs a request for a container. If there is none, repeats it for the task that the name means: `web.2`, or the
     /// only running one of `web`.
-    func reading<Value>(container name: ContainerName, _ request: (ContainerName) async throws -> Value) async throws
+    func reading<Value>(
+        container name: ContainerName, for use: KeyUse = .read, _ request: (ContainerName) async throws -> Value
+    ) async throws
         -> Value
     {
-        let name = ContainerName(try await fullName(ofIDPrefix: name.text) ?? name.text)
+        let name = ContainerName(try await fullName(ofIDPrefix: name.text, use) ?? name.text)
         do {
             return try await request(name)
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
-            var meant = try await fullName(of: name.text) ?? name.text
+            var meant = try await fullName(of: name.text, for: use) ?? name.text
+            // A service of that name is no such container.
+            if use == .inspect, meant == name.text { throw failure }
             if let tasks = await runningTasks(ofService: meant), tasks.count == 1 { meant = tasks[0].name }
             guard meant != name.text else { throw failure }
             return try await request(ContainerName(meant))
@@ -77,8 +94,8 @@ extension EngineClient {
     }
 
     /// The container that a name means, for commands with several requests.
-    func resolved(_ name: ContainerName) async throws -> ContainerName {
-        try await reading(container: name) { meant in
+    func resolved(_ name: ContainerName, for use: KeyUse = .read) async throws -> ContainerName {
+        try await reading(container: name, for: use) { meant in
             try await send("GET", meant.path("json"))
             return meant
         }
@@ -87,12 +104,12 @@ extension EngineClient {
     /// `shop_web` for `web`, and `shop_web.2` for `web.2`.
     ///
     /// - Returns: nil if a service is called `web`, no stack has that key, or this node is no manager.
-    func fullName(of name: String) async throws -> String? {
+    func fullName(of name: String, for use: KeyUse) async throws -> String? {
         let key = String(name.prefix { $0 != "." })
         if key.isEmpty { return nil }
         do {
             guard try await service(called: key)?.Spec.Name != key,
-                let full = try await onlyService(withKey: key)?.Spec.Name
+                let full = try await onlyService(withKey: key, for: use)?.Spec.Name
             else { return nil }
             return full + name.dropFirst(key.count)
         } catch let failure as CommandFailure where failure.httpStatus != nil {
@@ -101,23 +118,26 @@ extension EngineClient {
     }
 
     /// The full name for a key such as `db`, which the daemon might take for the beginning of another container's ID.
-    private func fullName(ofIDPrefix name: String) async throws -> String? {
+    private func fullName(ofIDPrefix name: String, _ use: KeyUse) async throws -> String? {
         guard name.count < CommandLimits.shortIDCharacters, name.allSatisfy(\.isHexDigit),
             let found = try? await container(ContainerName(name)), found.Name != "/" + name
         else { return nil }
-        return try await fullName(of: name)
+        return try await fullName(of: name, for: use)
     }
 
     /// Returns the service with this key, and names it on standard error; nil if no stack has the key.
     ///
-    /// - Parameter isChanged: whether the command changes the service, so that the folder must not choose it.
     /// - Throws: ``CommandFailure`` if several stacks have it, and none of them is the folder's.
-    func onlyService(withKey key: String, isChanged: Bool = false) async throws -> Docker.Service? {
+    func onlyService(withKey key: String, for use: KeyUse = .read) async throws -> Docker.Service? {
         var found = try await services(withKey: key)
-        if found.count > 1, !isChanged, let own = try? ComposeOptions.stackOfWorkingDirectory(),
-            let service = found.first(where: { $0.stack == own.name })
-        {
-            found = [service]
+        if use != .change, found.count > (use == .read ? 1 : 0) {
+            let stack = try? ComposeOptions.stackOfWorkingDirectory()?.name
+            let own = found.filter { $0.stack == stack }
+            if !own.isEmpty || use == .inspect {
+                found = own
+            } else if use == .execute, try await stackServices().contains(where: { $0.stack == stack }) {
+                return nil
+            }
         }
         let names = found.compactMap(\.Spec.Name).joined(separator: ", ")
         guard found.count <= 1 else {

@@ -27,10 +27,15 @@ extension StackDeployment {
         let folder = plan.folder
         guard ownServices.labelled.contains(where: { $0.namingFolder != folder }) else { return }
         let engine = engine
+        // Older managers would make the label's update the target of the next rollback.
+        let versions = try await engine.get(["nodes"], as: [Docker.Node].self).filter { $0.ManagerStatus != nil }
+            .compactMap { EngineVersion($0.Description?.Engine.EngineVersion ?? "") }
+        let isOld = versions.contains { $0 < EngineVersion(0, 5, 0) }
         let current = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(plan.name)]), as: [Docker.Service].self)
-        // An update would resume a paused one.
+        // An update would resume a paused one, and restart tasks that have used up their attempts.
         for service in current where service.namingFolder != folder && service.takesLabel && !service.isPaused {
+            if service.isExhausted || isOld && service.namingFolder == nil { continue }
             // The wait still has to notice a rollback, or another command's change.
             guard requested[service.ID]?.standing(of: service) ?? .requested == .requested else { continue }
             let written: RequestedSpec = try await engine.changeService(service) { service in

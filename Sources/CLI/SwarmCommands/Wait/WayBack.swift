@@ -9,11 +9,13 @@ enum WayBack {
     ///   - kind: `stack` or `service`.
     /// - Returns: nil if there is nothing to return to, or nothing to undo.
     static func line(_ history: [Docker.Revision], before: UInt64, kind: String, name: String) -> String? {
-        guard let present = history.first,
-            let working = history.first(where: { $0.Number <= before && $0.Failed == nil }),
+        guard let present = history.first, history.contains(where: { $0.Failed == nil }),
+            let working = history.first(where: {
+                $0.Number <= before && ($0.Failed == nil || $0.RollbackTarget == true)
+            }),
             working.Number != present.Number, working.Services != present.Services
         else { return nil }
-        return "To return to the last revision that did not fail, run "
+        return "To return to what worked before, run "
             + "`swarmctl \(kind) rollback --to \(working.Number) \(name)`"
     }
 }

@@ -49,7 +49,7 @@ public struct VersionOutcome: Sendable {
         let hasCrashed = tasks.contains(where: \.hasFailed)
         let works = tasks.contains { task in
             task.status.state == .complete
-                || task.status.isServing && (!hasCrashed || task.status.timestamp + monitor <= now)
+                || task.status.isFullyServing && (!hasCrashed || task.status.timestamp + monitor <= now)
         }
         if works { return .noFailure }
         guard service.isRollingOut, let start = service.update?.startedAt else {
@@ -118,14 +118,26 @@ extension RevisionHistory {
     /// - Throws: ``Failure`` `failedPrecondition` if there is none, or the services already are as in that revision.
     public func rollbackTarget(of services: [Service], _ subject: String) throws(Failure) -> Entry {
         let nearest = try previous(of: services, subject)
-        if nearest.failed.isEmpty || entries.allSatisfy({ !$0.failed.isEmpty }) { return nearest }
-        let working = entries.last { $0.number < nearest.number && $0.failed.isEmpty }
+        if !isSkipped(nearest) || entries.allSatisfy(isSkipped) { return nearest }
+        let working = entries.last { $0.number < nearest.number && !isSkipped($0) }
         if let working, !working.isSame(as: entries.last?.services ?? []) { return working }
         let rest = working.map { "it already is as in revision \($0.number)" } ?? "no earlier one has worked"
         throw Failure(
             .failedPrecondition,
             "nothing was rolled back: revision \(nearest.number) of \(subject) has failed, and \(rest); "
                 + "choose a revision with swarmctl's --to")
+    }
+
+    /// Whether the revision has a failed version, except for one that the users live with: skipping its revisions would
+    /// undo all deployments of other services since.
+    private func isSkipped(_ entry: Entry) -> Bool {
+        entry.services.contains { spec in
+            guard entry.failed.contains(spec.name) else { return false }
+            let outlasted = zip(entries, entries.dropFirst()).count { old, new in
+                old.has(spec) && new.has(spec) && old.failed.contains(spec.name) && !new.services.allSatisfy(old.has)
+            }
+            return outlasted <= OrchestrationLimits.deploymentsPastFailure
+        }
     }
 
     /// The revision that a service's rollback without a number restores in place of a previous spec that has failed;

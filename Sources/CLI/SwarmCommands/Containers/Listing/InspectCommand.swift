@@ -38,7 +38,7 @@ struct InspectCommand: EngineCommand {
         for name in names {
             var object = try await self.object(name, engine)
             if object == nil, type == nil || type == .container || type == .service,
-                let full = try await engine.fullName(of: name)
+                let full = try await engine.fullName(of: name, for: .inspect)
             {
                 object = try await self.object(full, engine)
             }
@@ -47,7 +47,9 @@ struct InspectCommand: EngineCommand {
         if !found.isEmpty || missing.isEmpty { try Inspection.print(found, format: format) }
         guard missing.isEmpty else {
             let what = type?.rawValue ?? "object"
-            throw CommandFailure(missing.map { "no such \(what): \($0)" }.joined(separator: "\n"))
+            var failure = CommandFailure(missing.map { "no such \(what): \($0)" }.joined(separator: "\n"))
+            if type == nil || type == .container || type == .service { failure.missingServices = missing }
+            throw failure
         }
     }
 
@@ -81,7 +83,7 @@ struct ContainerInspectCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         var found: [JSONValue] = []
         for name in containers {
-            let object: JSONValue = try await engine.reading(container: name) {
+            let object: JSONValue = try await engine.reading(container: name, for: .inspect) {
                 try await engine.get($0.path("json"), size ? [("size", "1")] : [])
             }
             found.append(object)

@@ -25,7 +25,7 @@ struct PortForwardCommand: EngineCommand {
     var ports: [ForwardedPort]
 
     func run(_ engine: EngineClient) async throws {
-        let container = try await engine.resolved(container)
+        let container = try await engine.resolved(container, for: .execute)
         guard try await engine.container(container).State.Running else {
             throw CommandFailure("container \(container.text) is not running")
         }
