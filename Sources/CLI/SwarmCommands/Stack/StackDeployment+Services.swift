@@ -195,6 +195,12 @@ extension StackDeployment {
             try await note(RequestedSpec(Docker.ServiceSpec(spec), version: created.Version), of: created.ID)
             try await notePorts(of: givers)
             return true
+        // New attempts are no change: x-pre-deploy does not run, and no dependent restarts.
+        case .keep(let existing, _) where headers.isEmpty && existing.isExhausted:
+            let updated = try await engine.updateService(existing, to: existing.Spec, printsWarnings: false)
+            say("Retrying service \(name), whose restarts were used up")
+            try await note(RequestedSpec(existing.Spec, version: updated.Version), of: existing.ID)
+            return false
         case .keep(let existing, _) where headers.isEmpty:
             say("Unchanged service \(name)")
             requested[existing.ID] = RequestedSpec(existing)

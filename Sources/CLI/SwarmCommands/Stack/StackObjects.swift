@@ -155,7 +155,7 @@ struct StackObjects {
         // The folder label alone causes no update, which would run jobs and x-pre-deploy again.
         var kept = desired
         kept.labels[StackLabels.folder] = existing.Spec.Labels?[StackLabels.folder]
-        return existing.isPaused || existing.isExhausted || !holds(existing, kept)
+        return existing.isPaused || !holds(existing, kept)
             ? .update(existing, desired) : .keep(existing, kept)
     }
 

@@ -19,7 +19,8 @@ enum PermanentFailure {
                     + "(--restart-condition none), or make it a job; otherwise keep the program in the foreground"
             }
             if !open.contains(key), let last = ended.last,
-                service.ExhaustedTasks?.contains(last.ID) ?? seemsExhausted(ended, policy)
+                (last.Status.State == "complete" ? nil : service.ExhaustedTasks)?.contains(last.ID)
+                    ?? seemsExhausted(ended, policy)
             {
                 return "\(TaskListing.place(last)): \(TerminalText.line(last.Status.Err ?? last.Status.State)); "
                     + "its restarts are used up (at most \(policy.MaxAttempts ?? 0))"
@@ -42,7 +43,8 @@ enum PermanentFailure {
 
     /// Whether the task ended before an update that may have given its replica new attempts.
     private static func isSuperseded(_ task: Docker.Task, in service: Docker.Service) -> Bool {
-        guard service.ExhaustedTasks?.isEmpty == true, let update = Timestamp(rfc3339: service.UpdatedAt),
+        guard service.ExhaustedTasks?.isEmpty == true, task.Status.State != "complete",
+            let update = Timestamp(rfc3339: service.UpdatedAt),
             let end = task.Status.Timestamp.flatMap({ Timestamp(rfc3339: $0) })
         else { return false }
         return end < update
@@ -60,10 +62,11 @@ enum PermanentFailure {
         }
     }
 
-    /// Whether a replica has used up its restarts, for daemons before 0.5.0, which do not say so.
+    /// Whether a replica has used up its restarts. Daemons say so only of failed tasks, and only since 0.5.0.
     private static func seemsExhausted(_ ended: [Docker.Task], _ policy: Docker.RestartPolicy) -> Bool {
         guard let limit = policy.MaxAttempts, limit > 0, policy.Window ?? 0 == 0, let last = ended.last, last.isWanted,
             ["failed", "rejected"].contains(last.Status.State)
+                || last.Status.State == "complete" && policy.Condition ?? "any" == "any"
         else { return false }
         return ended.count { $0.Spec == last.Spec && ["failed", "rejected", "complete"].contains($0.Status.State) }
             > limit

@@ -3,13 +3,13 @@ public import ClusterState
 public import Primitives
 
 extension ClusterTables {
-    /// The ended tasks of the current version that are not replaced because their slots have used up their restarts.
+    /// The failed tasks of the current version that are not replaced because their slots have used up their restarts.
     /// Nil for a job, and for a service without such a limit.
     public func exhaustedTasks(of service: Service) -> [TaskID]? {
         let policy = service.spec.task.restart
         guard policy.maxAttempts > 0, !service.spec.mode.isJob else { return nil }
         return activeTasks(of: service.id).filter { task in
-            guard task.status.state.isTerminal, task.serviceVersion == service.taskVersion else { return false }
+            guard task.hasFailed, task.serviceVersion == service.taskVersion else { return false }
             let slot = tasks(in: TaskSlot(of: task)).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
             return policy.covers(task) && RestartDecision.isExhausted(after: task, in: slot, policy: policy)
         }.map(\.id).sorted()

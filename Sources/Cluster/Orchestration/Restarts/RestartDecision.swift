@@ -81,7 +81,10 @@ extension RestartPolicy {
 }
 
 extension ClusterTask {
-    fileprivate var endedWithItsMachine: Bool { status.cause?.isMachineLoss == true }
+    /// A job needs a stated cause, so that an upgrade does not repeat a run that an older version gave up.
+    fileprivate var endedWithItsMachine: Bool {
+        status.cause?.isMachineLoss == true && (!isOfJob || status.statedCause != nil)
+    }
 
     /// The time from an ended task's earliest start to its end.
     fileprivate var runningTime: Duration {

@@ -59,7 +59,7 @@ public struct RestartsLoop: ControlLoop {
         }
         var policy = isOutdated ? task.spec.restart : service.spec.task.restart
         // The successor is the slot's first task of a newer version, which has its own attempts.
-        if !isOutdated, task.serviceVersion != service.taskVersion { policy.maxAttempts = 0 }
+        if task.hasFailed, !isOutdated, task.serviceVersion != service.taskVersion { policy.maxAttempts = 0 }
         guard case .restart(let notBefore) = RestartDecision(for: task, in: slot, policy: policy, now: now) else {
             return
         }

@@ -169,15 +169,15 @@ extension StackDeployment {
                 preview.changes = fields(existing.Spec).changes(to: fields(Docker.ServiceSpec(spec)))
                 if let notice = StandbyNotice.text(of: spec, existing.Spec) { preview.notes.append(notice) }
                 if existing.isPaused { preview.notes.append("its paused update continues") }
-                if existing.isExhausted {
-                    preview.notes.append("replicas that have used up their restarts start again")
-                }
                 if restarts {
                     preview.notes.append(
                         reason.map { "restarted, because \($0.service) changes" } ?? "runs again (--run-jobs)")
                 }
                 specs.append(spec)
-            case .keep: break
+            case .keep(let existing, _):
+                if existing.isExhausted {
+                    preview.notes.append("replicas that have used up their restarts start again")
+                }
             }
             if preview.action != .none {
                 changed.insert(service.key)
