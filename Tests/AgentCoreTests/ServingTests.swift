@@ -11,7 +11,7 @@ import Testing
     struct Row: Sendable {
         var routed: [UInt16] = []
         var published: [UInt16] = []
-        /// The predecessor's ports. It routed or published port 80.
+        /// The predecessor's ports. It routed or published ports 80 and 82.
         var former: [UInt16]?
         var open: Set<UInt16> = []
         var isAlone = false
@@ -39,7 +39,7 @@ import Testing
         Row(routed: [81], former: [90], open: [90], lacks: 81),
         Row(published: [80], former: [80], open: [90], lacks: 80),
         Row(published: [81], former: [80], open: [80], lacks: 81),
-        Row(published: [80], former: [80], isAlone: true, serves: 10, lacks: 80),
+        Row(published: [80], former: [80], isAlone: true, serves: 0, lacks: 80),
 
         Row(routed: [80, 81], open: [80], isAlone: true, serves: 1),
         Row(routed: [80, 81], former: [80], open: [80], serves: 1),
@@ -47,6 +47,8 @@ import Testing
         Row(published: [80, 81], former: [80, 81], open: [80], serves: 10),
         Row(published: [80, 81], open: [80], serves: 10, trustsCheck: true),
         Row(published: [81], former: [90], open: [90], serves: 10, trustsCheck: true),
+        Row(published: [82], former: [80], open: [80], serves: 10, trustsCheck: true),
+        Row(published: [80, 81], former: [80, 81], open: [80], isAlone: true, serves: 0),
         Row(published: [80], serves: 10, trustsCheck: true),
         Row(published: [80], isAlone: true, serves: 0),
     ]
@@ -82,7 +84,7 @@ import Testing
         task.ports = [PortConfig(targetPort: 70, mode: .host), PortConfig(protocol: .udp, targetPort: 71)]
         task.ports += row.published.map { PortConfig(targetPort: $0) }
         task.predecessorPorts = row.former.map {
-            VersionPorts(taskVersion: 1, ports: $0, hasEntryPort: $0.contains(80))
+            VersionPorts(taskVersion: 1, ports: $0, hasEntryPort: $0.contains(80), unusedEntryPorts: [82])
         }
         if check == .health { task.spec.container.healthcheck = Healthcheck(test: ["CMD", "ok"]) }
         if check == .probe { task.spec.container.readiness = Readiness(.tcp(80)) }

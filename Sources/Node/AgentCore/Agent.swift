@@ -499,7 +499,7 @@ extension Agent {
         let isReachable =
             record.status.state == .running && (!record.task.networks.isEmpty || !record.task.ports.isEmpty)
         guard isReachable else { return move(id, to: .stopping, status) + [stopDirective(record)] }
-        status.message = "withdrawn, draining"
+        if !status.lacksPort { status.message = "withdrawn, draining" }
         return move(id, to: .draining(until: now + .seconds(AgentLimits.drainSeconds)), status)
     }
 

@@ -143,7 +143,9 @@ public struct RandomObjects: Sendable {
     }
 
     private mutating func versionPorts() -> VersionPorts {
-        VersionPorts(taskVersion: number(), ports: list { $0.number() }, hasEntryPort: flag())
+        VersionPorts(
+            taskVersion: number(), ports: list { $0.number() }, hasEntryPort: flag(),
+            unusedEntryPorts: list { $0.number() })
     }
 
     public mutating func serviceSpec() -> ServiceSpec {

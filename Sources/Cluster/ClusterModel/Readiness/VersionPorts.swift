@@ -8,11 +8,14 @@ public struct VersionPorts: Hashable, Sendable {
     public var ports: [UInt16]
     /// Whether that version routed or published one of them.
     public var hasEntryPort: Bool
+    /// The other ports that it routed or published, sorted.
+    public var unusedEntryPorts: [UInt16]
 
-    public init(taskVersion: UInt64, ports: [UInt16], hasEntryPort: Bool) {
+    public init(taskVersion: UInt64, ports: [UInt16], hasEntryPort: Bool, unusedEntryPorts: [UInt16] = []) {
         self.taskVersion = taskVersion
         self.ports = ports
         self.hasEntryPort = hasEntryPort
+        self.unusedEntryPorts = unusedEntryPorts
     }
 }
 
@@ -23,6 +26,7 @@ extension VersionPorts: StructMessage {
         try coder.field(1, "task_version", &taskVersion)
         try coder.list(2, "ports", &ports)
         try coder.field(3, "has_entry_port", &hasEntryPort)
+        try coder.list(4, "unused_entry_ports", &unusedEntryPorts)
         coder.uses(.listeningPort, if: true)
     }
 }

@@ -247,7 +247,7 @@ extension ClusterTask {
         // which cannot report that itself.
         let isAnswer = (desiredState <= .running || isLastServing) && (!isLost || stays)
         let isServing = status.isServing && isAnswer
-        let isRunning = (status.state == .running || isNamedBeforeListening) && isAnswer
+        let isRunning = (status.state == .running || awaitsOnlyPorts) && isAnswer
         var ownNames = isRunning ? ownNames(on: NodeNames(nodeID, description)) : []
         // Clustered programs discover their peers through this name, and become ready only afterwards.
         if isRunning, status.isUnready || isNamedBeforeListening { ownNames.append("tasks." + serviceName) }
@@ -264,13 +264,15 @@ extension ClusterTask {
         }
     }
 
-    /// Whether peers find a task that has only its ports left to open: its program may need them first. A task with an
-    /// entry port is hidden until its wait is overdue, because proxies send clients to `tasks.SERVICE`.
+    private var awaitsOnlyPorts: Bool {
+        !status.isServing && status.container?.health != .starting
+            && (status.lacksPort || status.state == .starting && status.cause == .awaitingListener)
+    }
+
+    /// Whether `tasks.SERVICE` lists a task that has yet to listen: its program may need its peers first. One with an
+    /// entry port is left out until its wait is overdue, because proxies send clients to that name.
     private var isNamedBeforeListening: Bool {
-        guard !status.isServing, status.container?.health != .starting,
-            status.lacksPort || status.state == .starting && status.cause == .awaitingListener
-        else { return false }
-        return !status.error.isEmpty || entryPorts(in: status.container).isEmpty
+        awaitsOnlyPorts && (!status.error.isEmpty || entryPorts(in: status.container).isEmpty)
     }
 }
 

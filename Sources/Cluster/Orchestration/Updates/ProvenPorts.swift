@@ -42,9 +42,10 @@ extension UpdatePass {
         if serving.allSatisfy(\.listeningPorts.isEmpty), known == nil || known?.taskVersion == version { return known }
         guard StoredFeature.refusal(of: [.listeningPort], in: tables) == nil else { return known }
         let common = first.listeningPorts.filter { port in serving.allSatisfy { $0.listeningPorts.contains(port) } }
+        let entry = first.entryPorts(in: first.status.container)
         return VersionPorts(
             taskVersion: version, ports: common,
-            hasEntryPort: !first.entryPorts(in: first.status.container).isDisjoint(with: common))
+            hasEntryPort: !entry.isDisjoint(with: common), unusedEntryPorts: entry.subtracting(common).sorted())
     }
 }
 

@@ -89,7 +89,7 @@ struct PortMonitor: Sendable {
         let list = verdict.awaited.sorted().map(\.description).joined(separator: ", ")
         status.message = "waiting until it listens at port \(list)"
         status.cause = verdict.failsUpdate ? .portClosed : .awaitingListener
-        if status.state == .running || age >= AgentLimits.listenTimeout {
+        if status.state == .running && !status.isServing || age >= AgentLimits.listenTimeout {
             status.error = "clients cannot reach port \(list): the program has to listen there, at 0.0.0.0"
         }
     }

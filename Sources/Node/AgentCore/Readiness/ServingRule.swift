@@ -37,18 +37,19 @@ struct ServingRule: Sendable {
         if closed.isEmpty { return .serves }
 
         let lost = lostPorts(among: closed, former)
+        // Waiting helps only while another task takes the clients, or the front door holds them.
+        let mayWait = isYoung && (otherServes || !routed.isEmpty)
         let waits: Bool
         if !routed.isEmpty, routed.isSubset(of: closed) {
-            // The front door holds requests meanwhile.
             waits = true
         } else if !lost.isEmpty {
-            waits = otherServes || isYoung
+            waits = otherServes || mayWait
         } else if !closed.isDisjoint(with: former) {
-            waits = isYoung
+            waits = mayWait
         } else if closed == entry || predecessor == nil && otherServes {
             waits = isYoung && otherServes && !isChecked
         } else {
-            waits = openFor < AgentLimits.furtherPortTimeout
+            waits = (otherServes || !routed.isEmpty) && openFor < AgentLimits.furtherPortTimeout
         }
         #if MUTANT_CLOSED_PORT_IGNORED
             if !isYoung { return .serves }
@@ -61,7 +62,9 @@ struct ServingRule: Sendable {
     private func lostPorts(among closed: Set<UInt16>, _ former: Set<UInt16>) -> Set<UInt16> {
         let lostRoutes = closed.intersection(routed).intersection(former)
         if !lostRoutes.isEmpty { return lostRoutes }
-        if closed == entry, predecessor?.hasEntryPort == true || !closed.isDisjoint(with: former) { return closed }
+        // Ports that the predecessor left unused too are no loss, even if no other one is published any more.
+        let isCutOff = predecessor.map { $0.hasEntryPort && !closed.isSubset(of: $0.unusedEntryPorts) } ?? false
+        if closed == entry, isCutOff || !closed.isDisjoint(with: former) { return closed }
         // A task without any open route never takes clients, so its update could not end otherwise.
         return !former.isEmpty && routed.isSubset(of: closed) ? routed : []
     }
