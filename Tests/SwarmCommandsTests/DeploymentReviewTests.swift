@@ -126,6 +126,7 @@ import Testing
         ("image: mysql, command: sh -c 'exec mysqld'", "/d", true), ("image: mysql", "/d", true),
         ("image: mysql, command: mysqld, deploy: {mode: replicated-job}", "/d", true),
         ("image: mysql, command: tidy, deploy: {mode: replicated-job}", "/d", false),
+        ("image: \"mysql:11\", command: mariadbd", "/d", true), ("image: other, environment: [A=1]", "/other", true),
         ("image: mysql, command: worker", "/d", false), ("image: backup", "/source", false),
     ]
 
@@ -133,7 +134,8 @@ import Testing
     func onlyAPossibleRenamingIsRefused(settings: String, target: String, isRefused: Bool) async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()
-            let first = "{volumes: {d: {}}, services: {db: {image: mysql, command: mysqld, volumes: [\"d:/d\"]}}}"
+            let first =
+                "{volumes: {d: {}}, services: {db: {image: mysql, command: mysqld, environment: [A=1], volumes: [\"d:/d\"]}}}"
             let second = "{volumes: {d: {}}, services: {new: {\(settings), volumes: [\"d:\(target)\"]}}}"
             _ = try await folder.stack("deploy", first, on: engine)
             var added = try await folder.stack("deploy", second, on: engine)
@@ -141,6 +143,14 @@ import Testing
             if isRefused { added = try await folder.stack("deploy", second, "--allow-shared-volumes", on: engine) }
             #expect(added.status == 0 && added.stderr.contains("both write to volume app_d"), "\(added)")
         }
+    }
+
+    @Test func anyServiceMayReplaceOneThatLeftTheSameFile() throws {
+        let text =
+            "services: {a: {image: a, volumes: [\"/d:/d\"], command: node}, b: {image: a, volumes: [\"/d:/d\"], command: npm}}"
+        let writers = try plan([text]).services.map { VolumeWriter(Docker.ServiceSpec($0.spec), of: "/d:/d") }
+        #expect(writers[0].mayBeSame(as: writers[1], isNextVersion: true))
+        #expect(!writers[0].mayBeSame(as: writers[1], isNextVersion: false))
     }
 
     private static let sharers: [(String, Bool)] = [

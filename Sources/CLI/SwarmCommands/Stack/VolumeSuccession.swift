@@ -40,10 +40,12 @@ struct VolumeSuccession {
         }
         gains.sort { ($0.volume, $0.service) < ($1.volume, $1.service) }
         gained = Set(gains.map { $0.volume })
+        let isNextVersion = services.contains { names.contains($0.Spec.Name ?? "") }
         for former in services where !names.contains(former.Spec.Name ?? "") && !former.isPreDeploy {
             let volumes = former.Spec.TaskTemplate?.writableVolumes ?? []
             for gain in gains where volumes.contains(gain.volume) {
-                let mayBeSame = gain.writer.mayBeSame(as: VolumeWriter(former.Spec, of: gain.volume))
+                let mayBeSame = gain.writer.mayBeSame(
+                    as: VolumeWriter(former.Spec, of: gain.volume), isNextVersion: isNextVersion)
                 handovers.append(
                     Handover(volume: gain.volume, former: former, successor: gain.service, mayBeRenaming: mayBeSame))
             }

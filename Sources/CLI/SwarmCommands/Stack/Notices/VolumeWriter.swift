@@ -4,6 +4,8 @@ import DockerSchema
 struct VolumeWriter {
     /// The last part of the image's repository: `postgres`.
     private let image: String
+    private let taggedImage: String
+    private let environment: Set<String>
     private let command: [String]
     private let runsOnce: Bool
     private let targets: Set<String>
@@ -11,7 +13,9 @@ struct VolumeWriter {
     /// - Parameter volume: as ``VolumeSuccession`` names it.
     init(_ spec: Docker.ServiceSpec, of volume: String) {
         let container = spec.TaskTemplate?.ContainerSpec
-        image = String((StackImage(container?.Image ?? "").name.split(separator: "/").last ?? "").prefix { $0 != ":" })
+        taggedImage = StackImage(container?.Image ?? "").name
+        environment = Set(container?.Env ?? [])
+        image = String((taggedImage.split(separator: "/").last ?? "").prefix { $0 != ":" })
         command = (container?.Command ?? []) + (container?.Args ?? [])
         runsOnce = spec.Mode?.ReplicatedJob != nil || spec.Mode?.GlobalJob != nil
         let mounts = (container?.Mounts ?? []).filter {
@@ -22,14 +26,17 @@ struct VolumeWriter {
 
     /// Whether both may run the same program. In doubt they do: a renaming often comes with a new tag, new options, or
     /// a compatible image such as `mariadb` for `mysql`.
-    func mayBeSame(as other: VolumeWriter) -> Bool {
+    ///
+    /// - Parameter isNextVersion: whether the files also contain deployed services, and so are no mere addition.
+    func mayBeSame(as other: VolumeWriter, isNextVersion: Bool) -> Bool {
         let isRelated = image.hasPrefix(other.image) || other.image.hasPrefix(image)
         if isRelated, command == other.command { return true }
         if runsOnce != other.runsOnce { return false }
+        if isNextVersion || !environment.isEmpty && environment == other.environment { return true }
         guard isRelated else {
             return !targets.isDisjoint(with: other.targets) || !command.isEmpty && command == other.command
         }
-        guard let own = program, let others = other.program else { return true }
+        guard taggedImage == other.taggedImage, let own = program, let others = other.program else { return true }
         return other.command.contains { $0.contains(own) } || command.contains { $0.contains(others) }
     }
 
