@@ -84,6 +84,22 @@ import Testing
         }
     }
 
+    @Test func `After a rollback from a wrong account, the earlier one is tried`() async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            _ = try await client.send(
+                "POST", "/services/create", serviceSpec("web", image: "one:5000/web:1"), headers: header("old"))
+            for rollback in ["none", "previous"] {
+                let version = try await client.get("/services/web").decoded(Docker.Service.self).Version.Index
+                let answer = try await client.send(
+                    "POST", "/services/web/update?version=\(version)&rollback=\(rollback)",
+                    serviceSpec("web", image: "one:5000/web:2"), headers: header("expired"))
+                #expect(answer.status == 200, "\(answer.text)")
+            }
+            #expect(try await client.get("/distribution/one:5000/web:1/json?service=web").status == 200)
+        }
+    }
+
     @Test func loginVerifiesCredentials() async throws {
         try await FakeEngine.serve { engine in
             let client = TestClient(engine: engine)

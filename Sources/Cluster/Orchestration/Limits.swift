@@ -120,6 +120,8 @@ public enum OrchestrationLimits {
     static let extraVirtualIPReserveDivisor = 2
     /// The range for published ports without a requested number.
     public static let dynamicPorts: ClosedRange<UInt16> = 30_000...32_767
+    /// Maximum accounts of a service's revisions that a pull tries. Registries lock a user out after many failures.
+    static let earlierAccounts = 2
     /// Maximum new tasks in one trial placement.
     public static let trialTasks = 20_000
     /// Maximum passes in which a trial retries services with an affinity to others.

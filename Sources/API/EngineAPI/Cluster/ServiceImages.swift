@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import DockerSchema
+import Orchestration
 import Primitives
 
 /// Resolves the tags of services' images to digests.
@@ -20,12 +21,13 @@ extension EngineAPI {
         }
         do {
             let former = current?.task.container.logins(for: spec.task.container) ?? []
-            let logins = try await cluster.tables().cluster?.logins ?? []
+            let tables = try await cluster.tables()
+            let logins = tables.logins(for: spec.task.container, of: tables.service(named: spec.name))
             var attempts = RegistryAttempts(
-                for: image, of: spec.task.container, service: spec.name, logins: former + logins)
+                for: image, of: spec.task.container, service: spec.name, logins: logins)
             let resolved = try await attempts.run { try await resolve(image, credentials: $0) }
             if let warning = attempts.warning { warnings.append(warning) }
-            // A refused account does not replace one that works: no rollback would bring that back.
+            // A refused account does not replace one that works.
             if let kept = former.first?.auth, attempts.account == kept { spec.task.container.registryAuth = kept }
             spec.task.container.image = "\(image)@\(resolved.digest)"
             if spec.task.placement.platforms.isEmpty {
@@ -63,13 +65,15 @@ extension EngineAPI {
         let isOfCluster = exchange.query["registry"] == "cluster"
         guard let name = exchange.query["service"], try exchange.credentials()?.isAnonymous ?? true,
             await cluster.membership().isManager, let tables = try? await tablesWithTimeout(),
-            let spec = try? Lookup.service(name, in: tables).spec
+            let service = try? Lookup.service(name, in: tables)
         else {
             let account = try await credentials(for: image, exchange)
             return try await describe(image, credentials: account, isOfCluster: isOfCluster)
         }
+        // The image may be at another registry than the service's present one.
+        let logins = (tables.cluster?.logins ?? []) + tables.logins(for: service.spec.task.container, of: service)
         var attempts = RegistryAttempts(
-            for: image, of: spec.task.container, service: spec.name, logins: tables.cluster?.logins ?? [])
+            for: image, of: service.spec.task.container, service: service.spec.name, logins: logins)
         return try await attempts.run { try await describe(image, credentials: $0, isOfCluster: isOfCluster) }
     }
 }

@@ -1,0 +1,19 @@
+public import ClusterModel
+public import ClusterState
+
+extension ClusterTables {
+    /// The accounts to try after a container's own, in order: its service's present one, the cluster's, and those of
+    /// the service's revisions. A rollback keeps the newest account, which may be wrong or valid for other images only.
+    ///
+    /// - Parameter service: nil for a new or removed service.
+    public func logins(for container: ContainerSpec, of service: Service?) -> [RegistryLogin] {
+        let shared = cluster?.logins(for: container) ?? []
+        guard let service, service.spec.task.container.registryAuth != nil else { return shared }
+        let present = service.spec.task.container.logins(for: container)
+        var earlier: [RegistryLogin] = []
+        for spec in revisions(of: .service(service.id)).reversed().flatMap(\.services) {
+            earlier += spec.task.container.logins(for: container).filter { !(present + earlier).contains($0) }
+        }
+        return present + shared + earlier.prefix(OrchestrationLimits.earlierAccounts)
+    }
+}
