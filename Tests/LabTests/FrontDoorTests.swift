@@ -147,7 +147,9 @@ import Testing
             x-http: [{host: [shop.test, "*.shop.test"], redirect_from: old.test, max_body: 1k, headers: {X-A: "%[src] 'b' # $$c"}}, \
             {host: shop.test, path: /admin, strip_path: true, auth: users}, {host: rate.test, rate: 2/h}, \
             {host: shop.test, path: /login, rate: 2/h}, {host: api.test, path: /api}]
-            """)
+            """,
+            others: "other: {<<: *task, command: busybox httpd -f -p 8080, init: true, "
+                + "x-http: {host: shop.test, path: /other-service, auth: users}}")
         try lab.on("n1", "http", "set", "--trusted-proxy", lab.address(of: "outside"))
         try lab.waitUntil("the routes are there, and a trusted proxy's header passes") {
             try get("http://a.shop.test/", "-H", "X-Original-URL: /a").contains("x-original-url: /a")
@@ -204,7 +206,18 @@ import Testing
         for (host, path) in merged { #expect(try get("http://\(host)/\(path)").contains("version 1, \(path),")) }
         let limited = ["/Login", "//x/login", "/login", "/LOGIN", "/other"]
         #expect(try limited.map { status(try get("http://shop.test" + $0)) } == [200, 200, 429, 429, 200])
-        #expect(try !get("http://shop.test/", "-H", "X-Original-URL: /Admin").contains("x-original-url"))
+        let named = [
+            ("shop.test/", "/Admin", false), ("shop.test/", "/x%3f/../admin", false), ("api.test/api", "/admin", false),
+            ("a.shop.test/", "http://shop.test/admin", false), ("api.test/api", "https://api.test/api/x?y", true),
+        ]
+        for (url, value, passes) in named {
+            let response = try get("http://" + url, "-H", "X-Original-URL: " + value)
+            #expect(status(response) == 200 && response.contains("x-original-url") == passes, "\(value)")
+        }
+        #expect(try raw(request(#"/admin/\x/y"#, login)).contains("version 1, /x/y,"))
+        #expect(status(try raw(request("/Other-Service"))) == 401)
+        let foreign = try raw(request("/Other-Service", login))
+        #expect(status(foreign) == 200 && !foreign.contains("authorization"))
         for (host, name) in [("shop.test", "tcp"), ("a.shop.test", "DERP")] {
             let upgrade = request("/", host: host, "Connection: upgrade\r\nUpgrade: \(name)\r\n")
             #expect(try raw(upgrade, "echo\n").contains("ECHO"), "\(name)")

@@ -44,6 +44,8 @@ extension ProxyConfiguration {
     private static let refuse = "http-request deny deny_status 400 if \(ProxyConfiguration.isStrict)"
     /// The spellings of a slash.
     private static let slash = #"(?:/|\x5c|%2[fF]|%5[cC])"#
+    /// The middle words of the headers `X-…-URL`.
+    private static let targetHeaders = ["original", "rewrite"]
     private static let decoding = #"regsub("%(?![0-9a-f]{2})|%00",_,gi),url_dec"#
     /// Converters that read a decoded path as the most lenient task would: decoded again, up to a `?` or `#`, without
     /// white space and control characters, in any case.
@@ -86,7 +88,7 @@ extension ProxyConfiguration {
         let (proxies, guards) = (trusted(), file("guards.map", ambiguity.guardedPaths))
         add("\(removal) !{ src \(proxies) }")
         add("http-request del-header ^x(?=.*_)[-_](original|rewrite)[-_]url$ -m reg if \(Self.isStrict)")
-        for name in ["original", "rewrite"] {
+        for name in Self.targetHeaders {
             let (header, path, route) = ("x-\(name)-url", "txn.\(name)_path", "txn.\(name)_route")
             let isSent = "\(Self.isStrict) { req.fhdr(\(header)) -m found }"
             let remove = "http-request del-header \(header) if \(isSent)"
@@ -94,6 +96,7 @@ extension ProxyConfiguration {
             add(
                 #"""
                 \#(remove) { req.fhdr_cnt(\#(header)) gt 1 }
+                \#(remove) { req.fhdr(\#(header)) -m reg -i '^[^?]*([;\x23]|%(23|25|3b|3f))' }
                 \#(remove) !{ req.fhdr(\#(header)) -m reg '^(\#(origin))?(/(?!\#(Self.slash)|\s)|$)' }
                 http-request set-var(\#(path)) 'req.fhdr(\#(header)),regsub("^\#(origin)",),\#(Self.decoding),\#
                 concat(/),\#(Self.lenientReading)' if \#(isSent)
@@ -103,6 +106,19 @@ extension ProxyConfiguration {
                 \#(remove) !{ var(\#(route)) -m str \#(RouteOverlaps.unguarded) } \#
                 !{ var(\#(route)),strcmp(txn.backend) eq 0 }
                 """#)
+        }
+    }
+
+    /// Keeps those headers within the route's own host and path, if a login or a guard above lies outside of them.
+    mutating func confineTargetHeaders(to route: ProxyPlan.Route) {
+        guard !plan.door.settings.trustedProxies.isEmpty, let overlap = ambiguity.overlaps[route.backend],
+            !route.otherLogins.isEmpty || overlap.neighbours.contains(where: \.isAbove)
+        else { return }
+        for name in Self.targetHeaders {
+            let (remove, value) = ("http-request del-header x-\(name)-url", "req.fhdr(x-\(name)-url)")
+            add("\(remove) unless { \(value) -m reg '^(https?://[^/]+)?\(route.pathPattern)([/?]|$)' }")
+            guard overlap.hasLoginElsewhere else { continue }
+            add("\(remove) if !{ \(value) -m beg / } !{ \(value),field(3,/),field(1,:),lower,strcmp(txn.host) eq 0 }")
         }
     }
 

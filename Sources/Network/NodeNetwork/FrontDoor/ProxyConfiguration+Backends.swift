@@ -71,12 +71,15 @@ extension ProxyConfiguration {
     private mutating func addRules(of route: ProxyPlan.Route) {
         let settings = route.settings
         addSlashRule(of: route)
+        confineTargetHeaders(to: route)
         addGuards(of: route)
         addUpgradeRules(of: route)
         if route.canary != nil { countFailedCalls() }
         if settings.stripsPath {
             add("http-request deny deny_status 400 unless \(route.hasExactPrefix)")
-            add("http-request replace-path '^\(route.pathPattern)/*(.*)' '/\\1'")
+            // URL parsers would read the rest of `/prefix/\host/x` as another host.
+            let slash = ambiguity.overlaps[route.backend] == nil ? "/" : #"[/\x5c]"#
+            add("http-request replace-path '^\(route.pathPattern)\(slash)*(.*)' '/\\1'")
             add("http-request set-header x-forwarded-prefix %[req.fhdr(x-forwarded-prefix),rtrim(/)]\(settings.path)")
         }
         for (action, headers) in [

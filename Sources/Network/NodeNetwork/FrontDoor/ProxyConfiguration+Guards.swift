@@ -25,6 +25,10 @@ extension ProxyConfiguration {
         for (other, condition) in others where other.users == nil || other.users != route.users {
             addLogin(of: other, if: condition)
         }
+        // A password for one service must not reach the tasks of another.
+        for (other, condition) in others where other.users != nil && other.service != route.service {
+            if route.users == nil { addRule("del-header authorization", if: condition) }
+        }
         addBodyLimit(of: route)
     }
 
