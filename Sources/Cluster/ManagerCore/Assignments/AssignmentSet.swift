@@ -37,7 +37,9 @@ struct OwnAssignments: Hashable, Sendable {
     @discardableResult
     mutating func add(_ task: ClusterTask, isHeld: Bool, _ tables: ClusterTables) -> [AssignmentItem] {
         let spec = tables.services[task.serviceID]?.spec
-        let logins = task.status.state.isTerminal ? nil : tables.logins(for: task, spec)
+        let logins =
+            task.status.state.isTerminal
+            ? nil : tables.logins(for: task.spec.container, of: tables.services[task.serviceID])
         let assigned = task.asAssigned {
             $0.stopsAfter = tables.stopAfter(of: task, spec)
             $0.reportsUsage = spec?.isAutoscaled == true
@@ -94,12 +96,6 @@ extension ClusterTables {
             own.add(transfer, with: transfer.source == node ? transfer.target : transfer.source, self)
         }
         return own
-    }
-
-    /// The accounts to try after the task's own. A task of an earlier version may have an earlier password.
-    fileprivate func logins(for task: ClusterTask, _ spec: ServiceSpec?) -> [RegistryLogin] {
-        let present = spec?.task.container.logins(for: task.spec.container) ?? []
-        return present + (cluster?.logins(for: task.spec.container) ?? [])
     }
 
     /// How long the task runs on without managers. One that shares volumes with a standby copy must have stopped by
