@@ -1,9 +1,11 @@
 """A case of the matrix in a cluster: its compose file, what is expected of it, and the checks after each operation."""
 
+import contextlib
 import copy
 import functools
 import json
 import re
+from collections.abc import Callable
 from typing import Any
 
 from effects import expect
@@ -61,6 +63,8 @@ class Service:
         # The rows, version and state that a rollback is to restore.
         self.undone: tuple[Any, ...] = ()
         self.failures = 0
+        # The tasks, during `check_together`.
+        self.listing: list[JSON] | None = None
 
     def has(self, trait: Trait) -> bool:
         return any(trait & row.traits for row in self.rows)
@@ -125,7 +129,17 @@ class Service:
         return self.cluster.get(f"/services/{self.name}")
 
     def all_tasks(self) -> list[JSON]:
-        return self.cluster.get("/tasks", filters={"service": [self.name]})
+        return self.listing or self.cluster.get("/tasks", filters={"service": [self.name]})
+
+    def check_together(self, checks: list[Callable[[], object]]) -> None:
+        """Runs checks on one listing of the tasks, which is costly. Removes the ones that pass."""
+        self.listing = self.all_tasks()
+        try:
+            while checks:
+                checks[0]()
+                del checks[0]
+        finally:
+            self.listing = None
 
     def node(self, task: JSON) -> str:
         return self.cluster.hostnames.get(task.get("NodeID", ""), "no node")
@@ -195,7 +209,9 @@ class Service:
             raise Fault(f"expected {self.expected_count()} tasks of version {self.version}: {self.describe_tasks()}")
 
     def check_settled(self) -> None:
-        self.check_tasks()
+        self.check_together([self.check_tasks, self.check_update_ended])
+
+    def check_update_ended(self) -> None:
         if len(self.tasks()) != self.expected_count():
             raise Fault(f"old tasks still run: {self.describe_tasks()}")
         if not self.mode.is_job and not self.update_state().endswith("completed"):
@@ -283,5 +299,8 @@ class Service:
         if tasks:
             checks += [functools.partial(row.check, self) for row in self.rows if row.check]
         self.known_tasks = tasks
+        # From the first check that fails, each is repeated on its own.
+        with contextlib.suppress(Fault):
+            self.check_together(checks)
         for check in checks:
             eventually(check, SETTLE_SECONDS)
