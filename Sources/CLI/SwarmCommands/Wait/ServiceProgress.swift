@@ -227,7 +227,12 @@ struct ServiceProgress: Hashable {
         // A canary's message keeps its cause, and a failed task with the same spec may be from an earlier attempt.
         if service.UpdateStatus?.isCanaryTakenBack == true { return nil }
         if let id = service.UpdateStatus?.causeSubject {
-            return tasks.first { $0.ID == id && $0.Status.Err?.isEmpty == false }.map { problem(of: $0, service) }
+            guard var task = tasks.first(where: { $0.ID == id }) else { return nil }
+            // After a short start period, the task has no error until it has stopped.
+            if task.Status.cause == .portClosed, task.Status.Err?.isEmpty != false {
+                task.Status.Err = "the start period ended while \(task.Status.Message ?? "")"
+            }
+            return task.Status.Err?.isEmpty == false ? problem(of: task, service) : nil
         }
         // Older managers name no task.
         let outdated = tasks.filter { !current.contains($0.ID) }.sorted { $0.CreatedAt < $1.CreatedAt }
