@@ -79,7 +79,7 @@ def become_last_builder() -> None:
 
 
 class Mirror:
-    """The locked mirror. The compiler inherits the lock, because it may outlive this process."""
+    """The locked mirror. stoppable.py inherits the lock, because it outlives an interrupt of this process."""
 
     def __init__(self) -> None:
         cache = Path(subprocess.check_output([ROOT / "Tests/scripts/cache-folder.sh"], text=True).rstrip("\n"))
@@ -120,11 +120,10 @@ class Mirror:
         self.update()
         sources = re.compile(re.escape(f"{self.root}/") + f"(?={'|'.join(map(re.escape, INPUTS))})")
         damaged: set[str] = set()
-        with subprocess.Popen([self.root / "Tests/scripts/swift-build.sh", *options], cwd=self.root, text=True,
-                              errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              pass_fds=[self.lock]) as build:
-            for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-                signal.signal(number, lambda *_: build.send_signal(signal.SIGINT))
+        command: list[str | Path] = [
+            sys.executable, ROOT / "Tests/scripts/stoppable.py", self.root / "Tests/scripts/swift-build.sh", *options]
+        with subprocess.Popen(command, cwd=self.root, text=True, errors="replace", stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, pass_fds=[self.lock]) as build:
             for line in build.stdout or []:
                 damaged.update(files for error, files in DAMAGE.items() if re.search(f"error: .*({error})", line))
                 print(sources.sub(lambda _: f"{ROOT}/", line), end="", flush=True)
@@ -136,9 +135,9 @@ class Mirror:
 
     def build(self, options: list[str]) -> None:
         status, damaged = self.compile(options)
-        if status > 0 and self.has_changed_dependency():
+        if status and self.has_changed_dependency():
             damaged.add(".build")
-        if status > 0 and damaged:
+        if status and damaged:
             for path in [path for pattern in damaged for path in self.root.glob(pattern)]:
                 say(f"{path} is damaged: building without it")
                 remove(path)

@@ -1,6 +1,7 @@
 """Tests of mirror.py, with a script in place of the compiler."""
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -11,6 +12,7 @@ cd "$(dirname "$0")/../.." && mkdir -p .build/release && mkdir .build/busy || ex
 trap 'rmdir .build/busy' EXIT
 [ ! -e .build/damage ] || { echo "error: unable to attach DB: file is not a database"; exit 1; }
 ! grep -q wrong Sources/* || { echo "$PWD/Sources/a:1:1: error: wrong"; exit 1; }
+[ ! -e Sources/slow ] || sh -c 'echo waiting; exec sleep 100' || { echo failed; touch .build/recorded; exit 1; }
 state=$(stat -c '%n %i %y' Sources/*)
 [ "$state" != "$(cat .build/state 2>/dev/null)" ] || exit 0
 echo Compiling
@@ -36,7 +38,7 @@ class MirrorTests(unittest.TestCase):
         (root / "Tests/scripts").mkdir(parents=True)
         (root / "Sources").mkdir()
         (root / "Package.swift").touch()
-        for script in ("mirror.py", "build.sh", "cache-folder.sh"):
+        for script in ("mirror.py", "stoppable.py", "build.sh", "cache-folder.sh"):
             shutil.copy(Path(__file__).with_name(script), root / "Tests/scripts")
         self.script(root / "Tests/scripts/swift-build.sh", COMPILER)
         for file, text in sources.items():
@@ -46,6 +48,7 @@ class MirrorTests(unittest.TestCase):
     def start(self, root: Path) -> "subprocess.Popen[str]":
         environment = {"BUILD_CACHE": f"{self.folder}/cache", "PATH": f"{self.folder}:{os.environ['PATH']}"}
         return subprocess.Popen([root / "Tests/scripts/build.sh", "--product", "program"], text=True,
+                                start_new_session=True,
                                 env={**os.environ, **environment}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def build(self, root: Path, status: int = 0) -> str:
@@ -81,3 +84,14 @@ class MirrorTests(unittest.TestCase):
     def test_damage_compiles_again(self) -> None:
         (self.first / ".build/mirror/.build/damage").touch()
         self.assertIn("Compiling", self.build(self.first))
+
+    def test_an_ended_build_records_its_objects(self) -> None:
+        slow = self.checkout("slow", a="1", slow="")
+        for number in (signal.SIGINT, signal.SIGKILL):
+            with self.start(slow) as process:
+                self.assertEqual(next(iter(process.stdout or [])), "waiting\n")
+                os.killpg(process.pid, number)
+            self.build(self.first)
+            record = slow / ".build/mirror/.build/recorded"
+            self.assertTrue(record.exists(), number)
+            record.unlink()
