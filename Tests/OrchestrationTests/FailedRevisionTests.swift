@@ -97,6 +97,15 @@ import Testing
         #expect(try RevisionHistory.substitute(forPreviousSpecOf: web, in: world.tables, now: world.now) == 1)
     }
 
+    @Test(arguments: [("stuck", "v1"), ("v2", "v2")])
+    mutating func anAutomaticRollbackReturnsToAVersionThatServed(second: String, target: String) throws {
+        for image in ["v1", second] { try deploy(image) }
+        let former = try web
+        try world.update(former) { $0.task.container.image = "v3" }
+        let kept = try web.keepingRollbackTarget(of: former, in: world.tables, now: world.now)
+        #expect(kept.previousSpec?.task.container.image == target)
+    }
+
     @Test mutating func anAutomaticRollbackMarksTheRevisionThatItLeft() throws {
         for image in ["v1", "bad1", "bad2"] { try deploy(image) { $0.update.failureAction = .rollback } }
         #expect(failed(stack) == [2, 4] && stack.entries.count == 5)

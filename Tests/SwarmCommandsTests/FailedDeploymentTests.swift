@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import Primitives
 import Testing
@@ -41,6 +42,12 @@ import Testing
         let current: Set<String> = update.hasPrefix("rollback") ? [] : Set(own.map(\.ID))
         let culprit = Culprit(of: try service(update, mode: mode), tasks: all, current: current, since: 10)
         #expect(culprit?.task.ID == expected.map { "t\($0)" })
+    }
+
+    @Test func aTaskThatRunsWithoutItsPortIsTheCulprit() throws {
+        var deaf = try task("a", "running")
+        deaf.Status.cause = .portClosed
+        #expect(Culprit(of: try service("updating"), tasks: [deaf], current: ["a"], since: 10)?.task.ID == "a")
     }
 
     @Test func theTaskThatTheManagersNameComesFirst() throws {

@@ -57,7 +57,7 @@ enum ServiceChanges {
         try Jobs.checkStart(service, spec, tables)
         let now = tables.startOfRun(of: spec, at: now)
         let updated = ServiceUpdates.updated(service, to: spec, now: now).withRuns(of: service, in: tables, now: now)
-            .revived(in: tables)
+            .keepingRollbackTarget(of: service, in: tables, now: now).revived(in: tables)
         return updated == service ? nil : updated
     }
 

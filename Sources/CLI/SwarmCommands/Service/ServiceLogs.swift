@@ -53,7 +53,7 @@ struct ServiceLogs: EngineCommand {
 struct TaskLogOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Follow log output") var follow = false
     @Option(
-        name: [.customShort("n"), .long],
+        name: [.customShort("n", allowingJoined: true), .long],
         help: "Number of lines to show from the end of all tasks' logs together, or all") var tail = "all"
     @Option(help: "Show logs since this time: RFC 3339, or 10m for ten minutes ago") var since: String?
     @Option(parsing: .unconditional, help: LogRequest.grepHelp) var grep: String?

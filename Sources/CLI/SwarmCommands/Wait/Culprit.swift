@@ -46,7 +46,8 @@ struct Culprit {
             // The other tasks did not fail the update.
             if cause != nil { return nil }
             if !task.isWanted { return hasFailed ? (task, .stopped) : nil }
-            return service.isJob || !task.isRunningAndReady ? (task, .unfinished) : nil
+            return service.isJob || !task.isRunningAndReady || task.Status.cause == .portClosed
+                ? (task, .unfinished) : nil
         }
         let newestFirst = suspects.sorted { ($0.task.CreatedAt, $0.task.ID) > ($1.task.CreatedAt, $1.task.ID) }
         guard let found = newestFirst.min(by: { $0.suspicion < $1.suspicion }) else { return nil }

@@ -228,6 +228,7 @@ struct ServiceProgress: Hashable {
         if service.UpdateStatus?.isCanaryTakenBack == true { return nil }
         if let id = service.UpdateStatus?.causeSubject {
             guard var task = tasks.first(where: { $0.ID == id }) else { return nil }
+            if task.Status.State == "complete" { task.Status.Err = "its program exited with 0" }
             // After a short start period, the task has no error until it has stopped.
             if task.Status.cause == .portClosed, task.Status.Err?.isEmpty != false {
                 task.Status.Err = "the start period ended while \(task.Status.Message ?? "")"

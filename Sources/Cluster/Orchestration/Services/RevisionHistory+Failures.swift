@@ -125,7 +125,7 @@ extension RevisionHistory {
         throw Failure(
             .failedPrecondition,
             "nothing was rolled back: revision \(nearest.number) of \(subject) has failed, and \(rest); "
-                + "choose a revision with swarmctl's --to")
+                + "to try it again, repeat its update, or use swarmctl's --to")
     }
 
     /// Whether the revision has a failed version, except for one that the users live with: skipping its revisions would
@@ -150,6 +150,19 @@ extension RevisionHistory {
             of: service, in: tables, outcome: VersionOutcome(of: service, in: tables, now: now))
         guard history.entries.last(where: { $0.has(previous) })?.failed.isEmpty == false else { return nil }
         return try history.rollbackTarget(of: [service], "service \(service.spec.name)").number
+    }
+}
+
+extension Service {
+    /// Keeps the former rollback target if this change replaces a version that never served, as after a paused update.
+    public func keepingRollbackTarget(of former: Service, in tables: ClusterTables, now: Timestamp) -> Service {
+        guard former.update?.state == .updating, taskVersion != former.taskVersion, var target = former.previousSpec,
+            VersionOutcome(of: former, in: tables, now: now, isReplaced: true).verdict == .failed
+        else { return self }
+        target.mode = spec.mode
+        var result = self
+        result.previousSpec = target
+        return result
     }
 }
 
