@@ -138,5 +138,7 @@ class Traffic:
         self.stop()
         self.thread.join()
         return [
-            f"{answer} after {seconds:.1f} s" for answer, seconds in self.answers
+            f"{answer} after {seconds:.1f} s, as request {index + 1}, among the answers "
+            + ", ".join(other for other, _ in self.answers[max(0, index - 2) : index + 3])
+            for index, (answer, seconds) in enumerate(self.answers)
             if answer.startswith("<") and not (may_expire and answer == "<status 503>" and seconds >= HOLD_SECONDS)]
