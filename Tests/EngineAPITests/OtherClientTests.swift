@@ -42,6 +42,7 @@ import Testing
 
     @Test func `Lists that clients read unchecked are present`() async throws {
         #expect(Docker.HealthConfig(Healthcheck(test: [], interval: .seconds(40))).Test == [])
+        #expect(Docker.HealthConfig(Healthcheck(test: [])).Test == nil)
         try await FakeEngine.serve { engine in
             let nodes: [Docker.Node] = try await TestClient(engine: engine).get("/nodes").decoded()
             let plugins = nodes.first?.Description?.Engine.Plugins ?? []

@@ -205,7 +205,8 @@ extension Docker.FileTarget {
 
 extension Docker.HealthConfig {
     public init(_ check: ClusterModel.Healthcheck) {
-        Test = check.test
+        // Clients remove a check by sending an empty object, and expect that back.
+        Test = check == ClusterModel.Healthcheck(test: []) ? nil : check.test
         Interval = check.interval.nonZeroNanoseconds
         Timeout = check.timeout.nonZeroNanoseconds
         StartPeriod = check.startPeriod.nonZeroNanoseconds
