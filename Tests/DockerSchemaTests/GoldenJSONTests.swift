@@ -55,7 +55,8 @@ import Testing
             "Name":"web.2.0000000000000000000000005","NetworksAttachments":[{"Addresses":["10.0.1.9/24"],\
             "Network":{"ID":"0000000000000000000000003","Spec":{"Name":"back"}}}],\
             "NodeID":"0000000000000000000000007","ServiceID":"0000000000000000000000009","Slot":2,\
-            "Spec":\(taskTemplate),"Status":{"ContainerStatus":{"ContainerID":"c0ffee","ExitCode":3,\
+            "Spec":\(taskTemplate),"Status":{"Cause":{"Name":"non-zero-exit"},\
+            "ContainerStatus":{"ContainerID":"c0ffee","ExitCode":3,\
             "Health":"unhealthy","PID":11},"Err":"task: non-zero exit (3)","Message":"started","PortStatus":{},\
             "State":"failed","Timestamp":"\(stamp)"},"UpdatedAt":"\(stamp)","Version":{"Index":40}}
             """

@@ -58,7 +58,7 @@ enum PermanentFailure {
             guard task.Status.State == "complete", let start = Timestamp(rfc3339: task.CreatedAt),
                 let end = task.Status.Timestamp.flatMap({ Timestamp(rfc3339: $0) })
             else { return false }
-            return end - start < delay + .seconds(CommandLimits.briefRunSeconds)
+            return end - start <= delay + .seconds(CommandLimits.briefRunSeconds)
         }
     }
 
