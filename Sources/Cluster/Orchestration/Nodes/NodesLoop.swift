@@ -90,7 +90,8 @@ public struct NodesLoop: ControlLoop {
             }
             switch (change.before, change.after) {
             case (.node(let before), .node(let after)):
-                if !before.takesTasks(like: after) { touched.insert(after.id) }
+                // A successor that waits for an address may have room now.
+                if !before.takesTasks(like: after) { touched.formUnion([after.id] + Array(waiting.keys)) }
             case (.node(let node), _), (_, .node(let node)): touched.insert(node.id)
             case (.task(let old), .task(let new)) where old.nodeID != new.nodeID:
                 if let node = new.nodeID, NodesLoop.mayHaveToLeave(new, tables.nodes[node]) { touched.insert(node) }

@@ -234,6 +234,7 @@ struct SchedulingRound {
 
     /// Why the task would wait if it were scheduled now; nil if it would get a node.
     func lackOfRoom(for task: ClusterTask) -> String? {
+        let task = tables.withoutOpenPorts(task)
         if task.nodeID == nil, let index = tables.home(of: task).flatMap({ indexes[$0] }) {
             return tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index))?.text
         }
@@ -248,7 +249,7 @@ struct SchedulingRound {
         guard let index = indexes[node] else { return false }
         var round = self
         round.loads[index] = loads[index].without(others)
-        return round.obstacle(to: task, index) == nil
+        return round.obstacle(to: tables.withoutOpenPorts(task), index) == nil
     }
 
     /// Why this task finds no node.
