@@ -18,10 +18,10 @@ import Testing
         self.world = world
     }
 
-    private mutating func upgrade(to version: String = EngineVersion.current.description) throws {
+    private mutating func upgrade() throws {
         for node in world.tables.nodes.sorted {
             var description = node.description
-            description?.engineVersion = version
+            description?.engineVersion = EngineVersion.current.description
             try world.apply([.observeNode(node.id, node.status, description)])
         }
     }
@@ -57,10 +57,8 @@ import Testing
     private var told: [[UInt16]?] { world.active(web).map { $0.predecessorPorts?.ports } }
 
     @Test mutating func newTasksAreToldThePortsOfTheLastGoodVersion() throws {
-        try upgrade(to: "0.4.0")
-        try run()
-        #expect(proven == nil)
         try upgrade()
+        try run()
         try world.update(web) { $0.task.container.image = "v2" }
         try run()
         #expect(told == [[80], [80]])
@@ -72,6 +70,25 @@ import Testing
         try world.update(web) { $0.task.container.image = "silent" }
         try run()
         #expect(proven == [])
+    }
+
+    @Test(arguments: [true, false])
+    mutating func withoutAPredecessorOnlyAStatedStartPeriodEndsTheWaitForARoute(isStated: Bool) throws {
+        ports["v1"] = []
+        try upgrade()
+        try run()
+        try world.update(web) {
+            ($0.task.container.image, $0.update.order) = ("deaf", .startFirst)
+            if isStated { $0.labels["swarm.readiness.start-period"] = "30s" }
+        }
+        try world.settle(.updates, .allocation, .scheduling)
+        let new = world.active(web).filter { $0.spec.container.image == "deaf" }
+        var status = TaskStatus(state: .starting, timestamp: world.now, error: "port 80 is closed")
+        status.cause = .awaitingListener
+        try world.apply(new.map { .observeTask($0.id, status) })
+        world.wait(.seconds(700))
+        try world.settle(.updates)
+        #expect(update?.state == (isStated ? .paused : .updating))
     }
 
     @Test mutating func onlyPortsThatAllTasksHaveCount() throws {

@@ -40,7 +40,7 @@ extension UpdatePass {
         guard let first = serving.first else { return known }
         // A restarted task may serve before it listens, which says nothing new about its version.
         if serving.allSatisfy(\.listeningPorts.isEmpty), known == nil || known?.taskVersion == version { return known }
-        guard StoredFeature.refusal(of: [.listeningPort], in: tables) == nil else { return known }
+        // Tasks have stored ports, so every node reads `StoredFeature.listeningPort`.
         let common = first.listeningPorts.filter { port in serving.allSatisfy { $0.listeningPorts.contains(port) } }
         let entry = first.entryPorts(in: first.status.container)
         return VersionPorts(

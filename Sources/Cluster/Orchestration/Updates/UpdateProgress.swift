@@ -96,7 +96,7 @@ struct UpdateProgress {
                 }
             }
             if isWatched {
-                for task in slot.current where task.isAwaitedByUpdate {
+                for task in slot.current where task.isAwaited(byUpdateOf: service) {
                     memory.seenUnready[task.id] = since(task, now: now, seen: known?.seenUnready)
                 }
                 watch(tasks[key], service, &slot, tables, monitor: config.monitor, now: now)
@@ -226,7 +226,12 @@ struct UpdateProgress {
 
 extension ClusterTask {
     /// Whether the task's program runs, and has until the end of the start period to become ready or to open a port.
-    fileprivate var isAwaitedByUpdate: Bool { status.isUnready || status.lacksPort && !status.state.isTerminal }
+    fileprivate func isAwaited(byUpdateOf service: Service) -> Bool {
+        if status.isUnready || status.lacksPort && !status.state.isTerminal { return true }
+        // Without a predecessor, an overdue wait for a route counts only if the user has set a limit.
+        return status.state == .starting && !status.error.isEmpty && status.cause == .awaitingListener
+            && service.spec.startPeriodWithoutProbe != nil
+    }
 
     /// Whether the scheduler has looked for a node in vain, as opposed to delaying the task.
     fileprivate var findsNoNode: Bool {
