@@ -50,6 +50,7 @@ import Testing
         ("name:", "Name:", "volume mine at /named"), ("driver_opts", "driverOpts", "driver_opts of volume app_share"),
         ("x-standby", "x_standby", "x-standby of volume app_data"),
         ("ports: [\"8000-8002:80-82\"]", "deploy: {ports: [\"8000-8002:80-82\"]}", "8000-8002"),
+        ("source", "src", "volume mine at /w"), ("volumes: [", "mounts: [", "volume app_data at /data"),
         ("  web:", "service:\n  web:", "b.test"),
     ]
 
@@ -72,6 +73,20 @@ import Testing
             from: ["services: {a: {image: a, ports: [\"81:80\"]}}"],
             to: ["services: {a: {image: a, \(settings)}, b: {image: b, port: [\"81:80\"]}}"])
         #expect(found.refusals.isEmpty && found.notices == ["service app_a loses published port 81/tcp"], "\(found)")
+    }
+
+    @Test(arguments: [("J", true), ("    J", true), ("volumes:\n  J", true), ("x-J", false)])
+    func aServiceAtAWrongLevelIsNotPruned(place: String, isRefused: Bool) throws {
+        let start = "services:\n  a:\n    image: a\n"
+        let found = try review(
+            from: [start + "  j: {image: j}"], to: [start + place.replacing("J", with: "j: {image: j}")])
+        #expect(found.refusals.count == (isRefused ? 1 : 0), "\(found)")
+    }
+
+    @Test func aVolumeThatLeavesItsPathIsNamed() throws {
+        let found = try review(from: [Self.full], to: [Self.full.replacing("data:/data", with: "data:/dta")])
+        #expect(
+            found.refusals.isEmpty && found.notices == ["service app_db loses volume app_data at /data"], "\(found)")
     }
 
     @Test func aNearMissInAnOverrideIsFound() throws {

@@ -23,10 +23,14 @@ enum KnownKeys {
         }
         let word = letters(key)
         let candidates = known.filter { !isExtension || $0.hasPrefix("x-") }
+        if let meant = optionNames[word], candidates.contains(meant) { return [meant] }
         let near = candidates.filter { !Misspelling.near(word, among: [letters($0)]).isEmpty }
         let equal = near.filter { letters($0) == word }
         return equal.isEmpty ? near : equal
     }
+
+    /// Keys by the names that the command line has for them.
+    private static let optionNames = ["src": "source", "mount": "volumes", "mounts": "volumes", "publish": "ports"]
 
     private static func parent(of path: String) -> String {
         String(path[..<(path.lastIndex(of: ".") ?? path.startIndex)])

@@ -44,6 +44,7 @@ struct NearMissSearch {
                 add(field, meant, of: .stack, isWhole: false, isMisplaced: true)
             }
         }
+        searchServices(outside: root)
         for service in Self.children(root["services"]) {
             let owner = NearMiss.Owner.service("\(stack)_\(service.key)")
             try search(service, shape: "services.*", in: service, owner)
@@ -82,6 +83,16 @@ struct NearMissSearch {
             where !known.contains(meant) && !Self.givesUp(meant, object) {
                 add(field, meant, of: owner, isWhole: lacks(meant, object), isMisplaced: true)
             }
+        }
+    }
+
+    /// Finds services that are indented too little or too much, or are in another section.
+    private mutating func searchServices(outside root: Field) {
+        let parents = [root] + Self.children(root["services"]) + ["volumes", "networks"].compactMap { root[$0] }
+        for field in parents.flatMap({ Self.children($0) }) where !field.key.hasPrefix("x-") && field.path != "services"
+        {
+            guard field.written("image") != nil || field.written("build") != nil else { continue }
+            add(field, "services", of: .stack, isWhole: false, isMisplaced: true, words: [field.key.lowercased()])
         }
     }
 

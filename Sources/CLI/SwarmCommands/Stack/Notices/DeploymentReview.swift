@@ -64,9 +64,13 @@ struct DeploymentReview {
         case .proxySettings(let warning):
             return "\(warning.message). To give the host up, write `x-http: []` there, or add --allow-loss"
         case .nearMiss(let miss):
-            let level = miss.meant == HTTPRoute.label ? " below deploy.labels" : " directly below the service"
-            return "\(miss.path) (\(miss.place.lineDescription)) is ignored. Write \(miss.meant)"
-                + (miss.isMisplaced ? level : "") + ", or add --allow-loss if the loss is intended"
+            var advice = "Write \(miss.meant)"
+            if miss.isMisplaced {
+                advice += miss.meant == HTTPRoute.label ? " below deploy.labels" : " directly below the service"
+                if miss.meant == "services" { advice = "Move it directly below services" }
+            }
+            return
+                "\(miss.path) (\(miss.place.lineDescription)) is ignored. \(advice), or add --allow-loss if the loss is intended"
         }
     }
 

@@ -70,14 +70,13 @@ struct StackLoss: Hashable {
     private static func lost(of old: Docker.Mount, among mounts: [Docker.Mount]) -> [Subject] {
         let source = old.dataSource
         let atTarget = mounts.first { $0.dataTarget == old.dataTarget }
-        let kept = mounts.filter { $0.dataSource == source && (!source.isEmpty || $0.dataTarget == old.dataTarget) }
         // Another mount of the same volume does not help the program that writes to this place.
-        guard let new = kept.first, atTarget == nil || atTarget?.dataSource == source else {
+        guard let new = atTarget, new.dataSource == source else {
             return [.mount(source: source, target: old.dataTarget, replacement: atTarget?.dataSource)]
         }
         var subjects = old.settings.filter { !new.settings.contains($0) }.map { Subject.setting($0, volume: source) }
         if let path = old.VolumeOptions?.Subpath, !path.isEmpty,
-            !kept.contains(where: { $0.VolumeOptions?.Subpath == path })
+            new.VolumeOptions?.Subpath != path
         {
             subjects.append(.subpath(path, volume: source))
         }
