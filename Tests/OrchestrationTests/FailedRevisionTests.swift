@@ -112,7 +112,8 @@ import Testing
     }
 
     @Test mutating func aResumedUpdateThatCompletesLosesItsMark() throws {
-        for image in ["v1", "bad", "bad"] { try deploy(image) }
+        for image in ["v1", "bad"] { try deploy(image) }
+        try world.apply(stack.changes(in: world.tables) { RevisionID(value: 1) })
         #expect(world.tables.revisions(of: .stack("shop")).last?.failed == ["web"])
         try world.update(web) { _ in }
         for _ in 0..<4 { try work(failing: nil) }

@@ -64,9 +64,12 @@ import Testing
         ("complete", 0, true, "converged"), ("", 0, false, "converged"), ("failed", 1, false, "working"),
     ]
 
-    @Test(arguments: starts)
-    func aFirstVersionIsWatched(ends: String, seconds: Int, isNew: Bool, expected: String) throws {
+    @Test(arguments: starts, [false, true])
+    func aFirstVersionIsWatched(start: (String, Int, Bool, String), hasPeers: Bool) throws {
+        let (ends, seconds, isNew, alone) = start
+        let expected = hasPeers && alone == "failed" ? "working" : alone
         var watch = FirstStartWatch(monitor: .seconds(5), timeout: nil, isNew: isNew)
+        watch.hasPeers = hasPeers
         var now = ContinuousClock.now
         var ended: [Docker.Task] = []
         var verdict = ServiceProgress.Verdict.working
@@ -97,6 +100,18 @@ import Testing
         }
         let progress = ServiceProgress(service, tasks: tasks, current: Set(tasks.map(\.ID)))
         #expect((progress.verdict != .working) == isFailure)
+    }
+
+    @Test func aHistoryWithoutMarksLeadsToThePreviousSpec() throws {
+        var paused = try service("paused")
+        let history = try [3, 2, 1].map { (number: UInt64) -> Docker.Revision in
+            let json = #"{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"v\#(number)"}}}"#
+            let spec = try DockerJSON.decode(Docker.ServiceSpec.self, from: json.utf8)
+            return Docker.Revision(Number: number, Since: "", Services: [spec])
+        }
+        paused.PreviousSpec = history[2].Services[0]
+        let line = WayBack.line(history, before: 2, services: [paused], kind: "service", name: "web")
+        #expect(line?.hasSuffix("--to 1 web`") == true)
     }
 
     /// The revisions, oldest first, with `!` for a failed one; the one before the change; the one to return to.

@@ -12,6 +12,7 @@ extension StackDeployment {
             guard let id = requested.first(where: { $0.value.spec.Name == service.spec.name })?.key else { continue }
             watches[id] = FirstStartWatch(
                 monitor: service.spec.update.monitor, timeout: timeout, isNew: created.contains(id))
+            watches[id]?.hasPeers = plan.services.count > 1
         }
         return watches
     }

@@ -15,8 +15,13 @@ struct StackLogs: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let name = try await stack.resolved(engine)
-        try await engine.newer {
-            try await options.show(["swarm", "logs"], [("stack", name)], isTerminal: false, engine)
+        do {
+            try await engine.newer {
+                try await options.show(["swarm", "logs"], [("stack", name)], isTerminal: false, engine)
+            }
+        } catch var failure as CommandFailure where failure.httpStatus == 404 {
+            failure.message += "\n`swarmctl service logs` shows the logs of one service"
+            throw failure
         }
     }
 }

@@ -63,8 +63,9 @@ struct StackWait {
                 since = nil
             }
             canaryTime = progress.services.map(\.progress.canaryTime).reduce(canaryTime, max)
+            let watchTime = progress.services.map(\.progress.watchTime).max() ?? .zero
             // A converged stack may finish settling after the timeout.
-            if since == nil, let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
+            if since == nil, let limit = limit.map({ $0 + canaryTime + watchTime }), clock.now - start >= limit {
                 printer.end()
                 let text =
                     [progress.incomplete.joined(separator: ", ")].filter { !$0.isEmpty } + progress.failures

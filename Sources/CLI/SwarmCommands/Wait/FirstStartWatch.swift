@@ -10,6 +10,8 @@ struct FirstStartWatch {
     let period: Duration
     /// Whether this command has created the service. Otherwise only replicas that have just failed are watched.
     let isNew: Bool
+    /// Whether other services start with this one. It may fail until they are up, so only the timeout ends the wait.
+    var hasPeers = false
     /// The first and last poll at which each task was running.
     private var seen: [String: ClosedRange<ContinuousClock.Instant>] = [:]
     /// IDs of the tasks that came up and then failed, by replica.
@@ -32,7 +34,7 @@ struct FirstStartWatch {
         for task in progress.running { seen[task.ID] = (seen[task.ID]?.lowerBound ?? now)...now }
         let failed = tasks.filter { $0.Status.State == "failed" }.sorted { $0.CreatedAt < $1.CreatedAt }
         for task in failed where uptime(of: task) >= .milliseconds(CommandLimits.settleMilliseconds) {
-            guard uptime(of: task) < period else { continue }
+            guard !hasPeers, uptime(of: task) < period else { continue }
             let place = ServiceProgress.placeKey(task)
             failures[place, default: []].insert(task.ID)
             guard failures[place, default: []].count >= CommandLimits.earlyFailures else { continue }
@@ -55,7 +57,7 @@ struct FirstStartWatch {
         guard isWatching, progress.verdict == .converged else { return }
         progress.verdict = .working
         progress.summary += ", watched for failures"
-        progress.canaryTime = period + .milliseconds(CommandLimits.settleMilliseconds)
+        progress.watchTime = period + .milliseconds(CommandLimits.settleMilliseconds)
     }
 
     private func uptime(of task: Docker.Task) -> Duration {

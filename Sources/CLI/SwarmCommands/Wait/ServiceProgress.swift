@@ -29,6 +29,8 @@ struct ServiceProgress: Hashable {
     var isAsleep = false
     /// The time until a serving canary is promoted, at most. It does not count toward a timeout.
     var canaryTime = Duration.zero
+    /// The time by which a timeout is put off while running tasks are watched; see ``FirstStartWatch``.
+    var watchTime = Duration.zero
     /// Whether a canary serves until a user promotes it. Commands stop waiting then.
     var awaitsPromotion = false
     /// A problem of the service that the command did not cause, and does not wait for.

@@ -92,7 +92,8 @@ struct ServiceWait {
             }
             canaryTime = max(canaryTime, progress.canaryTime)
             // A converged service may finish settling after the timeout.
-            if since == nil, let limit = limit.map({ $0 + canaryTime }), clock.now - start >= limit {
+            if since == nil, let limit = limit.map({ $0 + canaryTime + progress.watchTime }), clock.now - start >= limit
+            {
                 printer.end()
                 let problems = TaskProblems.grouped(progress.problems + progress.activities.prefix(1).map(\.line)).map {
                     "; " + $0

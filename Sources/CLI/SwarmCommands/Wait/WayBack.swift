@@ -6,17 +6,35 @@ enum WayBack {
     /// - Parameters:
     ///   - history: newest first.
     ///   - before: the number of the revision at which the change began.
+    ///   - services: the present ones.
     ///   - kind: `stack` or `service`.
     /// - Returns: nil if there is nothing to return to, or nothing to undo.
-    static func line(_ history: [Docker.Revision], before: UInt64, kind: String, name: String) -> String? {
+    static func line(
+        _ history: [Docker.Revision], before: UInt64, services: [Docker.Service] = [], kind: String, name: String
+    ) -> String? {
+        let fit = history.filter { $0.Number <= before && ($0.Failed == nil || $0.RollbackTarget == true) }
+        // Revisions from before 0.5.0 have no marks, but a paused service still has the spec that worked.
+        let proven = services.filter { $0.UpdateStatus?.State == "paused" }.compactMap(\.PreviousSpec)
+        let unmarked = fit.prefix { revision in
+            revision.Failed == nil
+                && revision.Services.contains { spec in
+                    proven.contains { $0.Name == spec.Name && !$0.hasTasks(of: spec) }
+                }
+        }
         guard let present = history.first, history.contains(where: { $0.Failed == nil }),
-            let working = history.first(where: {
-                $0.Number <= before && ($0.Failed == nil || $0.RollbackTarget == true)
-            }),
+            let working = fit.dropFirst(unmarked.count).first ?? fit.first,
             working.Number != present.Number, working.Services != present.Services
         else { return nil }
         return "To return to what worked before, run "
             + "`swarmctl \(kind) rollback --to \(working.Number) \(name)`"
+    }
+}
+
+extension Docker.ServiceSpec {
+    fileprivate func hasTasks(of other: Docker.ServiceSpec) -> Bool {
+        var own = TaskTemplate
+        own?.ForceUpdate = other.TaskTemplate?.ForceUpdate
+        return own == other.TaskTemplate
     }
 }
 
@@ -32,9 +50,11 @@ extension StackDeployment {
         await rememberOutcome()
         var before = UInt64.max
         if case .revision(let number) = memory { before = number }
-        guard let history = try? await engine.revisions(ofStack: plan.name) else { return failure }
+        guard let history = try? await engine.revisions(ofStack: plan.name),
+            let look = try? await StackSnapshot(at: plan.name, engine)
+        else { return failure }
         var failure = failure
-        if let line = WayBack.line(history, before: before, kind: "stack", name: plan.name) {
+        if let line = WayBack.line(history, before: before, services: look.services, kind: "stack", name: plan.name) {
             failure.message += "\n" + line
         }
         return failure
@@ -54,7 +74,9 @@ extension EngineClient {
         former?.TaskTemplate?.ForceUpdate = service.Spec.TaskTemplate?.ForceUpdate
         let before = former == service.Spec ? present.Number : history.dropFirst().first?.Number ?? 0
         var failure = failure
-        if let line = WayBack.line(history, before: before, kind: "service", name: service.Spec.Name ?? id) {
+        if let line = WayBack.line(
+            history, before: before, services: [service], kind: "service", name: service.Spec.Name ?? id)
+        {
             failure.message += "\n" + line
         }
         return failure
