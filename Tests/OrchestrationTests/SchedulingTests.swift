@@ -14,6 +14,15 @@ import Testing
         world.nodeIDs.map { id in world.tables.tasks(on: id).count }
     }
 
+    @Test func aRemovedServicesTaskGetsNoNode() throws {
+        var world = try World(nodes: 1)
+        let service = try world.service()
+        let task = try world.task(of: service, .pending)
+        try world.apply([.delete(.service(service.id), version: nil)])
+        try world.settle(.scheduling)
+        #expect(try world.stored(task).nodeID == nil)
+    }
+
     @Test func tasksSpreadOverNodes() throws {
         var world = try World(nodes: 3)
         let web = try world.service()

@@ -45,6 +45,8 @@ public struct SchedulingLoop: ControlLoop {
         nextAttempt = nil
         var release = VolumeRelease(tables)
         return tasks.filter { task in
+            // A removed service's task has no tie to its volumes any more, and would create empty ones elsewhere.
+            if tables.services[task.serviceID] == nil { return false }
             if let text = release.delay(of: task) {
                 batch.explain(task, text, Cause(TaskCause.volumeInUse).storable(in: tables), now: now)
                 return false
