@@ -14,6 +14,8 @@ import Testing
         try lab.keepSteady()
         let ids = try lab.nodeIDs()
         let processes = try lab.processes(of: "steady")
+        // The workers must return before they are down and lose their tasks, also on a busy machine.
+        try lab.setHeartbeat(seconds: 30)
         try lab.moveTime(to: lab.today(after: 100 * Self.day), of: lab.nodes)
         // Managers sign their own new certificates automatically.
         for node in ["n1", "n2", "n3"] {
@@ -37,6 +39,7 @@ import Testing
         try lab.waitUntil("all nodes are ready") { try lab.readyNodes() == lab.nodes }
         #expect(try lab.nodeIDs() == ids)
         #expect(try lab.processes(of: "steady") == processes)
+        try lab.setHeartbeat(seconds: 5)
         // The managers also treat them as the same nodes: new tasks run there.
         try lab.on(
             "n1", "service", "create", "--no-resolve-image", "--name", "new", "--mode", "global", "box:1", "sleep",

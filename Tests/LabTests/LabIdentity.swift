@@ -65,6 +65,18 @@ extension Lab {
         try on("n1", "service", "rm", name)
     }
 
+    func setHeartbeat(seconds: Int) throws {
+        let client = SocketClient(path: "\(folder)/n1/swarm.sock")
+        let swarm = try #require(client.object("/swarm") as? [String: Any])
+        let version = try #require((swarm["Version"] as? [String: Any])?["Index"] as? Int)
+        var spec = try #require(swarm["Spec"] as? [String: Any])
+        spec["Dispatcher"] = ["HeartbeatPeriod": seconds * 1_000_000_000]
+        let body = try JSONSerialization.data(withJSONObject: spec)
+        guard case .status(200, _) = client.request("POST", "/swarm/update?version=\(version)", body: body) else {
+            throw LabError("the heartbeat's period cannot be set")
+        }
+    }
+
     func waitUntilAnswers(_ node: String) throws {
         try waitUntil("swarmd of \(node) answers") { try exec(node, ["swarmctl", "info"]).status == 0 }
     }

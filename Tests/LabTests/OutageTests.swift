@@ -27,18 +27,6 @@ import Testing
         return result.output.split(separator: "\n").map(String.init).filter { $0.contains("\"state.new\":\"down\"") }
     }
 
-    private func setHeartbeat(seconds: Int) throws {
-        let client = SocketClient(path: "\(try lab().folder)/n1/swarm.sock")
-        let swarm = try #require(client.object("/swarm") as? [String: Any])
-        let version = try #require((swarm["Version"] as? [String: Any])?["Index"] as? Int)
-        var spec = try #require(swarm["Spec"] as? [String: Any])
-        spec["Dispatcher"] = ["HeartbeatPeriod": seconds * 1_000_000_000]
-        let body = try JSONSerialization.data(withJSONObject: spec)
-        guard case .status(200, _) = client.request("POST", "/swarm/update?version=\(version)", body: body) else {
-            throw LabError("the heartbeat's period cannot be set")
-        }
-    }
-
     private func isReady(_ node: String, seenFrom other: String) throws -> Bool {
         try lab().on(other, "node", "ls", "--format", "{{.Hostname}} {{.Status}}").contains("\(node) Ready")
     }
@@ -47,7 +35,7 @@ import Testing
     /// automatically.
     @Test func r1DNSRecoversOnAllNodesAfterAPartition() throws {
         let lab = try lab()
-        try setHeartbeat(seconds: 1)
+        try lab.setHeartbeat(seconds: 1)
         try lab.on("n1", "network", "create", "cut")
         try lab.on(
             "n1", "service", "create", "--no-resolve-image", "--name", "everywhere", "--mode", "global", "--network",
@@ -69,7 +57,7 @@ import Testing
         try lab.lab("heal")
         // Takes 10 s on an idle machine.
         try lab.waitUntil("every container knows all four again", seconds: 40, allKnowAll)
-        try setHeartbeat(seconds: 5)
+        try lab.setHeartbeat(seconds: 5)
         try lab.on("n1", "service", "rm", "everywhere")
     }
 
@@ -77,7 +65,7 @@ import Testing
     /// serving them.
     @Test func connectionsSurviveADaemonOutageAndAreResetAfterAPartition() throws {
         let lab = try lab()
-        try setHeartbeat(seconds: 1)
+        try lab.setHeartbeat(seconds: 1)
         try lab.on("n1", "network", "create", "kept")
         let checks = NetworkChecks(lab: lab)
         try checks.create(
@@ -124,7 +112,7 @@ import Testing
         try lab.lab("heal")
         try lab.lab("start", "n4")
         try lab.waitUntil("the node is back") { try isReady("n4", seenFrom: "n1") }
-        try setHeartbeat(seconds: 5)
+        try lab.setHeartbeat(seconds: 5)
         try lab.on("n1", "service", "rm", "echo", "caller")
     }
 
@@ -132,7 +120,7 @@ import Testing
     @Test func newConnectionsAvoidAnUnresponsiveNode() throws {
         let lab = try lab()
         // The managers then wait at least a minute, which is as long as the client tries.
-        try setHeartbeat(seconds: 30)
+        try lab.setHeartbeat(seconds: 30)
         try lab.on("n1", "network", "create", "past")
         let checks = NetworkChecks(lab: lab)
         try checks.create(
@@ -164,7 +152,7 @@ import Testing
         #expect(result.output == "True\n", "\(result)")
         #expect(try isReady("n4", seenFrom: "n1"), "the managers have not said so")
         try lab.lab("heal")
-        try setHeartbeat(seconds: 5)
+        try lab.setHeartbeat(seconds: 5)
         try lab.on("n1", "service", "rm", "many", "one")
     }
 
@@ -175,7 +163,7 @@ import Testing
         let lab = try lab()
         let environment = ProcessInfo.processInfo.environment
         let seconds = Double(environment["SWARM_LAB_PAUSE_SECONDS"] ?? "") ?? 5
-        try setHeartbeat(seconds: 1)
+        try lab.setHeartbeat(seconds: 1)
         let before = try createService("patient")
         let begun = Date()
         for _ in 0..<(Int(environment["SWARM_LAB_ROUNDS"] ?? "") ?? 3) {
@@ -197,7 +185,7 @@ import Testing
             }
             #expect(try lab.running("patient") == before)
         }
-        try setHeartbeat(seconds: 5)
+        try lab.setHeartbeat(seconds: 5)
         try lab.on("n1", "service", "rm", "patient")
     }
 
