@@ -52,13 +52,23 @@ struct StackDeploy: EngineCommand {
     @Flag(help: "With --dry-run: print JSON") var json = false
     @Option(
         help: ArgumentHelp(
-            "What to do if the deployment fails: keep what was done (default), or rollback the whole stack. Also watches new services for failures",
+            "What to do if the deployment fails: keep what was done, or rollback the whole stack. Also watches new services for failures",
             valueName: "action"))
-    var onFailure: FailureAction?
+    var onFailure = FailureAction.omitted
 
-    enum FailureAction: String, CaseIterable, ExpressibleByArgument {
+    enum FailureAction: ExpressibleByArgument {
         case keep
         case rollback
+        /// Acts like `keep`, but does not watch new services.
+        case omitted
+
+        static let allValueStrings = ["keep", "rollback"]
+        var defaultValueDescription: String { self == .rollback ? "rollback" : "keep" }
+
+        init?(argument: String) {
+            guard Self.allValueStrings.contains(argument) else { return nil }
+            self = argument == "keep" ? .keep : .rollback
+        }
     }
 
     func validate() throws {
@@ -75,7 +85,7 @@ struct StackDeploy: EngineCommand {
             undoes: onFailure == .rollback)
         deployment.runsJobs = runJobs
         deployment.buildsAll = build
-        deployment.watchesAll = onFailure != nil
+        deployment.watchesAll = onFailure != .omitted
         deployment.overrides = target.review.overrides
         if dryRun {
             let preview = try await deployment.preview(prunes: target.prune)
