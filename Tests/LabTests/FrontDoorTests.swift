@@ -272,6 +272,24 @@ import Testing
         }
     }
 
+    /// HAProxy's master takes no commands during a reload. Here it is stopped for longer than an update takes.
+    @Test func anOldTaskServesUntilASlowProxyHasLeftIt() throws {
+        let keys =
+            "x-http: shop.test, deploy: {placement: {constraints: [node.hostname==n2]}, "
+            + "update_config: {order: start-first, monitor: 100ms}}"
+        try deploy(keys)
+        try lab.waitUntil("the task serves") { try get("http://shop.test/", at: "n1").contains("version 1") }
+        let script = """
+            master=$(pgrep --oldest --ns $$ --nslist mnt -x haproxy) && kill -STOP $master || exit
+            swarmctl service update --detach --no-resolve-image --env-add VERSION=2 shop_web >&2
+            timeout 13 sh -c 'while sleep 0.2; do curl -sf -m 9 -H "Host: shop.test" "$0" || echo lost; done' "$1"
+            kill -CONT $master
+            """
+        let result = try lab.exec("n1", ["sh", "-c", script, "sh", "http://\(lab.address(of: "n1"))/"])
+        #expect(result.output.contains("version 1") && !result.output.contains("lost"), "\(result.errors)")
+        try lab.waitUntil("the next task serves") { try get("http://shop.test/", at: "n1").contains("version 2") }
+    }
+
     @Test func noRequestIsLostWhenTheOnlyTaskChangesItsPortOrTheDaemonsDie() throws {
         try deploy("x-http: shop.test", version: 0)
         let (stop, log) = (folder + "/stop", folder + "/requests")

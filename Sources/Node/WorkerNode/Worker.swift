@@ -247,7 +247,12 @@ public actor Worker {
     private func answer(_ sequence: UInt64?, in session: Int) {
         guard let sequence, session == sessionCount else { return }
         if unanswered == sequence { unanswered = nil }
-        report(.answer(sequence))
+        guard runtime.isDoorBehind else { return report(.answer(sequence)) }
+        // The answer lets withdrawn tasks stop, so it waits for the proxy. Later views are applied meanwhile.
+        Task {
+            await runtime.awaitDoor()
+            if session == sessionCount, !isStopped { report(.answer(sequence)) }
+        }
     }
 
     // MARK: Directives

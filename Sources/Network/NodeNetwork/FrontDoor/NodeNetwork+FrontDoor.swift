@@ -16,6 +16,12 @@ extension ClusterNetwork {
     /// Whether the node answers at the front door's ports, and what is wrong.
     public var doorStatus: DoorStatus { machine.proxy.status }
 
+    /// Whether the proxy may still lead to tasks that the view has withdrawn. It takes no commands during a reload.
+    public var isDoorBehind: Bool { machine.proxy.isBehind }
+
+    /// Waits for a proxy that ``isDoorBehind``, as long as a reload may take.
+    public func awaitDoor() async { await machine.proxy.catchUp() }
+
     /// Whether this is an entry node, and the leader wants the traffic of some service.
     public var isMeasuringTraffic: Bool { machine.proxy.isMeasuring }
 

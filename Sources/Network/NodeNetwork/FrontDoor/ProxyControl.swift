@@ -26,6 +26,8 @@ final class ProxyControl: Sendable {
     private let wish = Mutex<Wish?>(nil)
     /// The wish that the last ``follow()`` has finished with.
     private let followed = Mutex<Wish?>(nil)
+    /// The number of changed wishes so far, and how many of them ``follow()`` has finished with.
+    private let changes = Mutex((wished: 0, followed: 0))
     private let work = Mutex(Work())
     private let current = Mutex(DoorStatus.off)
 
@@ -45,17 +47,32 @@ final class ProxyControl: Sendable {
         let previous = wish.withLock { exchange(&$0, with: new) }
         guard case .success(let plan) = new, case .success(plan)? = previous,
             case .success(plan)? = followed.withLock({ $0 })
-        else { return true }
+        else {
+            changes.withLock { $0.wished += 1 }
+            return true
+        }
         return isRepair && plan != nil
+    }
+
+    var isBehind: Bool { changes.withLock { $0.followed < $0.wished } }
+
+    /// Waits until the current wish or a later one is followed, for at most ``ProxyLimits/startSeconds``.
+    func catchUp() async {
+        let (wished, deadline) = (changes.withLock { $0.wished }, Clock.now + .seconds(ProxyLimits.startSeconds))
+        while changes.withLock({ $0.followed < wished }), Clock.now < deadline, !Task.isCancelled {
+            try? await Task.sleep(for: .milliseconds(ProxyLimits.startPollMilliseconds))
+        }
     }
 
     /// Applies the latest wish. Problems become the ``status``, and the proxy goes on as it was.
     func follow() async {
         try? await OwnThread.run("front-door") { [self] in
             work.withLock { work in
+                let wished = changes.withLock { $0.wished }
                 guard let latest = wish.withLock({ $0 }) else { return }
                 let status = follow(latest, &work)
                 followed.withLock { $0 = latest }
+                changes.withLock { $0.followed = wished }
                 let before = current.withLock { exchange(&$0, with: status) }
                 if status.fault != before.fault, !status.fault.isEmpty { report("front door: \(status.fault)") }
                 if entryPlan != nil, !exchange(&work.isSweeping, with: true) { Task { await self.sweep() } }

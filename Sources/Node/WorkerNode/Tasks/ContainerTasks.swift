@@ -90,6 +90,8 @@ public final class ContainerTasks: Sendable {
     /// The node's volumes that later tasks may need, sorted by name.
     var reportedVolumes: [NodeVolume] { volumes.reported }
     var doorStatus: DoorStatus { network.doorStatus }
+    var isDoorBehind: Bool { network.isDoorBehind }
+    func awaitDoor() async { await network.awaitDoor() }
     var isMeasuringTraffic: Bool { network.isMeasuringTraffic }
     func measureTraffic(_ send: @Sendable (DoorTraffic) async -> Void) async { await network.measureTraffic(send) }
     public func describe() async throws -> NodeDescription { try await machine() }
