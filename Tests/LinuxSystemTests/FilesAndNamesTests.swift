@@ -109,6 +109,19 @@ import Testing
         #expect(throws: Errno.tryAgain) { _ = try pair.second.receive(maximumBytes: 100, waits: false) }
     }
 
+    @Test func theLastMessageOfAPeerThatLeftOneUnreadArrives() throws {
+        let pair = try MessageSocket.makePair()
+        try pair.first.send([1])
+        try pair.second.send([2])
+        // This closes the second socket, and leaves its owner a descriptor to close.
+        let other = try File.inMemory(named: "test", [])
+        let replaced = dup2(other.number, pair.second.descriptor.number)
+        _ = consume other
+        try #require(replaced >= 0)
+        #expect(try pair.first.receive(maximumBytes: 10)?.bytes == [2])
+        #expect(try pair.first.receive(maximumBytes: 10)?.bytes == nil)
+    }
+
     @Test func aMessageThatDoesNotFitIsAnError() throws {
         let pair = try MessageSocket.makePair()
         try pair.first.send([UInt8](repeating: 1, count: 100))

@@ -86,7 +86,8 @@ public struct MessageSocket: ~Copyable, Sendable {
             }
         }
         if let failure {
-            if failure.rawValue == ECONNRESET { return nil }
+            // The peer has closed with unread messages. The kernel reports that once, before the peer's last messages.
+            if failure.rawValue == ECONNRESET { return try receive(maximumBytes: maximumBytes, waits: waits) }
             throw failure
         }
         if bytes.isEmpty { return nil }
