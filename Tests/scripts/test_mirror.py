@@ -12,7 +12,8 @@ cd "$(dirname "$0")/../.." && mkdir -p .build/release && mkdir .build/busy || ex
 trap 'rmdir .build/busy' EXIT
 [ ! -e .build/damage ] || { echo "error: unable to attach DB: file is not a database"; exit 1; }
 ! grep -q wrong Sources/* || { echo "$PWD/Sources/a:1:1: error: wrong"; exit 1; }
-[ ! -e Sources/slow ] || sh -c 'echo waiting; exec sleep 100' || { trap '' TERM; echo failed; touch .build/recorded; exit 1; }
+[ ! -e Sources/slow ] || sh -c 'echo waiting; exec sleep 100' ||
+    { trap '' TERM; echo failed; touch .build/recorded; exit 1; }
 state=$(stat -c '%n %i %y' Sources/*)
 [ "$state" != "$(cat .build/state 2>/dev/null)" ] || exit 0
 echo Compiling
