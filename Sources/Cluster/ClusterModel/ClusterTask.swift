@@ -31,6 +31,7 @@ public struct ClusterTask: Sendable {
         public var dataTime: Timestamp?
         public var isCanary: Bool
         public var predecessorPorts: VersionPorts?
+        public var volumeBindings: [VolumeBinding] = []
     }
 
     @usableFromInline final class Box: Sendable {
@@ -163,6 +164,11 @@ public struct ClusterTask: Sendable {
         get { box.fields.dataTime }
         set { change { $0.dataTime = newValue } }
     }
+    /// The data that the task must start on. Its node creates volumes only for mounts without a binding.
+    @inlinable public var volumeBindings: [VolumeBinding] {
+        get { box.fields.volumeBindings }
+        set { change { $0.volumeBindings = newValue } }
+    }
     /// Whether the task runs beside the old one of its slot, and gets only the share of its ``CanaryRule``.
     @inlinable public var isCanary: Bool {
         get { box.fields.isCanary }
@@ -260,6 +266,7 @@ extension ClusterTask.Fields: StructMessage {
         try coder.field(113, "data_time", &dataTime)
         try coder.field(114, "is_canary", &isCanary)
         try coder.field(115, "predecessor_ports", &predecessorPorts)
+        try coder.list(116, "volume_bindings", &volumeBindings)
         coder.uses(.frontDoor, if: isCanary)
         coder.uses(.volumeTransfer, if: dataTime != nil)
         coder.uses(.genericResource, if: !genericResources.isEmpty)

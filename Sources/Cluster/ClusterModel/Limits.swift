@@ -6,6 +6,8 @@ public enum ModelLimits {
     /// Maximum volumes that managers store per node, and maximum replicas of a service whose tasks stay with their
     /// volumes. Each list must fit into one object.
     static let volumesPerNode = 1_000
+    /// Handovers that a volume's identity remembers. Data that is further apart counts as a branch.
+    static let handoversPerVolume = 16
     public static let homesPerService: UInt64 = 1_000
     /// Maximum moves and standby copies in a cluster, volumes in one of them, and backup repositories. All of them are
     /// stored in the cluster's object.

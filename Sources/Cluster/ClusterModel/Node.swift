@@ -119,6 +119,8 @@ public struct NodeDescription: Hashable, Sendable {
     public var agentPort: UInt16?
     /// Sorted by name; nil if the node has not reported them.
     public var volumes: [NodeVolume]?
+    /// The volumes of tasks that users have most recently removed on the node, and so given up.
+    public var removedVolumes: [VolumeIdentity] = []
     public var frontDoor = DoorStatus.off
 
     public init(
@@ -162,6 +164,7 @@ extension NodeDescription: StructMessage {
         volumes = list?.elements
         var door = frontDoor == .off ? nil : frontDoor
         try coder.field(23, "front_door", &door)
+        try coder.list(24, "removed_volumes", &removedVolumes)
         frontDoor = door ?? .off
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.agentPort, if: agentPort != nil)

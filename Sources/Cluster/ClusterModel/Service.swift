@@ -19,6 +19,8 @@ public struct Service: Hashable, Sendable {
     public var rebalance: Rebalance?
     /// The node that holds each slot's volumes; empty unless the service is sticky (``ServiceSpec/isSticky``).
     public var homes: [UInt64: NodeID]
+    /// The data of slots that wait for their volumes, sorted by slot and target.
+    public var volumeBindings: [VolumeBinding] = []
     /// Set for jobs only.
     public var job: JobStatus?
     /// The latest autoscaling change; nil if the replica count is the one that the user set.
@@ -70,6 +72,7 @@ extension Service: StructMessage {
         try coder.field(110, "autoscale", &autoscale)
         try coder.field(111, "asleep_since", &asleepSince)
         try coder.field(112, "proven_ports", &provenPorts)
+        try coder.list(113, "volume_bindings", &volumeBindings)
         coder.uses(.frontDoor, if: isAsleep || update?.isCanary == true)
         coder.uses(.virtualIP, if: !virtualIPs.isEmpty)
         coder.uses(.stableName, if: Set(virtualIPs.map(\.network)).count < virtualIPs.count)

@@ -55,6 +55,12 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     case hookAlias
     /// The ``Cause`` of a status.
     case cause
+    /// ``VolumeIdentity``, and the bindings of slots to it.
+    case volumeIdentity
+    /// The lease that a standby copy's node grants to its source.
+    case standbyLease
+    /// Reports about the state of standby copies, backups and repositories.
+    case volumeProtection
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -67,7 +73,7 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository,
             .frontDoor:
             EngineVersion(0, 3, 0)
-        case .cause, .listeningPort, .failedRevision, .hookAlias:
+        case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection:
             EngineVersion(0, 5, 0)
         }
     }
@@ -117,6 +123,9 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
         case .failedRevision: "a revision that is marked as failed"
         case .hookAlias: "a choice of the name that the DNS hook gets"
         case .frontDoor: "the front door for HTTP"
+        case .volumeIdentity: "the identity of a volume"
+        case .standbyLease: "a lease from the node of a standby copy"
+        case .volumeProtection: "the state of a volume's protection"
         case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"
         }

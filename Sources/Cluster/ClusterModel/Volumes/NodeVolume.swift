@@ -18,10 +18,12 @@ public struct NodeVolume: Hashable, Sendable {
     public var transferFault: String
     /// Nil if the node has never backed it up and has no order to.
     public var backup: BackupStatus?
+    /// Nil if the volume is mounted, if a copy's source has sent no identity, and while any node is older than 0.5.0.
+    public var data: VolumeData?
 
     public init(
         name: String, usedAt: Timestamp, usedBy: String = "", isMounted: Bool = false, service: ServiceID? = nil,
-        copy: VolumeCopy? = nil, transferFault: String = "", backup: BackupStatus? = nil
+        copy: VolumeCopy? = nil, transferFault: String = "", backup: BackupStatus? = nil, data: VolumeData? = nil
     ) {
         self.name = name
         self.usedAt = usedAt
@@ -31,6 +33,7 @@ public struct NodeVolume: Hashable, Sendable {
         self.copy = copy
         self.transferFault = transferFault
         self.backup = backup
+        self.data = data
     }
 }
 
@@ -46,6 +49,7 @@ extension NodeVolume: StructMessage {
         try coder.field(6, "copy", &copy)
         try coder.field(7, "transfer_fault", &transferFault)
         try coder.field(8, "backup", &backup)
+        try coder.field(9, "data", &data)
     }
 }
 

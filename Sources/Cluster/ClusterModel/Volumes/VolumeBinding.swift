@@ -1,0 +1,57 @@
+public import Primitives
+
+/// The data that one mount of a slot runs on. The managers store it in the service, and copy it to the slot's tasks.
+public struct VolumeBinding: Hashable, Sendable {
+    /// Tells the node to make other data the volume before the task starts, unless the volume already continues the
+    /// binding's identity. The node keeps a volume that has the name aside.
+    public struct Choice: Hashable, Sendable {
+        /// The node's volume, copy or aside volume that gets the binding's name and identity; empty for a new volume.
+        public var source: String
+
+        public init(source: String) { self.source = source }
+    }
+
+    public var slot: UInt64
+    /// The path in the container.
+    public var target: String
+    /// The volume's name, with placeholders expanded.
+    public var volume: String
+    /// A task starts only on a volume that continues it.
+    public var identity: VolumeIdentity
+    /// The node that last had the data.
+    public var node: NodeID
+    /// Set until the node reports the volume with this identity.
+    public var choice: Choice?
+
+    public init(
+        slot: UInt64, target: String, volume: String, identity: VolumeIdentity, node: NodeID, choice: Choice? = nil
+    ) {
+        self.slot = slot
+        self.target = target
+        self.volume = volume
+        self.identity = identity
+        self.node = node
+        self.choice = choice
+    }
+}
+
+extension VolumeBinding: StructMessage {
+    public static let blank = VolumeBinding(slot: 0, target: "", volume: "", identity: .blank, node: NodeID(value: 0))
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "slot", &slot)
+        try coder.field(2, "target", &target)
+        try coder.field(3, "volume", &volume)
+        try coder.field(4, "identity", &identity)
+        try coder.field(5, "node_id", &node)
+        try coder.field(6, "choice", &choice)
+    }
+}
+
+extension VolumeBinding.Choice: StructMessage {
+    public static let blank = VolumeBinding.Choice(source: "")
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "source", &source)
+    }
+}
