@@ -7,6 +7,11 @@ public enum TaskCause: String, CauseKind {
     case volumeInUse = "volume-in-use"
     /// The node with its volumes cannot take it. The subject is that node's hostname.
     case volumeNodeUnavailable = "volume-node-unavailable"
+    /// The data that its slot ran on is missing or in doubt, so it waits, or its node refused to start it. The subject is
+    /// the name of the volume.
+    case volumeMissing = "volume-missing"
+    /// Its slot's data is in a volume of another name, which is the subject. It waits for `volume use`.
+    case volumeRenamed = "volume-renamed"
     /// Its program has yet to listen at a port.
     case awaitingListener = "awaiting-listener"
     /// Likewise, and its predecessor did listen: an update fails unless the port opens within the start period.
