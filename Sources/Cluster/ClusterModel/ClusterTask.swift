@@ -32,6 +32,7 @@ public struct ClusterTask: Sendable {
         public var isCanary: Bool
         public var predecessorPorts: VersionPorts?
         public var volumeBindings: [VolumeBinding] = []
+        public var rivals: [ServiceID] = []
     }
 
     @usableFromInline final class Box: Sendable {
@@ -169,6 +170,12 @@ public struct ClusterTask: Sendable {
         get { box.fields.volumeBindings }
         set { change { $0.volumeBindings = newValue } }
     }
+    /// The services whose tasks must not write to a volume together with this task. Its own service stands for the former
+    /// tasks of its slot. Sent to the agent only, never stored.
+    @inlinable public var rivals: [ServiceID] {
+        get { box.fields.rivals }
+        set { change { $0.rivals = newValue } }
+    }
     /// Whether the task runs beside the old one of its slot, and gets only the share of its ``CanaryRule``.
     @inlinable public var isCanary: Bool {
         get { box.fields.isCanary }
@@ -267,6 +274,7 @@ extension ClusterTask.Fields: StructMessage {
         try coder.field(114, "is_canary", &isCanary)
         try coder.field(115, "predecessor_ports", &predecessorPorts)
         try coder.list(116, "volume_bindings", &volumeBindings)
+        try coder.list(140, "rivals", &rivals)
         coder.uses(.frontDoor, if: isCanary)
         coder.uses(.volumeTransfer, if: dataTime != nil)
         coder.uses(.genericResource, if: !genericResources.isEmpty)

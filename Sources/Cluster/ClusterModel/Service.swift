@@ -21,6 +21,8 @@ public struct Service: Hashable, Sendable {
     public var homes: [UInt64: NodeID]
     /// The data of slots that wait for their volumes, sorted by slot and target.
     public var volumeBindings: [VolumeBinding] = []
+    /// The services whose tasks must not write to a volume together with this one's; sorted.
+    public var rivals: [ServiceID] = []
     /// Set for jobs only.
     public var job: JobStatus?
     /// The latest autoscaling change; nil if the replica count is the one that the user set.
@@ -73,6 +75,8 @@ extension Service: StructMessage {
         try coder.field(111, "asleep_since", &asleepSince)
         try coder.field(112, "proven_ports", &provenPorts)
         try coder.list(113, "volume_bindings", &volumeBindings)
+        try coder.list(140, "rivals", &rivals)
+        coder.uses(.volumeProtection, if: !rivals.isEmpty)
         coder.uses(.frontDoor, if: isAsleep || update?.isCanary == true)
         coder.uses(.virtualIP, if: !virtualIPs.isEmpty)
         coder.uses(.stableName, if: Set(virtualIPs.map(\.network)).count < virtualIPs.count)

@@ -5,6 +5,8 @@
 public enum TaskCause: String, CauseKind {
     /// Other tasks still mount one of its volumes with the former options.
     case volumeInUse = "volume-in-use"
+    /// Another task writes to one of its volumes, and is not stopping. The subject is the name of that task's service.
+    case volumeHasWriter = "volume-has-writer"
     /// The node with its volumes cannot take it. The subject is that node's hostname.
     case volumeNodeUnavailable = "volume-node-unavailable"
     /// The data that its slot ran on is missing or in doubt, so it waits, or its node refused to start it. The subject is

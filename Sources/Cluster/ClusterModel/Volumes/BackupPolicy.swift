@@ -113,6 +113,8 @@ public struct BackupPolicy: Hashable, Sendable {
 public enum Standby {
     /// A volume label in a service's mount: the time between the copy's refreshes, such as `30s`.
     public static let label = "swarm.standby"
+    /// The label's value for no copy.
+    public static let off = "false"
 
     /// The defaults of ``Disconnect`` for a service with a standby copy. A node is down 15 s after its last heartbeat,
     /// so its tasks have the time to notice the loss and to stop before they are replaced.
@@ -122,9 +124,9 @@ public enum Standby {
     /// - Returns: nil for a volume without a standby copy.
     /// - Throws: ``Failure`` `invalidArgument`, naming the label.
     public static func interval(in labels: [String: String]) throws(Failure) -> Duration? {
-        guard let text = labels[label] else { return nil }
+        guard let text = labels[label], text != off else { return nil }
         let range = ModelLimits.standbyIntervals
-        guard let interval = Duration(goNotation: text), range.contains(interval) else {
+        guard let interval = text == "1d" ? Duration.seconds(86_400) : Duration(goNotation: text), range.contains(interval) else {
             throw Failure(
                 .invalidArgument,
                 "the label \(label): \"\(text)\" is not a duration from \(range.lowerBound.inWords) to "

@@ -38,6 +38,9 @@ public struct TransferOrder: Hashable, Sendable {
     public var peerName: String
     /// `HOST:PORT` of the other node's listener; empty if unknown.
     public var peerAddress: String
+    /// For the target of a standby copy: stand-ins for the tasks that would start there, with only their images and
+    /// registry accounts.
+    public var standIns: [ClusterTask] = []
 
     public init(transfer: VolumeTransfer, peerName: String, peerAddress: String) {
         self.transfer = transfer
@@ -53,6 +56,7 @@ extension TransferOrder: StructMessage {
         try coder.field(1, "transfer", &transfer)
         try coder.field(2, "peer_name", &peerName)
         try coder.field(3, "peer_address", &peerAddress)
+        try coder.list(40, "stand_ins", &standIns)
     }
 }
 
