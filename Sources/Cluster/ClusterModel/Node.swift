@@ -121,6 +121,8 @@ public struct NodeDescription: Hashable, Sendable {
     public var volumes: [NodeVolume]?
     /// The volumes of tasks that users have most recently removed on the node, and so given up.
     public var removedVolumes: [VolumeIdentity] = []
+    /// When this description was restored from a backup of the cluster; nil once the node has reported again.
+    public var restoredAt: Timestamp?
     public var frontDoor = DoorStatus.off
 
     public init(
@@ -165,6 +167,8 @@ extension NodeDescription: StructMessage {
         var door = frontDoor == .off ? nil : frontDoor
         try coder.field(23, "front_door", &door)
         try coder.list(24, "removed_volumes", &removedVolumes)
+        try coder.field(60, "restored_at", &restoredAt)
+        coder.uses(.volumeIdentity, if: restoredAt != nil)
         frontDoor = door ?? .off
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.agentPort, if: agentPort != nil)

@@ -11,6 +11,15 @@ public struct VolumeBinding: Hashable, Sendable {
         public init(source: String) { self.source = source }
     }
 
+    public enum Kind: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
+        /// Applies while the spec mounts a volume with the name, or at the target.
+        case declared = 0
+        /// Applies without a mount in the spec too: the volume is anonymous, or at a `VOLUME` of the image.
+        case inherited = 1
+        /// The anonymous volume of a service that seems to have been renamed. The slot waits for a user's choice.
+        case proposed = 2
+    }
+
     public var slot: UInt64
     /// The path in the container.
     public var target: String
@@ -22,6 +31,7 @@ public struct VolumeBinding: Hashable, Sendable {
     public var node: NodeID
     /// Set until the node reports the volume with this identity.
     public var choice: Choice?
+    public var kind = Kind.declared
 
     public init(
         slot: UInt64, target: String, volume: String, identity: VolumeIdentity, node: NodeID, choice: Choice? = nil
@@ -45,6 +55,7 @@ extension VolumeBinding: StructMessage {
         try coder.field(4, "identity", &identity)
         try coder.field(5, "node_id", &node)
         try coder.field(6, "choice", &choice)
+        try coder.field(7, "kind", &kind)
     }
 }
 
