@@ -79,7 +79,7 @@ import Testing
         Checked("CopyMessage", CopyMessage.self), Checked("CopyStart", CopyStart.self),
         Checked("CopyStart.Volume", CopyStart.Volume.self), Checked("CopyAnswer", CopyAnswer.self),
         Checked("VolumeUsage", VolumeUsage.self), Checked("RestoreOrder", RestoreOrder.self),
-        Checked("BackupProgress", BackupProgress.self),
+        Checked("BackupProgress", BackupProgress.self), Checked("RepositoryCheck", RepositoryCheck.self),
         Checked("FrontDoor", FrontDoor.self), Checked("ACMESettings", ACMESettings.self),
         Checked("HostCertificate", HostCertificate.self), Checked("HTTPOrder", HTTPOrder.self),
         Checked("DoorOrder", DoorOrder.self), Checked("SiteOrder", SiteOrder.self),

@@ -11,6 +11,8 @@ public struct RestoreOrder: Hashable, Sendable {
     public var bytes: UInt64
     /// Used unless the node has the volume, which then keeps its labels.
     public var labels: [String: String]
+    /// The volume's node is lost. If this node has a copy of the volume, it keeps that aside.
+    public var replacesCopy = false
 
     public init(
         volume: String, repository: BackupRepository, snapshot: String, bytes: UInt64, labels: [String: String]
@@ -32,6 +34,7 @@ extension RestoreOrder: StructMessage {
         try coder.field(3, "snapshot", &snapshot)
         try coder.field(4, "bytes", &bytes)
         try coder.map(5, "labels", &labels)
+        try coder.field(6, "replaces_copy", &replacesCopy)
     }
 }
 
@@ -47,6 +50,10 @@ public struct BackupProgress: Hashable, Sendable {
     /// The new name of the volume that a restore has replaced; empty if there was none.
     public var keptAs = ""
     public var warning = ""
+    /// The other volumes that were backed up at the same moment.
+    public var companions: [String] = []
+    /// Why the new backup cannot be read back; empty unless the repository is damaged.
+    public var damage = ""
 
     public init(_ step: String = "", doneBytes: UInt64 = 0, totalBytes: UInt64 = 0) {
         self.step = step
@@ -66,5 +73,7 @@ extension BackupProgress: StructMessage {
         try coder.field(5, "is_live", &isLive)
         try coder.field(6, "kept_as", &keptAs)
         try coder.field(7, "warning", &warning)
+        try coder.list(8, "companions", &companions)
+        try coder.field(9, "damage", &damage)
     }
 }

@@ -63,9 +63,13 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func backupRepository() -> BackupRepository {
-        BackupRepository(
+        var repository = BackupRepository(
             location: text(), password: text(), environment: pairs(), sshKey: text(), knownHosts: text(),
             authorities: text(), addedAt: timestamp())
+        repository.check = maybe {
+            RepositoryCheck(time: $0.timestamp(), passes: $0.number(), fault: $0.text(), damage: $0.text())
+        }
+        return repository
     }
 
     public mutating func volumeCopy() -> VolumeCopy {
@@ -73,7 +77,8 @@ public struct RandomObjects: Sendable {
     }
 
     private mutating func backupStatus() -> BackupStatus {
-        BackupStatus(savedAt: maybe { $0.timestamp() }, dueAt: maybe { $0.timestamp() }, fault: text())
+        BackupStatus(
+            savedAt: maybe { $0.timestamp() }, dueAt: maybe { $0.timestamp() }, fault: text(), keepFault: text())
     }
 
     public mutating func registryLogin() -> RegistryLogin {

@@ -43,6 +43,19 @@ public struct StoredBackup: Hashable, Sendable {
     public var isLive = false
     /// The volume's labels.
     public var labels: [String: String] = [:]
+    /// The volume's creation time, which tells volumes without an identity apart.
+    public var created: Timestamp?
+    /// This and the following are unknown for backups of earlier versions.
+    public var identity: VolumeIdentity?
+    public var node: NodeID?
+    /// The size of its files.
+    public var bytes: UInt64?
+    /// Orders the backups of one name in one repository without a clock.
+    public var sequence: UInt64?
+    /// Shared by the backups that were made together.
+    public var moment: String?
+    /// The other volumes that were to be backed up at that moment.
+    public var companions: [String] = []
 
     public init(id: String, repository: String, volume: String, host: String, time: Timestamp) {
         self.id = id

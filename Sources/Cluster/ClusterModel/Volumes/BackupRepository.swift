@@ -14,6 +14,8 @@ public struct BackupRepository: Hashable, Sendable {
     /// PEM certificates that the storage's server is verified with; empty: the node's own.
     public var authorities: String
     public var addedAt: Timestamp
+    /// Nil before the first check, and in orders to nodes.
+    public var check: RepositoryCheck?
 
     public init(
         location: String, password: String, environment: [String: String] = [:], sshKey: String = "",
@@ -56,6 +58,7 @@ extension BackupRepository: StructMessage {
         try coder.field(5, "known_hosts", &knownHosts)
         try coder.field(6, "authorities", &authorities)
         try coder.field(7, "added_at", &addedAt)
+        try coder.field(8, "check", &check)
     }
 }
 
@@ -74,11 +77,14 @@ public struct BackupStatus: Hashable, Sendable {
     public var dueAt: Timestamp?
     /// Why the last attempt failed; empty if it succeeded.
     public var fault: String
+    /// Why the keep rules could not remove old backups; empty if they could.
+    public var keepFault: String
 
-    public init(savedAt: Timestamp? = nil, dueAt: Timestamp? = nil, fault: String = "") {
+    public init(savedAt: Timestamp? = nil, dueAt: Timestamp? = nil, fault: String = "", keepFault: String = "") {
         self.savedAt = savedAt
         self.dueAt = dueAt
         self.fault = fault
+        self.keepFault = keepFault
     }
 
     public func isOverdue(at now: Timestamp) -> Bool { dueAt.map { $0 + ModelLimits.backupGrace < now } ?? false }
@@ -91,5 +97,7 @@ extension BackupStatus: StructMessage {
         try coder.field(1, "saved_at", &savedAt)
         try coder.field(2, "due_at", &dueAt)
         try coder.field(3, "fault", &fault)
+        try coder.field(4, "keep_fault", &keepFault)
+        coder.uses(.volumeProtection, if: !keepFault.isEmpty)
     }
 }

@@ -72,6 +72,8 @@ extension [NodeVolume] {
             volumes[index].transferFault = volumes[index].transferFault.cut(to: ModelLimits.volumeFaultBytes)
             let fault = volumes[index].backup?.fault ?? ""
             volumes[index].backup?.fault = fault.cut(to: ModelLimits.volumeFaultBytes)
+            let keepFault = volumes[index].backup?.keepFault ?? ""
+            volumes[index].backup?.keepFault = keepFault.cut(to: ModelLimits.volumeFaultBytes)
         }
         return volumes.sorted { $0.name < $1.name }
     }

@@ -41,6 +41,10 @@ extension Docker {
         public var AddedAt: String
         /// The names of the services whose volumes are backed up there.
         public var Services: [String]
+        /// When the last check ended.
+        public var CheckedAt: String?
+        /// Damage, or the reason why the check fails.
+        public var Problem: String?
 
         public init(Name: String, AddedAt: String, Services: [String]) {
             self.Name = Name
@@ -60,6 +64,10 @@ extension Docker {
         public var Scheduled: Bool
         /// Files may have changed while they were read.
         public var Live: Bool
+        /// The size of its files; nil if unknown.
+        public var Size: UInt64?
+        /// Tells volumes of one name apart; nil for a backup of an earlier version.
+        public var Lineage: String?
 
         public init(
             ID: String, Volume: String, Node: String, Repository: String, Time: String, Scheduled: Bool, Live: Bool
@@ -94,6 +102,8 @@ extension Docker {
         public var Volume: String
         public var Node: String
         public var Warnings: [String]
+        /// The backups of the task's other volumes that show the same moment.
+        public var Companions: [VolumeBackup]?
 
         public init(Backup: VolumeBackup, Size: UInt64, Volume: String, Node: String, Warnings: [String]) {
             self.Backup = Backup
@@ -115,6 +125,12 @@ extension Docker {
         /// The new name of the volume that a restore has replaced.
         public var KeptAs: String?
         public var Warning: String?
+        /// The other volumes that were backed up at the same moment.
+        public var Companions: [String]?
+        /// Why the new backup cannot be read back.
+        public var Damage: String?
+        /// Set in the last line of a check that has found no damage.
+        public var Intact: Bool?
         public var Error: String?
 
         public init() {}
