@@ -19,8 +19,9 @@ public import Primitives
 /// | `desiredState` shutdown of tasks whose node is lost, drained or unfit; `status` orphaned | Nodes |
 /// | the successor of a task that still serves on a drained node | Nodes |
 /// | `Cluster.transfers`; the successor and the shutdown of a task whose volumes move | Volumes |
+/// | `Service.volumeBindings`; the shutdown of a task on outdated data | Bindings |
 /// | the successor of a task that is moved to a better node; `Service.rebalance` | Rebalance |
-/// | `nodeID`; `dataTime`; spare numbers of host-mode ports; `status` from pending to assigned | Scheduling |
+/// | `nodeID`; `dataTime`; `volumeBindings`; spare host-mode ports; `status` from pending to assigned | Scheduling |
 /// | `status` pending of a new task that needs no allocation | the loop that creates it |
 /// | `status` from new to pending; addresses; `Service.ports`; `Network.allocation` | Allocation |
 /// | the deletion of networks that are marked as removed | Allocation |
@@ -57,7 +58,8 @@ public struct LoopOutput: Hashable, Sendable {
 
 /// The loops that a leader runs.
 public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
-    case volumes, nodes, autoscaling, sleep, replicas, jobs, restarts, updates, rebalance, allocation, scheduling,
+    case volumes, bindings, nodes, autoscaling, sleep, replicas, jobs, restarts, updates, rebalance, allocation,
+        scheduling,
         reaping
 
     /// A fresh loop for a term of leadership.
@@ -68,6 +70,7 @@ public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
     ) -> any ControlLoop {
         switch self {
         case .volumes: VolumesLoop()
+        case .bindings: BindingsLoop()
         case .nodes: NodesLoop()
         case .autoscaling: AutoscalingLoop()
         case .sleep: SleepLoop()

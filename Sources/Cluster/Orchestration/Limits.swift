@@ -1,4 +1,6 @@
 public enum OrchestrationLimits {
+    /// A service must fit into one transaction. Slots beyond this size find their volumes by name.
+    static let bindingBytesPerService = 512 << 10
     /// Maximum changes that one loop proposes per round; the rest follows in the next. Assignments and statuses are
     /// exchanged with each node once per round, so smaller rounds cause more messages, while larger ones delay other
     /// loops.

@@ -114,11 +114,17 @@ private struct Pass {
         batch.add(.update(.service(updated), bySpec: false))
     }
 
+    /// The slot with the data of a service that has or had one replica. It is filled first, and removed last.
+    private var boundSlot: UInt64? { service.spec.isSticky ? nil : service.volumeBindings.first?.slot }
+
     /// Vacated slots are filled first, so that a task that moves keeps its number.
     private mutating func addSlots(_ count: Int, taken: Set<SlotKey>, _ random: inout SeededRandom) {
         var vacated: Set<UInt64> = []
         for task in tables.tasks(of: service.id, desiring: .shutdown) where task.slot > 0 { vacated.insert(task.slot) }
         var slots = vacated.sorted().filter { !taken.contains(.number($0)) }.prefix(count).map { $0 }
+        if let boundSlot, !taken.contains(.number(boundSlot)), !slots.contains(boundSlot) {
+            slots = [boundSlot] + slots.prefix(count - 1)
+        }
         let used = taken.union(slots.map(SlotKey.number))
         var next: UInt64 = 1
         while slots.count < min(count, OrchestrationLimits.newTasksPerServiceAndRound) {
@@ -164,7 +170,9 @@ private struct Pass {
             if let node { seen[node] = rank + 1 }
             ranked.append((!isRunning(slot), rank, slot))
         }
+        let bound = boundSlot.map(SlotKey.number)
         ranked.sort { a, b in
+            if (a.slot == bound) != (b.slot == bound) { return a.slot == bound }
             if a.isIdle != b.isIdle { return b.isIdle }
             return (a.rank, a.slot) < (b.rank, b.slot)
         }

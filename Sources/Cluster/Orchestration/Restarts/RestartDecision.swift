@@ -10,6 +10,13 @@ enum RestartDecision: Hashable {
 
     /// - Parameter slot: every task of the slot that is still known, the ended one included.
     init(for task: ClusterTask, in slot: [ClusterTask], policy: RestartPolicy, now: Timestamp) {
+        if task.lackedItsData {
+            // The program never ran, so the policy does not apply. The successor waits once the node has reported.
+            let repeats = min(max(0, slot.count(where: \.lackedItsData) - 1), OrchestrationLimits.backoffDoublings)
+            let delay = min(OrchestrationLimits.backoffBase * (2 << repeats), OrchestrationLimits.backoffCeiling)
+            self = .restart(notBefore: now + delay)
+            return
+        }
         guard policy.covers(task), !RestartDecision.isExhausted(after: task, in: slot, policy: policy) else {
             self = .rest
             return
@@ -21,12 +28,12 @@ enum RestartDecision: Hashable {
 
     /// Whether the slot has used up its restarts. A task that ended with its machine needs none, and uses up none.
     static func isExhausted(after task: ClusterTask, in slot: [ClusterTask], policy: RestartPolicy) -> Bool {
-        policy.maxAttempts > 0 && !task.endedWithItsMachine
+        policy.maxAttempts > 0 && !task.endedWithItsMachine && !task.lackedItsData
             && restarts(ended(like: task, in: slot), policy) >= policy.maxAttempts
     }
 
     private static func ended(like task: ClusterTask, in slot: [ClusterTask]) -> [ClusterTask] {
-        slot.filter { $0.serviceVersion == task.serviceVersion && $0.endedOnItsOwnAccount }
+        slot.filter { $0.serviceVersion == task.serviceVersion && $0.endedOnItsOwnAccount && !$0.lackedItsData }
     }
 
     /// Restarts so far, within the policy's window if it has one.
@@ -81,6 +88,9 @@ extension RestartPolicy {
 }
 
 extension ClusterTask {
+    /// Whether the node refused to start the task on other data than that of its bindings.
+    fileprivate var lackedItsData: Bool { hasFailed && status.cause == .volumeMissing }
+
     /// A job needs a stated cause, so that an upgrade does not repeat a run that an older version gave up.
     fileprivate var endedWithItsMachine: Bool {
         status.cause?.isMachineLoss == true && (!isOfJob || status.statedCause != nil)

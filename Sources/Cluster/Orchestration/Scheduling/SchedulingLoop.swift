@@ -90,7 +90,9 @@ public struct SchedulingLoop: ControlLoop {
                 if before.transfers != after.transfers { mayHaveRoom = true }
             case (.service(let before), .service(let after)):
                 // These settings determine the tasks' affinities and their ties to volumes.
-                if before.spec.labels != after.spec.labels || before.spec.volumeTie != after.spec.volumeTie {
+                if before.spec.labels != after.spec.labels || before.spec.localVolumeTie != after.spec.localVolumeTie
+                    || before.spec.volumeTie != after.spec.volumeTie || before.volumeBindings != after.volumeBindings
+                {
                     mayHaveRoom = true
                 }
             default: break
@@ -112,6 +114,7 @@ struct SchedulingRound {
     private var companies: [ServiceID: Company] = [:]
     /// The nodes that tasks must run on because their volumes are there.
     private var homes: [TaskID: NodeID] = [:]
+    private var slotData: [TaskID: SlotData] = [:]
     /// For tasks that continue with a standby copy: the moment that it shows.
     private var dataTimes: [TaskID: Timestamp] = [:]
     /// The nodes that replicas prefer because their volumes are there.
@@ -157,27 +160,33 @@ struct SchedulingRound {
     }
 
     private mutating func findHomes(of tasks: [ClusterTask]) {
-        var ties: [ServiceID: VolumeTie] = [:]
+        var untied: Set<ServiceID> = []
         var users: VolumeUsers?
         let hasTransfers = !tables.transfers.isEmpty
         for task in tasks where task.nodeID == nil {
-            if hasTransfers, let transfer = tables.transfer(leading: task) {
-                homes[task.id] = transfer.target
-                dataTimes[task.id] = transfer.dataTime
-                continue
+            let transfer = hasTransfers ? tables.transfer(leading: task) : nil
+            var data: SlotData?
+            if !untied.contains(task.serviceID), let spec = tables.services[task.serviceID]?.spec,
+                spec.localVolumeTie != .none
+            {
+                let known = users ?? VolumeUsers(tables)
+                users = known
+                if spec.localVolumeTie == .firm {
+                    data = tables.slotData(of: task, known)
+                } else if spec.volumeTie != .none || known.services.contains(task.serviceID) {
+                    preferredHomes[task.id] = tables.preferredHome(of: task, known)
+                } else {
+                    untied.insert(task.serviceID)
+                }
             }
-            if ties[task.serviceID] == VolumeTie.none { continue }
-            guard let spec = tables.services[task.serviceID]?.spec, spec.localVolumeTie != .none else { continue }
-            let known = users ?? VolumeUsers(tables)
-            users = known
-            let tie = known.services.contains(task.serviceID) ? spec.localVolumeTie : spec.volumeTie
-            ties[task.serviceID] = tie
-            if tie == .none { continue }
-            if tie == .firm {
-                homes[task.id] = tables.home(of: task, known)
-            } else {
-                preferredHomes[task.id] = tables.preferredHome(of: task, known)
+            if data == nil, transfer == nil { continue }
+            // The takeover from a removed node needs no user, and has its own message.
+            if let transfer, transfer.phase.isSending, tables.nodes[transfer.source] == nil, data?.hasChoice != true {
+                data = nil
             }
+            slotData[task.id] = data
+            homes[task.id] = tables.home(by: data, transfer)
+            if homes[task.id] == transfer?.target, data?.hasChoice != true { dataTimes[task.id] = transfer?.dataTime }
         }
     }
 
@@ -237,6 +246,11 @@ struct SchedulingRound {
     /// Why the task would wait if it were scheduled now; nil if it would get a node.
     func lackOfRoom(for task: ClusterTask) -> String? {
         let task = tables.withoutOpenPorts(task)
+        if task.nodeID == nil, tables.services[task.serviceID]?.volumeBindings.isEmpty == false,
+            let wait = tables.volumeWait(of: task)
+        {
+            return wait.text
+        }
         if task.nodeID == nil, let index = tables.home(of: task).flatMap({ indexes[$0] }) {
             return tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, index))?.text
         }
@@ -314,6 +328,11 @@ struct SchedulingRound {
     /// Assigns the task to the node with its volumes, or records why it waits. Returns false if the task has no home or
     /// that node was removed.
     private mutating func placeAtHome(_ task: ClusterTask) -> Bool {
+        if let wait = slotData[task.id]?.wait {
+            let cause = Cause(wait.cause, subject: wait.volume).storable(in: tables)
+            batch.explain(task, wait.text + noteOnPredecessor(of: task), cause, now: now)
+            return true
+        }
         guard let index = homes[task.id].flatMap({ indexes[$0] }) else { return false }
         if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, boundTo: index)) {
             batch.explain(task, reason.text, reason.cause?.storable(in: tables), now: now)
@@ -413,6 +432,7 @@ struct SchedulingRound {
         }
         let resources = loads[index].without(former).share(for: task.spec.reservations.generic)
         let dataTime = dataTimes[task.id]
+        let bindings = slotData[task.id]?.bindings ?? []
         task.change {
             $0.nodeID = loads[index].node.id
             $0.status.state = .assigned
@@ -422,6 +442,7 @@ struct SchedulingRound {
             $0.status.cause = nil
             $0.genericResources = resources
             $0.dataTime = dataTime
+            $0.volumeBindings = bindings
             $0.ports = ports
         }
         loads[index].add(task)

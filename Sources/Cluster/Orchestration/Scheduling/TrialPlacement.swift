@@ -107,7 +107,9 @@ public struct TrialPlacement: Sendable {
         }
         if let task = unplaced.first {
             outcome.obstacles = TrialPlacement.sorted(explanation(for: task))
-            if tables.home(of: task) != nil, !outcome.obstacles.isEmpty {
+            if let wait = tables.volumeWait(of: task) {
+                outcome.obstacles = [Obstacle(filter: wait.cause.rawValue, nodes: 1, explanation: wait.text)]
+            } else if tables.home(of: task) != nil, !outcome.obstacles.isEmpty {
                 // This message names the node that the task waits for.
                 outcome.obstacles[0].explanation = task.status.error
             }

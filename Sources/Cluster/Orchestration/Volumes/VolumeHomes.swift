@@ -6,7 +6,8 @@ extension ClusterTables {
     /// How strongly a service's tasks are tied to the nodes with their named or anonymous volumes.
     public func volumeTie(of service: Service) -> VolumeTie {
         let tie = service.spec.volumeTie
-        return tie == .none && handsOnVolumes(service) ? service.spec.localVolumeTie : tie
+        guard tie == .none else { return tie }
+        return !service.volumeBindings.isEmpty || handsOnVolumes(service) ? service.spec.localVolumeTie : tie
     }
 
     /// Whether a slot's next task inherits volumes that two tasks must not write concurrently: anonymous volumes, and
@@ -34,8 +35,20 @@ extension ClusterTables {
         #if MUTANT_VOLUME_LEFT_BEHIND
             return nil
         #endif
-        if let transfer = transfer(leading: task) { return transfer.target }
-        guard task.slot > 0, let service = services[task.serviceID], volumeTie(of: service) == .firm else { return nil }
+        return home(by: slotData(of: task, users), transfer(leading: task))
+    }
+
+    /// Tasks go ahead of their data while it is being sent. After the handover, their bindings follow it.
+    func home(by data: SlotData?, _ transfer: VolumeTransfer?) -> NodeID? {
+        guard let transfer, data?.hasChoice != true else { return data?.home }
+        return transfer.phase.isSending ? transfer.target : data?.bindings.first?.node ?? transfer.target
+    }
+
+    /// The home of a firmly tied slot without bindings, judged by the names of volumes and their last users.
+    func homeByName(of task: ClusterTask, _ service: Service, _ users: VolumeUsers?) -> NodeID? {
+        #if MUTANT_VOLUME_LEFT_BEHIND
+            return nil
+        #endif
         let spec = service.spec
         if spec.isSticky {
             // Use the home that `ReplicasLoop` is about to record.
@@ -83,6 +96,9 @@ extension ClusterTables {
         if coming != nil { return ("its volumes are moving to node \(home.hostname), which \(obstacle)", nil) }
         var text = "its volumes are on node \(home.hostname), which \(obstacle)"
         if home.status.state == .ready { text += "; `swarmctl volume move` takes them to another node" }
+        if home.status.state != .ready, services[task.serviceID]?.volumeBindings.isEmpty == false {
+            text += "; `swarmctl volume use \(task.serviceName)` lists the data that it can continue with"
+        }
         if services[task.serviceID]?.spec.standbyInterval != nil {
             if home.status.state == .down {
                 text += "; `swarmctl volume ls --cluster` shows whether a standby copy can take over"
@@ -183,8 +199,10 @@ struct VolumeUsers {
     private var places: [String: [NodeID]] = [:]
     /// Services that own a volume; see ``NodeVolume/service``.
     private(set) var services: Set<ServiceID> = []
+    let index: VolumeIndex
 
     init(_ tables: ClusterTables) {
+        index = VolumeIndex(tables)
         tables.nodes.forEachUnordered { node in
             for volume in node.description?.volumes ?? [] where !volume.usedBy.isEmpty && !volume.isMounted {
                 places[volume.usedBy, default: []].append(node.id)

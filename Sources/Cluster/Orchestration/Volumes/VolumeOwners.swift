@@ -11,7 +11,11 @@ extension ClusterTables {
     func isOwn(_ volume: NodeVolume, of node: NodeID) -> Bool {
         if volume.isMounted { return false }
         if let copy = volume.copy { return transfers.contains { $0.id == copy.transfer && $0.phase.isHandedOver } }
-        return !transfers.contains { $0.source == node && $0.phase.isHandedOver && $0.volumes.contains(volume.name) }
+        // A volume with the handover in its history has come back since.
+        return !transfers.contains {
+            $0.source == node && $0.phase.isHandedOver && $0.volumes.contains(volume.name)
+                && volume.data?.identity.handovers.contains($0.id) != true
+        }
     }
 
     /// The volumes that belong to the node, sorted by name.

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Orchestration
 public import Primitives
 
 /// Restarts a cluster with a single manager, from the state of a surviving manager or a backup.
@@ -78,8 +79,11 @@ public struct SoleManager: Sendable {
             throw Failure(.failedPrecondition, "there are no settings of a cluster in this state: nothing can be kept")
         }
         var successor = tables
+        let outdated = tables.nodes[node.id] == nil ? tables.reportsOutdated(byRestoreAt: now) : []
         // There may be more workers than fit in one transaction.
-        let observations = TransactionPacker.transactions(of: stranded(by: node, at: now).map { [$0] }, at: now)
+        let observations = [outdated, stranded(by: node, at: now)].flatMap { changes in
+            TransactionPacker.transactions(of: changes.map { [$0] }, at: now)
+        }
         for transaction in [transaction(staying: node, at: now)] + observations {
             if case .failure(let refusal) = successor.apply(transaction, at: successor.index + 1) {
                 throw Failure(refusal)

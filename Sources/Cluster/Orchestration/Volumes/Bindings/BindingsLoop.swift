@@ -1,0 +1,195 @@
+import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// Records which data each slot runs on, follows it through handovers, and forgets it when a user gives it up.
+///
+/// Besides `volume use`, this is the only writer of `Service.volumeBindings`. It also stops tasks on outdated data.
+public struct BindingsLoop: ControlLoop {
+    private var agenda = Agenda<ServiceID>()
+    /// The services with volumes, and the names of these.
+    private var watched: [ServiceID: Set<String>] = [:]
+
+    public init() {}
+
+    public mutating func run(
+        _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
+    ) -> LoopOutput {
+        var batch = ChangeBatch()
+        var users: VolumeUsers?
+        for id in agenda.take(touched(tables, changes), now: now) {
+            watched[id] = nil
+            guard var service = tables.services[id], !service.spec.mode.isJob,
+                service.spec.localVolumeTie == .firm || !service.volumeBindings.isEmpty
+            else { continue }
+            let known = users ?? VolumeUsers(tables)
+            users = known
+            guard
+                service.spec.volumeTie != .none || !service.volumeBindings.isEmpty || known.services.contains(id)
+                    || !known.index.orphans.isEmpty
+            else { continue }
+            var pass = BindingPass(tables: tables, service: service, users: known, now: now)
+            let bindings = pass.run()
+            watched[id] = pass.names.union(bindings.map(\.volume))
+            guard bindings != service.volumeBindings || !pass.changedTasks.isEmpty,
+                StoredFeature.refusal(of: [.volumeIdentity], in: tables) == nil
+            else { continue }
+            agenda.repeatNextRun(id)
+            if batch.isFull { continue }
+            service.volumeBindings = bindings
+            batch.add(.update(.service(service), bySpec: false))
+            for task in pass.changedTasks { batch.add(.update(task)) }
+        }
+        return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
+    }
+
+    private mutating func touched(_ tables: ClusterTables, _ changes: [StateChange]?) -> Set<ServiceID> {
+        var touched: Set<ServiceID> = []
+        guard let changes else {
+            watched = [:]
+            tables.services.forEachUnordered { touched.insert($0.id) }
+            return touched
+        }
+        var names: Set<String> = []
+        var isEverything = false
+        for change in changes {
+            switch (change.before, change.after) {
+            case (.task(let before), .task(let after)):
+                guard watched[after.serviceID] != nil else { continue }
+                if before.isActive != after.isActive || before.nodeID != after.nodeID || after.status.state.isTerminal
+                    || (before.status.container == nil) != (after.status.container == nil)
+                {
+                    touched.insert(after.serviceID)
+                }
+            case (.task(let task), _), (_, .task(let task)):
+                if watched[task.serviceID] != nil { touched.insert(task.serviceID) }
+            case (.service(let before), .service(let after)):
+                if watched[after.id] != nil || before.meta.specVersion != after.meta.specVersion
+                    || !after.volumeBindings.isEmpty
+                {
+                    touched.insert(after.id)
+                }
+            case (.service(let service), _), (_, .service(let service)): touched.insert(service.id)
+            case (.node(let before), .node(let after)):
+                if !before.takesTasks(like: after) { isEverything = true }
+                for volume in before.changedVolumes(in: after) + after.changedVolumes(in: before) {
+                    names.formUnion([volume.name, volume.data?.asideOf ?? ""])
+                    if let service = volume.service { touched.insert(service) }
+                }
+            case (.node, _), (_, .node): isEverything = true
+            case (.cluster(let before), .cluster(let after)):
+                names.formUnion(Set(before.transfers).symmetricDifference(after.transfers).flatMap(\.volumes))
+            default: break
+            }
+        }
+        guard isEverything || !names.isEmpty else { return touched }
+        return touched.union(watched.filter { isEverything || !$0.value.isDisjoint(with: names) }.keys)
+    }
+}
+
+/// Computes the bindings of one service.
+private struct BindingPass {
+    let tables: ClusterTables
+    let service: Service
+    let users: VolumeUsers
+    let now: Timestamp
+    /// The names of the volumes that the tasks mount.
+    var names: Set<String> = []
+    /// Tasks that stop because another node has continued their volume, or were prepared before their slot was bound.
+    var changedTasks: [ClusterTask] = []
+
+    mutating func run() -> [VolumeBinding] {
+        switch service.spec.localVolumeTie {
+        case .none: return []
+        case .preferred: return service.volumeBindings.compactMap(suspended)
+        case .firm: break
+        }
+        let active = Set(tables.activeTasks(of: service.id).map(\.slot))
+        let bound = Set(service.volumeBindings.map(\.slot))
+        var slots = active.union(bound)
+        if !service.spec.isSticky {
+            // `ReplicasLoop` has yet to choose the slot that stays.
+            if active.count > 1 { return service.volumeBindings }
+            if !active.isEmpty { slots = active }
+        }
+        if slots.isEmpty, service.spec.mode == .replicated(1) {
+            slots = [
+                tables.tasks(of: service.id).max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }?.slot ?? 1
+            ]
+        }
+        var result: [VolumeBinding] = []
+        var bytes = 0
+        for slot in slots.sorted() where slot > 0 {
+            let found = bindings(of: slot, isBound: bound.contains(slot))
+            bytes += found.reduce(0) { $0 + $1.estimatedBytes }
+            if bytes > OrchestrationLimits.bindingBytesPerService { break }
+            result += found.sorted { ($0.target, $0.volume) < ($1.target, $1.volume) }
+        }
+        return result
+    }
+
+    /// The bindings of all tasks of the slot. Where they differ, the oldest task counts: it is the one that writes.
+    private mutating func bindings(of slot: UInt64, isBound: Bool) -> [VolumeBinding] {
+        let all = tables.tasks(in: TaskSlot(service: service.id, number: slot))
+        var tasks = all.filter(\.isActive).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        if tasks.isEmpty {
+            // A stand-in for the slot's next task, whose id is never seen.
+            var random = SeededRandom(seed: 1)
+            tasks = [TaskFactory.task(of: service, slot: .number(slot), now: now, random: &random)]
+        }
+        let hasRun = isBound || all.contains { $0.status.container != nil }
+        var result: [VolumeBinding] = []
+        for task in tasks {
+            let node = task.status.state.isTerminal ? nil : task.nodeID.flatMap { tables.nodes[$0] }
+            guard let data = tables.slotData(of: task, users, on: node?.id) else { continue }
+            let place = NodeNames(node?.id ?? NodeID(value: 0), node?.description)
+            names.formUnion(task.spec.container.mounts.compactMap(\.folderName).map { task.expanded($0, on: place) })
+            for binding in data.stored where hasRun || binding.kind == .proposed {
+                if !result.contains(where: { $0.volume == binding.volume }) { result.append(binding) }
+            }
+            if let node, data.bindings.contains(where: { isOutdated($0, on: node) }),
+                tables.transfer(leading: task) == nil
+            {
+                changedTasks.append(task.dropped)
+            } else if node != nil, task.desiredState < .running, task.volumeBindings.isEmpty, !data.bindings.isEmpty {
+                var bound = task
+                bound.volumeBindings = data.bindings
+                changedTasks.append(bound)
+            }
+        }
+        return result
+    }
+
+    private func isOutdated(_ binding: VolumeBinding, on node: Node) -> Bool {
+        guard binding.node != node.id, let volume = node.volumes.named(binding.volume), volume.copy == nil,
+            tables.isOwn(volume, of: node.id)
+        else { return false }
+        return volume.data?.identity.relation(to: binding.identity) == .ancestor
+    }
+
+    /// Keeps a binding while the service has several replicas, which may go elsewhere. It ends once the slot has written
+    /// to other data, or a user has removed the volume.
+    private func suspended(_ binding: VolumeBinding) -> VolumeBinding? {
+        let removed = tables.nodes[binding.node]?.description?.removedVolumes ?? []
+        if removed.contains(where: { $0.continues(binding.identity) }) { return nil }
+        guard let task = tables.lastContainer(in: TaskSlot(service: service.id, number: binding.slot)),
+            let node = task.nodeID.flatMap({ tables.nodes[$0] })
+        else { return binding }
+        let used = tables.volumeNames(of: task, on: node).compactMap { node.volumes.named($0)?.data }
+        let isLeft = used.contains(where: \.isWritten) && !used.contains { $0.identity.continues(binding.identity) }
+        return isLeft ? nil : binding
+    }
+}
+
+extension Node {
+    /// The volumes that the other report lacks or describes differently. Refreshes of copies and backups do not count.
+    fileprivate func changedVolumes(in other: Node) -> [NodeVolume] {
+        let others = other.volumes
+        if volumes == others { return [] }
+        return volumes.filter { volume in
+            guard let same = others.named(volume.name) else { return true }
+            return same.data != volume.data || same.usedBy != volume.usedBy || same.service != volume.service
+                || same.copy?.transfer != volume.copy?.transfer || same.copy?.stage != volume.copy?.stage
+        }
+    }
+}

@@ -1,0 +1,53 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// A volume, copy or aside volume with an identity, as a node reports it.
+struct ReportedVolume {
+    let node: NodeID
+    let volume: NodeVolume
+    let data: VolumeData
+
+    init?(_ volume: NodeVolume, on node: NodeID) {
+        guard let data = volume.data else { return nil }
+        (self.node, self.volume, self.data) = (node, volume, data)
+    }
+
+    var identity: VolumeIdentity { data.identity }
+    var isAnonymous: Bool { !data.target.isEmpty }
+    /// The name by which tasks mount the data, or mounted it before it was set aside.
+    var mountName: String { data.asideOf.isEmpty ? volume.name : data.asideOf }
+    /// A user has put the data there, and no task has used it yet.
+    var isOffered: Bool { data.origin == .restore || data.origin == .user && data.isWritten }
+    /// Whether a user could continue with it.
+    var hasData: Bool { volume.copy.map { $0.dataTime != nil } ?? data.isWritten }
+}
+
+/// The reports of all nodes, indexed once for many tasks. The lists are in no particular order.
+struct VolumeIndex {
+    /// By ``ReportedVolume/mountName``.
+    private(set) var byName: [String: [ReportedVolume]] = [:]
+    private(set) var byLineage: [LineageID: [ReportedVolume]] = [:]
+    /// Written anonymous volumes of removed services that still have tasks.
+    private(set) var orphans: [ReportedVolume] = []
+    private(set) var removed: [LineageID: [VolumeIdentity]] = [:]
+    /// The nodes that have not reported since the cluster was restored from a backup.
+    private(set) var unheard: [Node] = []
+
+    init(_ tables: ClusterTables) {
+        tables.nodes.forEachUnordered { node in
+            if node.description?.restoredAt != nil { unheard.append(node) }
+            for gone in node.description?.removedVolumes ?? [] { removed[gone.lineage, default: []].append(gone) }
+            for volume in node.volumes {
+                guard let found = ReportedVolume(volume, on: node.id) else { continue }
+                byName[found.mountName, default: []].append(found)
+                byLineage[found.identity.lineage, default: []].append(found)
+                if found.isAnonymous, found.data.isWritten, let owner = volume.service, tables.services[owner] == nil,
+                    !tables.tasks(of: owner).isEmpty
+                {
+                    orphans.append(found)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,75 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+extension ClusterTables {
+    /// Marks the nodes' reports in a backup of the cluster, since volumes may have changed nodes after it.
+    public func reportsOutdated(byRestoreAt now: Timestamp) -> [Change] {
+        guard StoredFeature.refusal(of: [.volumeIdentity], in: self) == nil else { return [] }
+        return nodes.sorted.map { node in
+            var description = node.description
+            description?.restoredAt = now
+            return .observeNode(node.id, node.status, description)
+        }
+    }
+}
+
+/// Signs of data that no binding leads to.
+extension VolumeTrace {
+    /// Why a task waits after the cluster was restored: its data may have gone to a node that has not reported yet.
+    func doubt(about bindings: [VolumeBinding], of service: Service) -> VolumeWait.Reason? {
+        guard let unheard = index?.unheard, let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max(),
+            bindings.allSatisfy({ $0.choice == nil })
+        else { return nil }
+        let home = bindings.first?.node
+        if let last = tables.lastContainer(in: TaskSlot(of: task)) {
+            // No other node has taken over from a task that ran on through the restore.
+            let hasRunOn =
+                [.running, .complete].contains(last.status.state)
+                || [.nonZeroExit, .outOfMemory, .unhealthy].contains(last.status.cause)
+            if last.meta.createdAt > restoredAt || last.nodeID == home && hasRunOn { return nil }
+        }
+        let standbys = tables.transfers.filter { transfer in
+            transfer.source == home && bindings.contains { transfer.volumes.contains($0.volume) }
+        }.map(\.target)
+        // The volume may have been created after the backup, on any node.
+        let isAnywhere =
+            home == nil && service.meta.createdAt < restoredAt
+            && task.meta.createdAt < restoredAt + OrchestrationLimits.orphanDelay
+        let awaited = unheard.filter { node in
+            guard node.id != home, fits(node.id) else { return false }
+            return node.status.state != .down || standbys.contains(node.id)
+                || isAnywhere && node.status.since >= restoredAt
+        }
+        return awaited.isEmpty ? nil : .unheard(awaited.map(\.hostname))
+    }
+
+    /// The anonymous volumes that a new service would have inherited under its former name. A service counts as renamed
+    /// if it appears while the tasks of a removed one, of the same stack and image, are still ending.
+    func proposals(for service: Service) -> [VolumeBinding] {
+        guard let orphans = index?.orphans, !orphans.isEmpty, !task.spec.stack.isEmpty,
+            !service.volumeBindings.contains(where: { $0.slot == task.slot }),
+            tables.tasks(in: TaskSlot(of: task)).allSatisfy(\.isUnassigned)
+        else { return [] }
+        return orphans.filter { orphan in
+            guard isUsable(orphan), let owner = orphan.volume.service else { return false }
+            return tables.tasks(of: owner).contains {
+                $0.serviceName != task.serviceName && orphan.volume.usedBy == "\($0.serviceName).\(task.slot)"
+                    && $0.spec.stack == task.spec.stack && $0.imageRepository == task.imageRepository
+            }
+        }.sorted { $0.volume.name < $1.volume.name }.map { orphan in
+            var binding = orphan.binding(slot: task.slot, target: orphan.data.target)
+            binding.kind = .proposed
+            return binding
+        }
+    }
+}
+
+extension ClusterTask {
+    /// The image's name without tag and digest.
+    fileprivate var imageRepository: Substring {
+        let name = spec.container.image.prefix { $0 != "@" }
+        guard let colon = name.lastIndex(of: ":"), !name[colon...].contains("/") else { return name }
+        return name[..<colon]
+    }
+}

@@ -1,0 +1,60 @@
+public import ClusterModel
+public import ClusterState
+
+/// Why a task must not start until its data returns, or a user chooses other data.
+public struct VolumeWait: Hashable, Sendable {
+    /// Nodes are given by their hostnames.
+    enum Reason: Hashable, Sendable {
+        case missing(from: String)
+        /// Only a copy or an aside volume has the data, or its newest state.
+        case leftover(node: String, name: String)
+        case onlyInBackup
+        case branches([String])
+        /// The slot's volumes are on different nodes.
+        case scattered([String])
+        /// These nodes have not reported since the cluster was restored.
+        case unheard([String])
+        case renamed(to: String)
+        case serviceRenamed
+    }
+
+    let service: String
+    public let volume: String
+    let reason: Reason
+
+    public var cause: TaskCause {
+        switch reason {
+        case .renamed, .serviceRenamed: .volumeRenamed
+        case .missing, .leftover, .onlyInBackup, .branches, .scattered, .unheard: .volumeMissing
+        }
+    }
+
+    /// The task's status.
+    public var text: String {
+        func list(_ names: [String]) -> String {
+            names.sorted().prefix(OrchestrationLimits.namedNodes).joined(separator: ", ")
+                + (names.count > OrchestrationLimits.namedNodes ? " and others" : "")
+        }
+        let use = "`swarmctl volume use \(service)"
+        let choose = "; \(use)` lists the data that it can continue with"
+        return switch reason {
+        case .missing(let node): "its data in the volume \(volume) is missing on node \(node)" + choose
+        case .leftover(let node, let name):
+            "the data of its volume \(volume) is left only as a copy, such as \(node)/\(name)" + choose
+        case .onlyInBackup: "no node has its volume \(volume), but there is a backup" + choose
+        case .branches(let nodes): "its volume \(volume) has different histories on \(list(nodes))" + choose
+        case .scattered(let nodes): "its volumes are on different nodes: \(list(nodes))" + choose
+        case .unheard(let nodes):
+            "its volume \(volume) may have newer data on \(list(nodes)), not heard since the cluster was restored"
+                + choose + ", and `swarmctl node rm` gives a node up"
+        case .renamed(let name):
+            "its data is in the volume \(volume), not in \(name); \(use) \(volume)` carries it over"
+        case .serviceRenamed: "a removed service with its image has left data; \(use) \(volume)` carries it over"
+        }
+    }
+}
+
+extension ClusterTables {
+    /// Why the scheduler gives the task no node because of its data; nil if that is no obstacle. Scans all nodes.
+    public func volumeWait(of task: ClusterTask) -> VolumeWait? { slotData(of: task, VolumeUsers(self))?.wait }
+}

@@ -1,0 +1,257 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import Orchestration
+
+private let first = VolumeIdentity(lineage: LineageID(value: 1))
+private let moved = first.after(HandoverID(value: 10))
+private let branch = first.after(HandoverID(value: 20))
+private let foreign = VolumeIdentity(lineage: LineageID(value: 2))
+
+private func volume(
+    _ identity: VolumeIdentity, _ origin: VolumeData.Origin = .task, name: String = "data", isWritten: Bool = true
+) -> NodeVolume {
+    let data = VolumeData(identity: identity, origin: origin, isWritten: isWritten)
+    return NodeVolume(name: name, usedAt: .zero, usedBy: origin == .task ? "db.1" : "", data: data)
+}
+
+private func aside(_ identity: VolumeIdentity) -> NodeVolume {
+    var result = volume(identity, name: "data-aside")
+    result.data?.asideOf = "data"
+    return result
+}
+
+private func standby(_ identity: VolumeIdentity) -> NodeVolume {
+    var result = volume(identity)
+    result.copy = VolumeCopy(transfer: TransferID(value: 99), stage: .consistent, dataTime: .zero)
+    return result
+}
+
+private func mounts(_ name: String) -> [Mount] {
+    [Mount(source: .volume(name: name, copiesImageContent: true), target: "/data/")]
+}
+
+/// Which data the next task of a database gets. Nodes are numbered from 0.
+@Suite struct VolumeBindingTests {
+    enum Fate: Hashable, Sendable {
+        case runs(Int, VolumeIdentity)
+        case startsEmpty
+        case waits(TaskCause?)
+    }
+
+    struct Row: Sendable {
+        let reports: [Int: NodeVolume]
+        let fate: Fate
+
+        init(_ reports: [Int: NodeVolume], _ fate: Fate) { (self.reports, self.fate) = (reports, fate) }
+    }
+
+    private var world: World
+    private var db: Service
+    private let nodes: [NodeID]
+
+    init() throws {
+        var world = try World(nodes: 3)
+        db = try world.service("db") {
+            $0.task.container.mounts = mounts("data")
+            $0.task.container.labels[ClusterTask.stackLabel] = "shop"
+        }
+        nodes = world.nodeIDs
+        self.world = world
+        try report([:])
+    }
+
+    private mutating func report(_ number: Int, _ volumes: [NodeVolume], removed: [VolumeIdentity] = []) throws {
+        guard let node = world.tables.nodes[nodes[number]], var description = node.description else { return }
+        (description.engineVersion, description.restoredAt) = ("0.5.0", nil)
+        (description.volumes, description.removedVolumes) = (volumes.bounded, removed)
+        try world.apply([.observeNode(node.id, node.status, description)])
+    }
+
+    private mutating func report(_ all: [Int: NodeVolume]) throws {
+        for number in nodes.indices { try report(number, all[number].map { [$0] } ?? []) }
+    }
+
+    private mutating func settle() throws {
+        try world.settle(.bindings, .nodes, .replicas, .restarts, .updates, .scheduling)
+    }
+
+    @discardableResult
+    private mutating func start(on volume: NodeVolume, slot: UInt64 = 1) throws -> ClusterTask {
+        let service = try world.stored(db)
+        let task = try world.task(of: service, slot: slot, on: nodes[0], .running) {
+            $0.status.container = ContainerStatus(containerID: "c")
+        }
+        try report(0, [volume])
+        try settle()
+        world.wait(.seconds(1))
+        return task
+    }
+
+    private mutating func startAnonymous() throws {
+        try world.update(db) { $0.task.container.mounts = [] }
+        var anonymous = volume(first, name: "0a1b")
+        anonymous.service = db.id
+        anonymous.data?.target = "/data"
+        try start(on: anonymous)
+    }
+
+    private mutating func end(_ state: TaskState = .failed, _ cause: TaskCause = .containerLost) throws {
+        for task in world.tables.tasks(of: db.id) where !task.status.state.isTerminal {
+            var status = task.status
+            (status.state, status.isServing, status.statedCause) = (state, false, Cause(cause))
+            try world.apply([.observeTask(task.id, status)])
+        }
+    }
+
+    private func newest() throws -> ClusterTask {
+        let task = world.active(db).max { $0.meta.createdAt < $1.meta.createdAt }
+        return try #require(task)
+    }
+
+    private mutating func expect(_ fate: Fate, at location: SourceLocation = #_sourceLocation) throws {
+        try settle()
+        let task = try newest()
+        var found = Fate.waits(task.status.cause)
+        if let number = task.nodeID.flatMap(nodes.firstIndex(of:)) {
+            found = task.volumeBindings.first.map { .runs(number, $0.identity) } ?? .startsEmpty
+        }
+        #expect(found == fate, "\(task.status.error)", sourceLocation: location)
+        world.wait(.seconds(1))
+    }
+
+    static let restarts: [Row] = [
+        Row([0: volume(first), 1: volume(foreign)], .runs(0, first)),
+        Row([:], .waits(.volumeMissing)),
+        Row([0: volume(foreign), 1: standby(first), 2: aside(first)], .waits(.volumeMissing)),
+        Row([0: volume(foreign, .user, isWritten: false)], .waits(.volumeMissing)),
+        Row([0: volume(foreign, .user)], .runs(0, foreign)),
+        Row([2: volume(foreign, .restore)], .runs(2, foreign)),
+        Row([0: volume(first), 1: volume(moved, .restore)], .runs(0, first)),
+        Row([0: volume(first), 1: volume(moved)], .runs(1, moved)),
+        Row([0: volume(first), 1: aside(moved)], .waits(.volumeMissing)),
+        Row([1: volume(moved), 2: volume(branch)], .waits(.volumeMissing)),
+    ]
+
+    @Test(arguments: restarts) mutating func aBoundSlotFollowsItsLineage(_ row: Row) throws {
+        try start(on: volume(first))
+        try report(row.reports)
+        try end()
+        try expect(row.fate)
+    }
+
+    static let deployments: [Row] = [
+        Row([:], .startsEmpty), Row([1: standby(first)], .waits(.volumeMissing)),
+        Row([1: aside(first)], .waits(.volumeMissing)),
+        Row([0: volume(first), 1: aside(first), 2: volume(moved)], .runs(2, moved)),
+        Row([1: volume(moved), 2: volume(branch)], .waits(.volumeMissing)),
+    ]
+
+    @Test(arguments: deployments) mutating func aNewSlotTakesTheNewestOriginal(_ row: Row) throws {
+        try report(row.reports)
+        try expect(row.fate)
+    }
+
+    static let removals: [Row] = [
+        Row([:], .startsEmpty), Row([1: aside(first), 2: volume(foreign)], .waits(.volumeMissing)),
+        Row([1: volume(foreign), 2: volume(first)], .runs(2, first)), Row([1: volume(foreign)], .runs(1, foreign)),
+    ]
+
+    @Test(arguments: removals) mutating func removingTheNodeGivesUpOnlyItsOwnData(_ row: Row) throws {
+        try start(on: volume(moved))
+        try world.apply([.delete(.node(nodes[0]), version: nil)])
+        try report(row.reports)
+        try expect(row.fate)
+    }
+
+    @Test mutating func removingTheVolumeReleasesTheSlot() throws {
+        try start(on: volume(moved))
+        try end()
+        try report(1, [aside(moved)])
+        try report(0, [], removed: [first])
+        try expect(.waits(.volumeMissing))
+        #expect(try newest().status.error.contains("`swarmctl volume use db`"))
+        try report(0, [], removed: [first, moved])
+        try expect(.startsEmpty)
+    }
+
+    @Test(arguments: [0, 2] as [UInt64]) mutating func bindingsSurviveScaling(to replicas: UInt64) throws {
+        try start(on: volume(first), slot: 2)
+        #expect(try world.stored(db).meta.specVersion == db.meta.specVersion)
+        try world.update(db) { $0.mode = .replicated(replicas) }
+        try settle()
+        try world.playAgents()
+        try report([:])
+        try world.update(db) { $0.mode = .replicated(1) }
+        try settle()
+        try end()
+        try expect(.waits(.volumeMissing))
+        try world.update(db) { $0.labels[SlotHomes.label] = "false" }
+        try expect(.startsEmpty)
+    }
+
+    @Test(arguments: [true, false]) mutating func aRenameWaitsForWrittenData(isWritten: Bool) throws {
+        let old = try start(on: volume(first, isWritten: isWritten))
+        try world.update(db) { $0.task.container.mounts = mounts("other") }
+        try expect(isWritten ? .waits(.volumeRenamed) : .startsEmpty)
+        #expect(try world.stored(old).isActive)
+        guard isWritten else { return }
+        try report(2, [volume(foreign, .user, name: "other")])
+        try expect(.runs(2, foreign))
+    }
+
+    @Test mutating func anAnonymousVolumeKeepsItsDataWithANameAndWithout() throws {
+        try startAnonymous()
+        let carried = try #require(world.tables.services[db.id]?.volumeBindings.first).carriedIdentity
+        try world.update(db) { $0.task.container.mounts = mounts("data") }
+        try expect(.runs(0, carried))
+        #expect(try newest().volumeBindings.first?.choice?.source == "0a1b")
+        try report(0, [volume(carried)])
+        try world.update(db) { $0.task.container.mounts = [] }
+        try end()
+        try expect(.runs(0, carried))
+    }
+
+    @Test(arguments: ["v1:2", "other"]) mutating func aRenamedServiceWaits(image: String) throws {
+        try startAnonymous()
+        let old = try world.stored(db)
+        db = try world.service("postgres") {
+            $0.task = old.spec.task
+            $0.task.container.image = image
+        }
+        try world.apply([.delete(.service(old.id), version: nil)])
+        try expect(image == "other" ? .startsEmpty : .waits(.volumeRenamed))
+    }
+
+    @Test(arguments: [true, false]) mutating func aRestoredClusterWaitsForLateNodes(wasBound: Bool) throws {
+        if wasBound { try start(on: volume(first)) }
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
+        try report(0, [volume(first)])
+        try report(1, [])
+        try end()
+        try expect(.waits(.volumeMissing))
+        try report(2, [volume(moved)])
+        try expect(.runs(2, moved))
+    }
+
+    @Test mutating func aTaskOnOutdatedDataStopsBeforeItsSuccessorStarts() throws {
+        let old = try start(on: volume(first))
+        try report(1, [volume(moved)])
+        try expect(.runs(1, moved))
+        #expect(try world.stored(old).desiredState == .shutdown)
+        #expect(try newest().desiredState == .ready)
+    }
+
+    @Test mutating func aRefusedTaskNeedsNoRestartAttempt() throws {
+        try world.update(db) { $0.task.restart.condition = .none }
+        try start(on: volume(first))
+        try end(.rejected, .volumeMissing)
+        try report([:])
+        try settle()
+        world.wait(.seconds(5))
+        try expect(.waits(.volumeMissing))
+    }
+}
