@@ -56,10 +56,19 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func volumeTransfer() -> VolumeTransfer {
-        VolumeTransfer(
+        var transfer = VolumeTransfer(
             id: id(), volumes: texts(), source: id(), target: id(), phase: pick(), since: timestamp(),
             slots: list { VolumeTransfer.Slot(service: $0.id(), number: $0.number()) }, interval: duration(),
             bytesPerSecond: number(), isOfDrain: flag(), fault: text(), dataTime: maybe { $0.timestamp() })
+        transfer.sender = maybe { $0.senderStatus() }
+        transfer.keepsCopy = flag()
+        transfer.keptAs = maybe { $0.volumeCopy() }
+        return transfer
+    }
+
+    private mutating func senderStatus() -> SenderStatus {
+        SenderStatus(
+            run: number(), overdueAt: maybe { $0.timestamp() }, idleSince: maybe { $0.timestamp() }, hasEnded: flag())
     }
 
     public mutating func backupRepository() -> BackupRepository {
@@ -73,7 +82,9 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func volumeCopy() -> VolumeCopy {
-        VolumeCopy(transfer: id(), stage: pick(), dataTime: maybe { $0.timestamp() })
+        var copy = VolumeCopy(transfer: id(), stage: pick(), dataTime: maybe { $0.timestamp() })
+        copy.lastOfRun = number()
+        return copy
     }
 
     private mutating func backupStatus() -> BackupStatus {

@@ -20,6 +20,8 @@ public struct NodeVolume: Hashable, Sendable {
     public var backup: BackupStatus?
     /// Nil if the volume is mounted, if a copy's source has sent no identity, and while any node is older than 0.5.0.
     public var data: VolumeData?
+    /// Set while the node has an order to send the volume.
+    public var sender: SenderStatus?
     /// Set for a standby copy only.
     public var missingImage: MissingImage?
 
@@ -52,6 +54,7 @@ extension NodeVolume: StructMessage {
         try coder.field(7, "transfer_fault", &transferFault)
         try coder.field(8, "backup", &backup)
         try coder.field(9, "data", &data)
+        try coder.field(20, "sender", &sender)
         try coder.field(40, "missing_image", &missingImage)
     }
 }

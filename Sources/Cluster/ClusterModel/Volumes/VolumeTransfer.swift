@@ -27,7 +27,7 @@ public struct VolumeTransfer: Hashable, Sendable {
         case finished = 4
         /// The target uses its copy, which may lack the last writes. The source keeps its volumes under other names.
         case takenOver = 5
-        /// The target deletes its copy, and the source unlocks its volumes.
+        /// The target deletes its copy unless `keepsCopy` is set, and the source unlocks its volumes.
         case cancelled = 6
 
         /// Whether the source sends data.
@@ -73,6 +73,12 @@ public struct VolumeTransfer: Hashable, Sendable {
     public var fault: String
     /// After a takeover: the moment that the target's data shows.
     public var dataTime: Timestamp?
+    /// The source's last report while it had the volumes. Nil at first, and while any node is older than 0.5.0.
+    public var sender: SenderStatus?
+    /// If cancelled: the target does not delete its copy yet, and a later transfer may use it as its base.
+    public var keepsCopy = false
+    /// If finished: the source turns its volumes into this copy instead of deleting them.
+    public var keptAs: VolumeCopy?
 
     public init(
         id: TransferID, volumes: [String], source: NodeID, target: NodeID, phase: Phase, since: Timestamp,
@@ -112,6 +118,10 @@ extension VolumeTransfer: StructMessage {
         try coder.field(10, "is_of_drain", &isOfDrain)
         try coder.field(11, "fault", &fault)
         try coder.field(12, "data_time", &dataTime)
+        try coder.field(20, "sender", &sender)
+        try coder.field(21, "keeps_copy", &keepsCopy)
+        try coder.field(22, "kept_as", &keptAs)
+        coder.uses(.volumeIdentity, if: keepsCopy || keptAs != nil)
     }
 }
 
@@ -143,6 +153,8 @@ public struct VolumeCopy: Hashable, Sendable {
     public var stage: Stage
     /// The moment that a consistent or final copy shows, by the source's clock.
     public var dataTime: Timestamp?
+    /// The source's ``SenderStatus/run``, if it made this refresh after its tasks had ended for a shutdown or to leave.
+    public var lastOfRun: UInt64 = 0
 
     public init(transfer: TransferID, stage: Stage = .partial, dataTime: Timestamp? = nil) {
         self.transfer = transfer
@@ -158,5 +170,7 @@ extension VolumeCopy: StructMessage {
         try coder.field(1, "transfer", &transfer)
         try coder.field(2, "stage", &stage)
         try coder.field(3, "data_time", &dataTime)
+        try coder.field(20, "last_of_run", &lastOfRun)
+        coder.uses(.volumeIdentity, if: lastOfRun != 0)
     }
 }
