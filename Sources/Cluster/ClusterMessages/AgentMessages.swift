@@ -44,18 +44,22 @@ public struct AgentHeartbeat: StructMessage {
     public var usage: [TaskUsage]
     /// The node's volumes that future tasks may use; nil if unchanged since the last report of this session.
     public var volumes: [NodeVolume]?
+    /// See ``NodeDescription/removedVolumes``. Valid only together with `volumes`.
+    public var removedVolumes: [VolumeIdentity]
     /// Nil if unchanged, too.
     public var frontDoor: DoorStatus?
     /// Only from entry nodes, while some service is measured.
     public var traffic: DoorTraffic?
 
     public init(
-        usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, frontDoor: DoorStatus? = nil, traffic: DoorTraffic? = nil
+        usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, removedVolumes: [VolumeIdentity] = [],
+        frontDoor: DoorStatus? = nil, traffic: DoorTraffic? = nil
     ) {
         self.traffic = traffic
         self.usage = usage
         self.frontDoor = frontDoor
         self.volumes = volumes
+        self.removedVolumes = removedVolumes
     }
 
     public static let blank = AgentHeartbeat()
@@ -67,6 +71,7 @@ public struct AgentHeartbeat: StructMessage {
         volumes = list?.elements
         try coder.field(3, "front_door", &frontDoor)
         try coder.field(4, "traffic", &traffic)
+        try coder.list(60, "removed_volumes", &removedVolumes)
     }
 }
 

@@ -44,12 +44,18 @@ public struct CopyStart: Hashable, Sendable {
         public var createdAt: Timestamp?
         /// See ``NodeVolume/usedBy``.
         public var usedBy: String
+        /// Nil from a node before 0.5.0.
+        public var identity: VolumeIdentity?
 
-        public init(name: String, labels: [String: String], createdAt: Timestamp?, usedBy: String) {
+        public init(
+            name: String, labels: [String: String], createdAt: Timestamp?, usedBy: String,
+            identity: VolumeIdentity? = nil
+        ) {
             self.name = name
             self.labels = labels
             self.createdAt = createdAt
             self.usedBy = usedBy
+            self.identity = identity
         }
     }
 
@@ -88,6 +94,7 @@ extension CopyStart.Volume: StructMessage {
         try coder.map(2, "labels", &labels)
         try coder.field(3, "created_at", &createdAt)
         try coder.field(4, "used_by", &usedBy)
+        try coder.field(5, "identity", &identity)
     }
 }
 

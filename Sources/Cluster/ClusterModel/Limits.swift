@@ -8,6 +8,8 @@ public enum ModelLimits {
     static let volumesPerNode = 1_000
     /// Handovers that a volume's identity remembers. Data that is further apart counts as a branch.
     static let handoversPerVolume = 16
+    /// Removed volumes that a node remembers and reports.
+    public static let removedVolumesPerNode = 100
     public static let homesPerService: UInt64 = 1_000
     /// Maximum moves and standby copies in a cluster, volumes in one of them, and backup repositories. All of them are
     /// stored in the cluster's object.

@@ -190,8 +190,10 @@ public struct Dispatcher: Sendable {
     }
 
     /// Records the volumes that a node reports.
-    public mutating func onVolumes(_ volumes: [NodeVolume], of node: NodeID, tables: ClusterTables) -> [Directive] {
-        describe(node, tables) { $0.volumes = volumes }
+    public mutating func onVolumes(
+        _ volumes: [NodeVolume], removed: [VolumeIdentity] = [], of node: NodeID, tables: ClusterTables
+    ) -> [Directive] {
+        describe(node, tables) { ($0.volumes, $0.removedVolumes) = (volumes, removed) }
     }
 
     /// Records the state of a node's front door.

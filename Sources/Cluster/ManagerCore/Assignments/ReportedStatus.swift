@@ -45,8 +45,11 @@ extension Change {
             status.cause = nil
             status.container?.listeningPorts = []
             return .observeTask(id, status)
-        case .observeNode(let id, var status, let description):
+        case .observeNode(let id, var status, var description):
             status.cause = nil
+            let volumes = description?.volumes?.map(\.forOlderNodes)
+            description?.volumes = volumes
+            description?.removedVolumes = []
             return .observeNode(id, status, description)
         case .create, .update, .delete: return self
         }

@@ -80,7 +80,8 @@ public struct LeaderDuties: Sendable {
             dispatcher.onDisconnect(id)
         }
         for (node, volumes) in withheld.takeVolumes(tables) {
-            directives += follow(dispatcher.onVolumes(volumes, of: node, tables: tables))
+            directives += follow(
+                dispatcher.onVolumes(volumes.present, removed: volumes.removed, of: node, tables: tables))
         }
         schedule.give(mtu: underlays.mtu(tables, now: now))
         schedule.take(usage, at: wallClock)
@@ -159,11 +160,14 @@ public struct LeaderDuties: Sendable {
     }
 
     /// Records that a node's volumes were changed or used.
-    public mutating func onVolumes(_ id: SessionID, _ volumes: [NodeVolume], _ tables: ClusterTables) -> [Directive] {
-        guard let node = dispatcher.node(of: id), let volumes = withheld.readable(volumes, of: node, tables) else {
+    public mutating func onVolumes(
+        _ id: SessionID, _ volumes: [NodeVolume], removed: [VolumeIdentity] = [], _ tables: ClusterTables
+    ) -> [Directive] {
+        let report = WithheldFacts.Volumes(present: volumes, removed: removed)
+        guard let node = dispatcher.node(of: id), let volumes = withheld.readable(report, of: node, tables) else {
             return []
         }
-        return follow(dispatcher.onVolumes(volumes, of: node, tables: tables))
+        return follow(dispatcher.onVolumes(volumes.present, removed: volumes.removed, of: node, tables: tables))
     }
 
     /// Records the state of a node's front door.

@@ -6,13 +6,20 @@ import Primitives
 /// Keeps fields of nodes' reports out of the state until every node's version can read them, and stores them then.
 struct WithheldFacts {
     private static let features: [StoredFeature] = [.genericResource, .agentPort]
+    /// One feature for each version that added to the reports about volumes, oldest first.
+    private static let volumeFeatures: [StoredFeature] = [.nodeVolume, .volumeIdentity]
 
     /// Sessions whose agents must register again.
     private var sessions: Set<SessionID> = []
     /// Sessions whose agents must report their tasks again, with the listening ports.
     private var portSessions: Set<SessionID> = []
-    /// The volumes that each node last reported.
-    private var volumes: [NodeID: [NodeVolume]] = [:]
+    /// The last report of each node that is not stored in full, by the feature that it waits for.
+    private var volumes: [StoredFeature: [NodeID: Volumes]] = [:]
+
+    struct Volumes: Equatable {
+        var present: [NodeVolume]
+        var removed: [VolumeIdentity]
+    }
 
     /// The part of a registering node's description that may be stored.
     mutating func readable(
@@ -21,7 +28,9 @@ struct WithheldFacts {
         var description = description
         // The digest is stored with the first session after all nodes can read it.
         if StoredFeature.refusal(of: [.nodeKey], in: tables) != nil { description.certificate?.keyDigest = [] }
-        description.volumes = description.volumes.flatMap { readable($0, of: node, tables) }
+        let report = description.volumes.map { Volumes(present: $0, removed: description.removedVolumes) }
+        let stored = report.flatMap { readable($0, of: node, tables) }
+        (description.volumes, description.removedVolumes) = (stored?.present, stored?.removed ?? [])
         description.frontDoor = readable(description.frontDoor, tables)
         guard !description.resources.generic.isEmpty || description.agentPort != nil,
             StoredFeature.refusal(of: WithheldFacts.features, in: tables) != nil
@@ -33,10 +42,14 @@ struct WithheldFacts {
     }
 
     /// - Returns: nil if the volumes are withheld for now.
-    mutating func readable(_ volumes: [NodeVolume], of node: NodeID, _ tables: ClusterTables) -> [NodeVolume]? {
-        guard StoredFeature.refusal(of: [.nodeVolume], in: tables) != nil else { return volumes.bounded }
-        self.volumes[node] = volumes.bounded
-        return nil
+    mutating func readable(_ report: Volumes, of node: NodeID, _ tables: ClusterTables) -> Volumes? {
+        let full = Volumes(
+            present: report.present.bounded, removed: Array(report.removed.suffix(ModelLimits.removedVolumesPerNode)))
+        for feature in Self.volumeFeatures { volumes[feature]?[node] = nil }
+        guard let awaited = Self.volumeFeatures.first(where: { StoredFeature.refusal(of: [$0], in: tables) != nil })
+        else { return full }
+        volumes[awaited, default: [:]][node] = full
+        return awaited == .nodeVolume ? nil : Volumes(present: full.present.map(\.forOlderNodes), removed: [])
     }
 
     /// No front door runs before every node can read its status, so nothing has to be kept for later.
@@ -72,9 +85,17 @@ struct WithheldFacts {
     }
 
     /// The withheld volumes that can be stored now.
-    mutating func takeVolumes(_ tables: ClusterTables) -> [(node: NodeID, volumes: [NodeVolume])] {
-        guard !volumes.isEmpty, StoredFeature.refusal(of: [.nodeVolume], in: tables) == nil else { return [] }
-        defer { volumes = [:] }
-        return volumes.sorted { $0.key < $1.key }.map { (node: $0.key, volumes: $0.value) }
+    mutating func takeVolumes(_ tables: ClusterTables) -> [(node: NodeID, volumes: Volumes)] {
+        var due: [(node: NodeID, volumes: Volumes)] = []
+        for feature in Self.volumeFeatures {
+            guard let reports = volumes[feature], StoredFeature.refusal(of: [feature], in: tables) == nil else {
+                continue
+            }
+            volumes[feature] = nil
+            for (node, report) in reports.sorted(by: { $0.key < $1.key }) {
+                if let stored = readable(report, of: node, tables) { due.append((node, stored)) }
+            }
+        }
+        return due
     }
 }

@@ -145,8 +145,8 @@ actor Leader {
     /// - Parameter used: the resource usage of the node's tasks; usually empty.
     func heartbeat(_ id: SessionID, _ used: [TaskUsage]) { duties.onHeartbeat(id, used, now: Clock.now) }
 
-    func volumes(_ id: SessionID, _ volumes: [NodeVolume]) {
-        perform(duties.onVolumes(id, volumes, replica.tables))
+    func volumes(_ id: SessionID, _ volumes: [NodeVolume], removed: [VolumeIdentity]) {
+        perform(duties.onVolumes(id, volumes, removed: removed, replica.tables))
     }
 
     func doorStatus(_ id: SessionID, _ status: DoorStatus) { perform(duties.onDoorStatus(id, status, replica.tables)) }

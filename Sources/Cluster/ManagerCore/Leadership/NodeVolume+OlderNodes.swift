@@ -1,0 +1,11 @@
+import ClusterModel
+
+extension NodeVolume {
+    /// The report as nodes before 0.5.0 can read it. It lists the fields that they know, so newer ones are left out.
+    var forOlderNodes: NodeVolume {
+        NodeVolume(
+            name: name, usedAt: usedAt, usedBy: usedBy, isMounted: isMounted, service: service,
+            copy: copy.map { VolumeCopy(transfer: $0.transfer, stage: $0.stage, dataTime: $0.dataTime) },
+            transferFault: transferFault, backup: backup)
+    }
+}
