@@ -96,7 +96,14 @@ private struct SlotPass {
     /// The scheduler may have bound the task to restored or copied data, which looks like any other once it is used.
     private func withAssigned(_ stored: [VolumeBinding]) -> [VolumeBinding] {
         guard let node else { return stored }
-        return stored.map { binding in
+        return stored.compactMap { binding -> VolumeBinding? in
+            // The task went elsewhere as one of several replicas, and has its own data by now.
+            if task.status.state == .running, task.volumeBindings.isEmpty, binding.choice == nil, binding.node != node,
+                let used = trace.usable(binding.volume, on: node), used.data.isWritten,
+                used.identity.lineage != binding.identity.lineage
+            {
+                return nil
+            }
             guard binding.choice == nil, let own = task.volumeBindings.first(where: { $0.volume == binding.volume }),
                 !binding.identity.continues(own.identity),
                 trace.usable(own.volume, on: node)?.identity.continues(own.identity) == true

@@ -36,10 +36,14 @@ struct VolumeTrace {
         }
         guard let present else { return search(for: binding, lastOn: node) }
         if !fits(present.node) {
-            let others = originals(named: binding.volume).filter {
-                fits($0.node) && ($0.isOffered || !present.data.isWritten || $0.identity.continues(present.identity))
+            let fitting = originals(named: binding.volume).filter { fits($0.node) }
+            let asked = fitting.filter { $0.isOffered || $0.identity.continues(present.identity) }
+            if let outcome = newest(of: asked, for: binding) { return outcome }
+            if !present.data.isWritten, tables.services[task.serviceID]?.spec.isSticky == false,
+                let other = fitting.first
+            {
+                return .found(binding.following(other))
             }
-            if let outcome = newest(of: others, for: binding) { return outcome }
         }
         // The managers know of no handover after their backup. A volume restored next to the original replaces nothing.
         let newer = (index == nil ? [] : relatives(of: binding)).filter {
