@@ -25,6 +25,8 @@ public struct Cluster: Hashable, Sendable {
     public var images: [ClusterImage]
     /// Moves and standby copies of volumes, oldest first.
     public var transfers: [VolumeTransfer]
+    /// Sorted by node and slot, then oldest first.
+    public var leases: [WriterLease] = []
     /// Repositories for backups, sorted by name.
     public var repositories: [BackupRepository]
     public var frontDoor = FrontDoor()
@@ -83,6 +85,8 @@ extension Cluster: StructMessage {
         var door = frontDoor == .blank ? nil : frontDoor
         try coder.field(114, "front_door", &door)
         frontDoor = door ?? .blank
+        try coder.list(130, "leases", &leases)
+        coder.uses(.standbyLease, if: !leases.isEmpty)
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.registryLogin, if: !logins.isEmpty)
         coder.uses(.clusterImage, if: !images.isEmpty)

@@ -24,6 +24,8 @@ public struct ClusterTask: Sendable {
         public var preferredNode: NodeID?
         public var awaitsSuccessor: Bool
         public var stopsAfter: Duration?
+        /// Only in assignments: the time without managers after which the node kills the task, whatever its grace period.
+        public var killsAfter: Duration?
         public var reportsUsage: Bool
         public var logins: [RegistryLogin]
         public var isOfJob: Bool
@@ -136,6 +138,7 @@ public struct ClusterTask: Sendable {
         set { change { $0.awaitsSuccessor = newValue } }
     }
     /// The agent stops the task after this long without contact to a manager. Sent to the agent only, never stored.
+    @inlinable public var killsAfter: Duration? { box.fields.killsAfter }
     @inlinable public var stopsAfter: Duration? {
         get { box.fields.stopsAfter }
         set { change { $0.stopsAfter = newValue } }
@@ -264,6 +267,7 @@ extension ClusterTask.Fields: StructMessage {
         try coder.field(51, "preferred_node", &preferredNode)
         try coder.field(52, "awaits_successor", &awaitsSuccessor)
         try coder.field(53, "stops_after", &stopsAfter)
+        try coder.field(54, "kills_after", &killsAfter)
         try coder.field(70, "is_of_job", &isOfJob)
         var number = sharesSpec && !coder.isReading ? context?.number(of: sharedSpec) ?? 0 : 0
         try coder.field(71, "shared_spec", &number)

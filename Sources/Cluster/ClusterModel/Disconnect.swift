@@ -31,4 +31,10 @@ extension ServiceSpec {
         guard standbyInterval != nil else { return nil }
         return setting == .stopAfter ? Standby.stopAfter : Standby.replaceAfter
     }
+
+    /// The time without managers after which a node kills the tasks; nil unless they must end before they are replaced.
+    public var killAfter: Duration? {
+        guard let stop = disconnect(.stopAfter), let replace = disconnect(.replaceAfter), stop < replace else { return nil }
+        return max(stop, replace - LeaseLimits.killTime)
+    }
 }

@@ -40,6 +40,8 @@ public struct LoopSchedule: Sendable {
     private var lastNow = Timestamp.zero
     /// Whether a loop's transactions are in flight.
     public private(set) var isUnderWay = false
+    /// Takes its turn before ``VolumesLoop``. It is no ``ControlLoop``, because it needs the monotonic clock.
+    public var leases = LeaseKeeper()
 
     /// Creates the loops for a term of leadership; each starts with a full scan.
     ///
@@ -113,6 +115,11 @@ public struct LoopSchedule: Sendable {
         while !isUnderWay, next < entries.count {
             let index = next
             next += 1
+            if entries[index].kind == .volumes, let cluster = leases.review(tables, now: instant, random: &random) {
+                isUnderWay = true
+                let transaction = Transaction([.update(.cluster(cluster), bySpec: false)], time: now)
+                return Work(kind: .volumes, transactions: [transaction], index: index)
+            }
             guard entries[index].isDue(now, instant) else { continue }
             let output = entries[index].loop.run(
                 tables, changes: entries[index].pending, now: now, random: &random)

@@ -117,6 +117,13 @@ public struct LeaderDuties: Sendable {
         schedule.onOutcomes(of: work, refused: refused, at: now)
     }
 
+    /// Renews a node's leases. Call it only after a majority has confirmed this term, later than the request arrived.
+    public mutating func onLeaseRequest(
+        _ request: LeaseRequest, from node: NodeID, _ tables: ClusterTables, now: Instant
+    ) -> [LeaseOrder] {
+        schedule.leases.onRequest(request, from: node, tables, now: now)
+    }
+
     // MARK: Sessions
 
     public mutating func newSession() -> SessionID {

@@ -65,6 +65,9 @@ extension ClusterTables {
                 let replacement = spec.disconnect(.replaceAfter),
                 let stop = spec.disconnect(.stopAfter), stop < replacement
             else { return nil }
+            if !spec.statesDisconnect, let node = other.nodeID, fence(of: node, slots: [.init(of: other)]) == .stopped {
+                return nil
+            }
             return other.nodeID.flatMap { nodes[$0] }?.patience(of: spec, now: now)
         }
         return ends.max().flatMap { $0 > now ? $0 : nil }

@@ -1,0 +1,96 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+/// Whether tasks on a node that is out of reach have certainly stopped.
+public enum SourceFence: Hashable, Sendable {
+    /// The node enforces no lease for some of them. Only `stop-after` stops those.
+    case unleased
+    /// A lease has not ended yet.
+    case pending
+    /// The grantor of a lease is out of reach too, and may be renewing it.
+    case unreachable(NodeID)
+    case stopped
+
+    /// Why waiting does not help; nil if it does.
+    public func obstacle(in tables: ClusterTables) -> String? {
+        guard case .unreachable(let grantor) = self else { return nil }
+        let name = tables.nodes[grantor]?.hostname ?? "\(grantor)"
+        return "node \(name), which has the standby copy, is down too, and the task runs on if the two reach each other"
+    }
+}
+
+extension ClusterTables {
+    var leases: [WriterLease] { cluster?.leases ?? [] }
+
+    /// The fence around the tasks of `slots` on a node, and around other leased tasks that use `volumes` there.
+    public func fence(of node: NodeID, slots: [VolumeTransfer.Slot], volumes: [String] = []) -> SourceFence {
+        let found = leases.filter {
+            $0.node == node && (slots.contains($0.slot) || $0.volumes.contains(where: volumes.contains))
+        }
+        let open = found.filter { $0.phase != .ended }
+        if nodes[node]?.status.state != .ready, let grantor = open.compactMap(\.grantor).first(where: isOutOfReach) {
+            return .unreachable(grantor)
+        }
+        if !open.isEmpty { return .pending }
+        let enforced = found.filter(\.isAcknowledged).map(\.slot)
+        return !enforced.isEmpty && slots.allSatisfy(enforced.contains) ? .stopped : .unleased
+    }
+
+    /// Whether a task must not start yet, because a lost node may still write to its data under a lease. This holds
+    /// however the task got its volumes. A node that is up reports the end of its tasks instead.
+    public func awaitsLease(_ task: ClusterTask) -> Bool {
+        guard task.slot > 0, task.status.state < .starting else { return false }
+        let slot = VolumeTransfer.Slot(of: task)
+        return leases.contains { lease in
+            guard lease.phase != .ended, lease.node != task.nodeID,
+                lease.phase == .revoked || nodes[lease.node]?.status.state != .ready
+            else { return false }
+            return lease.slot == slot || handovers(of: lease).contains { $0.slots.contains(slot) }
+        }
+    }
+
+    /// The transfers that have taken the lease's volumes away from its node.
+    func handovers(of lease: WriterLease) -> [VolumeTransfer] {
+        transfers.filter {
+            $0.source == lease.node && $0.phase.isHandedOver && $0.volumes.contains(where: lease.volumes.contains)
+        }
+    }
+
+    fileprivate func isOutOfReach(_ node: NodeID) -> Bool { nodes[node].map { $0.status.state != .ready } ?? false }
+}
+
+extension Cluster {
+    /// Takes a user's word that a lost node does not renew its leases at grantors that are lost too.
+    ///
+    /// - Parameter volumes: the volumes concerned; nil for all of the node.
+    public mutating func overruleLeases(of node: NodeID, volumes: [String]? = nil, in tables: ClusterTables) {
+        guard tables.nodes[node]?.status.state != .ready else { return }
+        for (index, lease) in leases.enumerated() where lease.node == node && lease.phase != .ended {
+            guard let grantor = lease.grantor, tables.isOutOfReach(grantor),
+                volumes?.contains(where: lease.volumes.contains) ?? true
+            else { continue }
+            leases[index].grantor = nil
+            leases[index].phase = .revoked
+        }
+    }
+}
+
+extension TransferPass {
+    /// Whether the tasks on the transfer's lost source have certainly stopped, and their services wait for it no longer.
+    ///
+    /// - Parameter patience: the wait for tasks without a lease.
+    mutating func hasSourceStopped(_ transfer: VolumeTransfer, patience: Duration, since: Timestamp) -> Bool {
+        switch tables.fence(of: transfer.source, slots: transfer.slots, volumes: transfer.volumes) {
+        case .pending, .unreachable: return false
+        case .unleased: return hasPassed(patience, since: since)
+        case .stopped:
+            let isExplicit = transfer.slots.contains { tables.services[$0.service]?.spec.statesDisconnect == true }
+            return !isExplicit || hasPassed(patience, since: since)
+        }
+    }
+}
+
+extension ServiceSpec {
+    var statesDisconnect: Bool { Disconnect.allCases.contains { $0.duration(in: labels) != nil } }
+}
