@@ -46,7 +46,7 @@ import TreeSync
         try scratch.expectEqual()
     }
 
-    @Test func holesCostNothingAndZerosBecomeHoles() throws {
+    @Test func holesCostNothingAndWrittenZerosStay() throws {
         let scratch = try Scratch()
         let far = 15 << 40
         try put(filled(3 * block), scratch.source + "/sparse")
@@ -54,12 +54,33 @@ import TreeSync
         let sender = try scratch.sender()
         #expect(try scratch.copy(with: sender).readBytes == 3 * block + 1)
         try put(filled(block, 0), scratch.source + "/sparse", at: block)
-        #expect(try scratch.copy(with: sender).sentBytes < 500)
+        #expect(try scratch.copy(with: sender).sentBytes < block + 500)
         let copy = try File.open(scratch.target + "/sparse", O_RDONLY)
         let seekData: Int32 = 3
-        #expect(lseek(copy.number, block, seekData) == 2 * block)
+        #expect(lseek(copy.number, block, seekData) == block)
         #expect(lseek(copy.number, 3 * block, seekData) == far)
         #expect(try copy.read(upTo: 2, at: far) == [9])
+    }
+
+    @Test func reservedSpaceStaysReservedUntilItIsFreed() throws {
+        let scratch = try Scratch()
+        try put([1], scratch.source + "/log")
+        let file = try File.open(scratch.source + "/log", O_WRONLY)
+        let size = 40 * block + 7
+        let result = posix_fallocate(file.number, 0, size)
+        try #require(result == 0)
+        func allocated() -> Int {
+            var status = stat()
+            return stat(scratch.target + "/log", &status) == 0 ? status.st_blocks * 512 : -1
+        }
+        let sender = try scratch.sender()
+        try scratch.copy(with: sender)
+        #expect(allocated() >= size)
+        #expect(try scratch.copy(with: scratch.sender()).sentBytes == 0)
+        try #require(truncate(scratch.source + "/log", 1) == 0 && truncate(scratch.source + "/log", size) == 0)
+        try scratch.copy(with: sender)
+        #expect((1..<2 * block).contains(allocated()))
+        try scratch.expectEqual()
     }
 
     @Test func rootsCorrespondByPositionAndShareNoInode() throws {

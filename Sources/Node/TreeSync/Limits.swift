@@ -1,5 +1,5 @@
 enum TreeSyncLimits {
-    /// The unit in which files are compared and sent. A block of zeros becomes a hole.
+    /// The unit in which files are compared and sent, and in which holes are kept.
     static let blockBytes: Int64 = 64 << 10
     /// The size of one read, and so the most data in one record. A multiple of ``blockBytes``.
     static let chunkBytes: Int64 = 512 << 10

@@ -65,7 +65,7 @@ private struct InventoryWalk {
         let metadata = try entry.metadata()
         try batches.send(.entry(name, entry.kind, metadata.hash(with: key), hasLinks: hasLinks))
         let visited = visitedBytes &+ entry.status.allocatedBytes
-        // Allocated blocks of zeros are listed too, so that the sender turns them into holes.
+        // Allocated blocks of zeros are listed too, so that the sender can keep or free them.
         _ = try reader.read(entry, size: metadata.size) { offset, chunk in
             for (number, bytes) in chunk.blocks(at: offset) {
                 try budget.take(blocks: 1, at: entry.path)

@@ -77,16 +77,21 @@ final class BlockReader {
     ///
     /// A buffered write() sets the ctime when it begins, and holds the inode's lock until it ends. Either the seek
     /// (ext4, Btrfs) or the read (XFS) waits for that lock, so a write that began before the stat is read completely.
-    func read(_ file: OpenEntry, size: Int64, each: (Int64, ArraySlice<UInt8>) throws -> Void) throws -> Int64 {
+    ///
+    /// - Parameter isDense: the file has no holes. Seeking would skip space that is reserved and not written yet.
+    func read(_ file: OpenEntry, size: Int64, isDense: Bool = false, each: (Int64, ArraySlice<UInt8>) throws -> Void)
+        throws -> Int64
+    {
         let block = TreeSyncLimits.blockBytes
         var next = size == 0 ? nil : try file.nextData(from: 0)
+        if isDense { next = 0 }
         while let data = next, data < size {
             let start = data - data % block
             var end = start
             // SEEK_HOLE would scan all extents up to the next hole, again for each chunk.
             repeat {
                 end = min(end + block, size)
-                next = end < size ? try file.nextData(from: end) : nil
+                next = end >= size ? nil : isDense ? end : try file.nextData(from: end)
             } while end - start < TreeSyncLimits.chunkBytes && next.map { $0 < end + block } == true
             let count = try file.read(Int(end - start), at: start, into: &buffer)
             if count > 0 { try each(start, buffer[..<count]) }

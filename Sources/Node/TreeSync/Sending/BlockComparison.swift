@@ -5,7 +5,11 @@ struct BlockComparison {
     /// The receiver's blocks once it has applied the changes.
     private(set) var result: [IndexedBlock] = []
 
-    init(known: [IndexedBlock]) {
+    /// Whether blocks of zeros are sent as data, instead of becoming holes.
+    private let keepsZeros: Bool
+
+    init(known: [IndexedBlock], keepsZeros: Bool) {
+        self.keepsZeros = keepsZeros
         remaining = known[...]
         result.reserveCapacity(known.count)
     }
@@ -16,7 +20,7 @@ struct BlockComparison {
     ) -> (changes: [TreeChange], altered: [Int64]) {
         var changes: [TreeChange] = []
         var altered: [Int64] = []
-        for (number, bytes) in chunk.blocks(at: offset) where !bytes.isAllZero {
+        for (number, bytes) in chunk.blocks(at: offset) where keepsZeros || !bytes.isAllZero {
             if let (hole, freed) = hole(before: number) {
                 changes.append(hole)
                 altered += freed

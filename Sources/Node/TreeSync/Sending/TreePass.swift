@@ -227,9 +227,12 @@ final class TreePass {
     private func compare(
         _ file: OpenEntry, with inode: IndexedInode, differences: ([TreeChange], _ altered: [Int64]) throws -> Void
     ) throws -> Int64 {
-        var comparison = BlockComparison(known: inode.blocks)
+        // A program has reserved the space so that its writes cannot fail. A local snapshot is only read.
+        let keepsSpace = !target.isLocal
+        var comparison = BlockComparison(known: inode.blocks, keepsZeros: keepsSpace)
+        let isDense = keepsSpace && file.status.allocatedBytes >= UInt64(clamping: file.status.st_size)
         let visitedMax = progress.visitedBytes &+ file.status.allocatedBytes
-        let size = try reader.read(file, size: Int64(file.status.st_size)) { offset, chunk in
+        let size = try reader.read(file, size: Int64(file.status.st_size), isDense: isDense) { offset, chunk in
             let before = comparison.result.count
             let (changes, altered) = comparison.compare(chunk, at: offset, key: key)
             try budget.take(blocks: comparison.result.count - before, at: file.path)
