@@ -33,6 +33,8 @@ public final class Container: Sendable {
     let paths: ContainerPaths
     let connection: SupervisorConnection
     private let started: Mutex<Timestamp?>
+    /// See ``freezeMark``.
+    let freezes = Mutex(0)
 
     init(
         _ runtime: ContainerRuntime, _ paths: ContainerPaths, _ connection: SupervisorConnection,

@@ -90,7 +90,7 @@ extension Container {
     /// 127 if the exec failed.
     public func run(_ program: ProgramRequest) async throws -> RunningProgram {
         let what = "run a program in container \(id)"
-        guard try await !isPaused() else {
+        guard try await !isPausedByUser() else {
             throw Failure(.failedPrecondition, "cannot \(what): it is paused; unpause it first")
         }
         let answer = try await requestIfSupported(.run(ProgramLaunch(program)), what: what)

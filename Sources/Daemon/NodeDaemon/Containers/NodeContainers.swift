@@ -158,7 +158,7 @@ struct NodeContainers: ContainerPort {
     /// meanwhile.
     private func setPaused(_ name: String, _ isWanted: Bool) async throws {
         let process = try await process(name)
-        guard try await process.isPaused() != isWanted else {
+        guard try await process.isPausedByUser() != isWanted else {
             throw Failure(.conflict, "Container \(process.id) is \(isWanted ? "already" : "not") paused")
         }
         try await isWanted ? process.pause() : process.unpause()
@@ -237,7 +237,7 @@ struct NodeContainers: ContainerPort {
 
     func createExec(in name: String, _ request: APIExecRequest) async throws -> String {
         let process = try await process(name)
-        guard try await !process.isPaused() else {
+        guard try await !process.isPausedByUser() else {
             throw Failure(.conflict, "Container \(name) is paused, unpause the container before exec")
         }
         let container = process.id

@@ -84,7 +84,7 @@ struct TaskContainer: Sendable {
         if isRunning {
             state.isReady = status?.isReady
             let container = tasks.container(of: task.id)
-            if (try? await container?.isPaused()) == true { state.phase = .paused }
+            if (try? await container?.isPausedByUser(waits: false)) == true { state.phase = .paused }
             state.startedAt = container?.startedAt ?? created
             state.wasOutOfMemory = await container?.hasRunOutOfMemory ?? false
         } else if record.phase == .ended {

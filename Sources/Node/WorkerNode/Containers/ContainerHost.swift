@@ -272,9 +272,7 @@ extension ContainerHost {
         var (code, output): (Int32, String) = (-1, "")
         do {
             try await container.awaitUnpaused()
-            let result = try await container.exec(
-                Healthcheck.arguments(of: test, shell: shell), timeout: timeout,
-                outputBytesMax: WorkerLimits.programOutputBytes)
+            let result = try await container.check(Healthcheck.arguments(of: test, shell: shell), timeout: timeout)
             output = String(decoding: result.output, as: UTF8.self)
             if result.timedOut {
                 output = "Health check exceeded timeout (\(timeout)): \(output)"
@@ -295,6 +293,15 @@ extension ContainerHost {
 }
 
 extension Container {
+    /// Runs a check's command. If it times out across a freeze, it gets one more attempt.
+    func check(_ arguments: [String], timeout: Duration) async throws -> ExecResult {
+        let mark = freezeMark
+        let result = try await exec(arguments, timeout: timeout, outputBytesMax: WorkerLimits.programOutputBytes)
+        guard result.timedOut, mark != freezeMark || !mark.isMultiple(of: 2) else { return result }
+        try await awaitUnpaused()
+        return try await exec(arguments, timeout: timeout, outputBytesMax: WorkerLimits.programOutputBytes)
+    }
+
     /// Waits while the container is paused: a user paused it, and expects to find it unchanged.
     func awaitUnpaused() async throws {
         while try await isPaused() { try await Task.sleep(for: WorkerLimits.unpausePollInterval) }

@@ -50,7 +50,7 @@ struct VolumeFreezer: Sendable {
             return try await withThrowingTaskGroup(of: Result.self) { group in
                 let outcome: Swift.Result<Result?, any Error>
                 do {
-                    for container in frozen { try await container.pause() }
+                    for container in frozen { try await container.freeze() }
                     group.addTask { try await checked(names, frozen: running, body) }
                     group.addTask {
                         try await Task.sleep(for: limit)
@@ -99,7 +99,7 @@ struct VolumeFreezer: Sendable {
         // A task of its own, so that the caller's cancellation cannot prevent it.
         await Task {
             for container in containers {
-                do { try await container.unpause() } catch {
+                do { try await container.thaw() } catch {
                     if container.process.isAlive { volumes.log.error("a container stays frozen: \(error)") }
                 }
             }
