@@ -54,6 +54,35 @@ import Testing
         #expect(agent[task.id]?.status.isServing == true)
     }
 
+    private mutating func writer(readOnly: Bool = false) -> ClusterTask {
+        var mount = Mount(source: .volume(name: "data", copiesImageContent: true), target: "/d")
+        mount.readOnly = readOnly
+        return task { $0.spec.container.mounts = [mount] }
+    }
+
+    @Test(arguments: [true, false]) mutating func aTaskStartsOnlyAfterItsRivalHasExited(isNamedByNew: Bool) {
+        var (old, new) = (writer(), writer())
+        if isNamedByNew { new.rivals = [old.serviceID] } else { old.rivals = [new.serviceID] }
+        run(old)
+        run(new)
+        #expect(agent[new.id]?.phase == .prepared && agent[new.id]?.status.cause == .volumeHasWriter)
+        _ = assign([], removals: [.task(old.id)])
+        #expect(agent[new.id]?.phase == .prepared && agent[new.id]?.status.error == "")
+        let next = agent.onExited(old.id, ContainerExit(code: 0, finishedAt: clock), now: start, wallClock: clock)
+        #expect(next.contains(.start(new.id)))
+    }
+
+    @Test mutating func readersAndAllowedWritersStart() {
+        let old = writer()
+        var (reader, second) = (writer(readOnly: true), writer())
+        (reader.rivals, second.rivals) = ([old.serviceID], [old.serviceID])
+        for task in [old, reader, second] { run(task) }
+        #expect(agent[reader.id]?.phase == .running && agent[second.id]?.phase == .prepared)
+        second.rivals = []
+        let next = assign([.task(second)])
+        #expect(next.contains(.start(second.id)))
+    }
+
     @Test mutating func aPreparationReportsEachActivityOnce() {
         let task = task()
         _ = assign([.task(task)])

@@ -53,6 +53,8 @@ import Testing
     @Test func aStandbyIntervalIsADurationWithinLimits() throws {
         #expect(try Standby.interval(in: [:]) == nil)
         #expect(try Standby.interval(in: [Standby.label: "1m30s"]) == .seconds(90))
+        #expect(try Standby.interval(in: [Standby.label: "1d"]) == .seconds(86_400))
+        #expect(try Standby.interval(in: [Standby.label: "false"]) == nil)
         for text in ["", "true", "30", "999ms", "25h"] {
             #expect(throws: Failure.self) { try Standby.interval(in: [Standby.label: text]) }
         }

@@ -31,6 +31,11 @@ import Testing
         #expect(labels(plan) == [expected, expected] && plan.warnings.isEmpty)
     }
 
+    @Test(arguments: [("1d", ["24h"]), ("false", [])])
+    func aStandbyCopyMayBeDailyOrOff(text: String, expected: [String]) throws {
+        #expect(labels(try load(file("{x-standby: \(text)}"))).compactMap { $0["swarm.standby"] } == expected)
+    }
+
     @Test func anExternalVolumeHasThemToo() throws {
         let plan = try load(file("{external: true, x-backup: /mnt/b}"))
         #expect(labels(plan) == [["swarm.backup": "/mnt/b"]] && plan.warnings.isEmpty)

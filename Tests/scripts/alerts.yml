@@ -166,6 +166,8 @@ tests:
       - {series: 'swarm_volume_backup_overdue{hostname="n1",volume="late",node="n1"}', values: "1x60"}
       - {series: 'swarm_volume_backup_overdue{hostname="n1",volume="saved",node="n1"}', values: "0x60"}
       - {series: 'swarm_volume_standby_stale{hostname="n1",volume="stale",node="n1"}', values: "1x60"}
+      - {series: 'swarm_volume_problem{hostname="n1",volume="stale",kind="standby-stale"}', values: "1x60"}
+      - {series: 'swarm_volume_problem{hostname="n1",volume="bare",kind="standby-lacks-image"}', values: "1x60"}
       # A short interruption of a copy is no alert.
       - {series: 'swarm_volume_standby_stale{hostname="n1",volume="brief",node="n1"}', values: "0x27 1x3 0x28"}
     promql_expr_test:
@@ -174,3 +176,4 @@ tests:
         exp_samples:
           - {labels: '{alertname="BackupOverdue", volume="late"}', value: 1}
           - {labels: '{alertname="StandbyStale", volume="stale"}', value: 1}
+          - {labels: '{alertname="VolumeUnprotected", volume="bare"}', value: 1}

@@ -4,7 +4,7 @@ public enum ClusterMetric: Metric, CaseIterable {
     case nodeUp
     case wantedTasks, runningTasks, endedTasks, updates
     case sessions, startDelay
-    case backupTime, backupOverdue, standbyAge, standbyStale
+    case backupTime, backupOverdue, standbyAge, standbyStale, volumeProblem
     case certificateExpiry, doorServing
 
     public var definition: MetricDefinition {
@@ -45,6 +45,9 @@ public enum ClusterMetric: Metric, CaseIterable {
             .gauge(
                 "swarm_volume_standby_stale",
                 "Whether a volume's standby copy is missing, too old or failing (1) or not (0).")
+        case .volumeProblem:
+            .gauge(
+                "swarm_volume_problem", "A problem of a volume's backups or copy, with its kind as a label; always 1.")
         case .certificateExpiry:
             .gauge(
                 "swarm_http_certificate_expiry_timestamp_seconds",

@@ -16,11 +16,14 @@ public enum ImageUser: Hashable, Comparable, Sendable, CustomStringConvertible {
     case container(name: String, id: String)
     /// Other nodes fetch the image from this node.
     case cluster
+    /// A task of the service would start on this node's standby copy.
+    case standby(service: String)
 
     public var description: String {
         switch self {
         case .runningContainer(let name, let id), .container(let name, let id): "container \(name) (\(id.prefix(12)))"
         case .cluster: "the cluster"
+        case .standby(let service): "the standby copy of service \(service)"
         }
     }
 }

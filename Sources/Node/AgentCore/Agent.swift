@@ -48,6 +48,8 @@ public struct Agent: Sendable {
     private var aloneSince: Instant?
     /// Buffers the parts of a complete assignment set until the last one arrives.
     private var incoming: [AssignmentItem]?
+    /// The prepared tasks that wait for another writer of their volumes.
+    var waitingWriters: Set<TaskID> = []
     /// The machine is going down.
     var isEnding = false
 
@@ -215,6 +217,7 @@ public struct Agent: Sendable {
             }
         }
         return directives + touched.flatMap { reconcile($0, now: now, wallClock: wallClock) }
+            + reconcileWaitingWriters(now: now, wallClock: wallClock)
     }
 
     private mutating func accept(_ task: ClusterTask, wallClock: Timestamp) -> [Directive] {
@@ -464,6 +467,10 @@ extension Agent {
             ]
         case (.prepared, true):
             guard record.task.desiredState == .running else { return [] }
+            if let waiting = statusAwaitingWriter(record) {
+                waitingWriters.insert(id)
+                return waiting == record.status ? [] : move(id, to: .prepared, waiting)
+            }
             let status = TaskStatus(
                 state: .starting, timestamp: wallClock, message: "starting", container: record.status.container)
             return move(id, to: .starting, status) + [.start(id)]
@@ -476,9 +483,10 @@ extension Agent {
             return move(id, to: .stopping, record.status) + [.stop(id, signal: "", grace: .zero)]
         case (.running, false): return withdraw(record, now: now, wallClock: wallClock)
         case (.ended, _):
-            guard record.isForgotten else { return [] }
+            let starts = reconcileWaitingWriters(now: now, wallClock: wallClock)
+            guard record.isForgotten else { return starts }
             records[id]?.phase = .removing
-            return [.remove(id)]
+            return starts + [.remove(id)]
         case (.preparing, true), (.starting, _), (.running, true), (.draining, _), (.stopping, _), (.removing, _):
             return []
         }

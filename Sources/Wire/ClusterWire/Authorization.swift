@@ -35,6 +35,7 @@ public enum AuthorizationTable {
         "swarm.v1.Control/NamedVolumes": [.worker, .demoted, .manager],
         "swarm.v1.Control/ActiveManagers": [.manager],
         "swarm.v1.Images/Read": [.worker, .demoted, .manager],
+        "swarm.v1.Images/Resolve": [.worker, .demoted, .manager],
         "swarm.v1.Agent/Logs": [.manager],
         "swarm.v1.Volumes/Copy": [.worker, .demoted, .manager],
         "swarm.v1.Volumes/Survey": [.manager],

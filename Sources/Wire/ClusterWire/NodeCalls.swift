@@ -40,6 +40,7 @@ public enum NodeCalls {
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)
 
     // From nodes to nodes.
+    public static let resolveImage = NodeCall<ValueMessage<String>, ValueMessage<String>>("Images", "Resolve", .unary)
     public static let readBlob = NodeCall<BlobRequest, ValueMessage<[UInt8]>>("Images", "Read", .serverStreaming)
     public static let logs = NodeCall<LogsRequest, LogFrames>("Agent", "Logs", .serverStreaming)
     /// From the source of a ``VolumeTransfer`` to its target.

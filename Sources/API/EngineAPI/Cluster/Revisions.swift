@@ -134,7 +134,10 @@ extension EngineAPI {
         var (written, conflicts) = (0, 0)
         while true {
             do {
-                for step in try plan(try await managerTables(), written > 0) {
+                let tables = try await managerTables()
+                let steps = try plan(tables, written > 0)
+                let rivals = VolumeRivals(tables, now: cluster.now())
+                for step in steps.map({ rivals.marking($0, of: Array(steps.joined())) }) {
                     _ = try await cluster.propose(Transaction(step, time: cluster.now()))
                     written += 1
                 }

@@ -110,6 +110,9 @@ enum ServiceChanges {
         var features: [StoredFeature] = []
         if !spec.backupLabels.isEmpty { features.append(.backupRepository) }
         if spec.standbyInterval != nil { features.append(.volumeTransfer) }
+        if spec.task.container.mounts.contains(where: { $0.volume?.labels[Standby.label] == "1d" }) {
+            features.append(.volumeProtection)
+        }
         if spec.startPeriodWithoutProbe != nil { features.append(.listeningPort) }
         if let refusal = StoredFeature.refusal(of: features, in: tables) { throw refusal }
     }

@@ -73,7 +73,8 @@ extension Service: UpdatableKind {
                 let service = try Lookup.service(name, in: tables)
                 try EngineAPI.checkVersion(version, service.meta, "service \(service.spec.name)")
                 let updated = try ServiceChanges.rolledBack(service, to: rollback, in: tables, now: now)
-                return api.changes(from: service, to: updated, in: tables, now: now)
+                return VolumeRivals(tables, now: now).marking(
+                    api.changes(from: service, to: updated, in: tables, now: now))
             }
             return try Reply.json(Docker.Updated(Version: written))
         }
@@ -125,6 +126,7 @@ extension Service: UpdatableKind {
         if spec.task.container.imageNames != current.spec.task.container.imageNames {
             warnings += await api.shareImages(of: spec)
         }
+        warnings += exchange.volumeWarnings(for: wanted, in: tables, now: now)
         await api.recordOutcome(of: current, in: tables, isReplaced: !spec.isSameVersion(as: current.spec))
         let written = try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
@@ -134,7 +136,9 @@ extension Service: UpdatableKind {
             guard let updated = try ServiceChanges.updated(service, to: spec, in: tables, now: now) else { return [] }
             return try release.updates(for: spec, in: tables, now: now).flatMap {
                 api.changes(from: $0.former, to: $0.service, in: tables, now: now)
-            } + api.changes(from: service, to: updated, in: tables, now: now)
+            }
+                + exchange.rivals(in: tables, now: now).marking(
+                    api.changes(from: service, to: updated, in: tables, now: now))
         }
         return try Reply.json(
             Docker.Updated(Warnings: warnings, Version: written ?? Docker.ObjectVersion(Index: version)).adding(delays))
@@ -197,12 +201,13 @@ extension EngineAPI {
             ServiceID(value: cluster.freshID()), spec, now: tables.startOfRun(of: spec, at: now))
         let delays = ServiceChanges.delayOfVirtualIPs(of: service, in: tables)
         warnings += await shareImages(of: spec)
+        warnings += exchange.volumeWarnings(for: service, in: tables, now: now)
         let written = try await write(picksName: picksName) { tables in
             if picksName { service.spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
             try ServiceName.checkIsFree(service.spec.name, in: tables)
             return try release.updates(for: service.spec, in: tables, now: now).flatMap {
                 changes(from: $0.former, to: $0.service, in: tables, now: now)
-            } + [.create(.service(service))]
+            } + exchange.rivals(in: tables, now: now).marking([.create(.service(service))])
         }
         return try Reply.json(
             Docker.Created(ID: service.id.description, Warnings: warnings, Version: written).adding(delays),

@@ -60,7 +60,20 @@ extension Exposition {
         }
         add(ClusterMetric.standbyStale) { samples in
             for entry in entries where entry.wantsStandby {
-                samples.add(entry.standbyProblem == nil ? 0 : 1, labels(entry))
+                samples.add(entry.isStandbyStale ? 1 : 0, labels(entry))
+            }
+        }
+        add(ClusterMetric.volumeProblem) { samples in
+            for entry in entries {
+                let node = entry.node
+                for kind in Set(entry.problems.map(\.kind.rawValue)).sorted() {
+                    samples.add(
+                        1,
+                        [
+                            "volume": entry.volume.name, "node_id": node.id.description, "hostname": node.hostname,
+                            "kind": kind,
+                        ])
+                }
             }
         }
     }

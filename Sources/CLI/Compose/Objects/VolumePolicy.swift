@@ -17,8 +17,9 @@ struct VolumePolicy {
         self.volume = volume
         self.name = name
         if let backup = volume.written("x-backup") { try readBackup(backup, stack: stack) }
-        if let standby = volume.written("x-standby") {
-            labels[Standby.label] = try standby.nonEmptyText()
+        if let standby = volume.written("x-standby"), Scalars.bool(try standby.nonEmptyText()) != false {
+            // Managers before 0.5.0 know no days.
+            labels[Standby.label] = try standby.nonEmptyText() == "1d" ? "24h" : standby.nonEmptyText()
             do throws(Failure) {
                 _ = try Standby.interval(in: labels)
             } catch { throw Self.fault(error, of: Standby.label, at: standby) }

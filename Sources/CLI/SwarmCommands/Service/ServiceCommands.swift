@@ -282,12 +282,13 @@ extension EngineClient {
     @discardableResult
     func updateService(
         _ service: Docker.Service, to spec: Docker.ServiceSpec, resolvesImage: Bool = false, scales: Bool = false,
-        portsFrom givers: [Docker.Service] = [], headers: [(String, String)] = [], printsWarnings: Bool = true
+        portsFrom givers: [Docker.Service] = [], query extra: [(String, String)] = [], headers: [(String, String)] = [],
+        printsWarnings: Bool = true
     ) async throws -> Docker.Updated {
         var query = [("version", String(service.Version.Index))]
         if resolvesImage { query.append(("resolveImage", "true")) }
         if scales { query.append(("scale", "true")) }
-        query += givers.map { ("portsFrom", $0.ID) }
+        query += givers.map { ("portsFrom", $0.ID) } + extra
         let answer = try await post(
             ["services", service.ID, "update"], query,
             spec.clearingOmittedAddresses(of: service.Spec).clearingOmittedHostSettings(of: service.Spec),

@@ -12,6 +12,16 @@ extension StackDeployment {
         return locations.isEmpty ? [] : try await BackupRepositories.missing(locations.sorted(), engine)
     }
 
+    /// For a service that is not sent to the managers, whose answer would have these warnings.
+    func warnOfProblems(ofVolumesOf spec: ServiceSpec) async {
+        guard spec.standbyInterval != nil || !spec.backupLabels.isEmpty,
+            let list = try? await engine.clusterVolumes(.stored, EngineClient.filters(parsing: ["problems=true"]))
+        else { return }
+        for volume in list.sortedVolumes where volume.Services.contains(spec.name) {
+            for problem in volume.Problems { Console.error("WARNING: volume \(volume.Name): \(problem)") }
+        }
+    }
+
     func addRepositories() async throws {
         for location in try await missingRepositories() {
             notes.begin("repository \(location)")

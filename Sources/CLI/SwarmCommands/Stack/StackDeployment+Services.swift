@@ -188,7 +188,8 @@ extension StackDeployment {
             try await remember()
             let givers = portGivers(for: spec)
             let created = try await engine.post(
-                ["services", "create"], asksRegistry + givers.query, Docker.ServiceSpec(spec), headers: headers,
+                ["services", "create"], asksRegistry + givers.query + volumeGivers(for: spec), Docker.ServiceSpec(spec),
+                headers: headers,
                 as: Docker.Created.self)
             warn(created.warnings, of: name)
             noteCreated(StackObjects.Unused(kind: "services", id: created.ID, name: name))
@@ -203,6 +204,7 @@ extension StackDeployment {
             return false
         case .keep(let existing, _) where headers.isEmpty:
             say("Unchanged service \(name)")
+            await warnOfProblems(ofVolumesOf: service.spec)
             requested[existing.ID] = RequestedSpec(existing)
             return false
         // An unchanged service is also updated if the request has a registry account. The stored account never leaves
@@ -214,7 +216,7 @@ extension StackDeployment {
             let hasNewImage = spec.task.container.image != existing.Spec.TaskTemplate?.ContainerSpec?.Image
             let updated = try await engine.updateService(
                 existing, to: Docker.ServiceSpec(spec), resolvesImage: hasNewImage && !asksRegistry.isEmpty,
-                portsFrom: givers.services, headers: headers, printsWarnings: false)
+                portsFrom: givers.services, query: volumeGivers(for: spec), headers: headers, printsWarnings: false)
             warn(updated.warnings, of: name)
             let move = StackImage.move(
                 from: existing.Spec.TaskTemplate?.ContainerSpec?.Image, to: spec.task.container.image)

@@ -2,8 +2,8 @@ import ClusterModel
 import Compose
 import DockerSchema
 
-/// The volumes that get a new writer when a stack's services change, as when a service is renamed. The managers keep
-/// the tasks of one service from writing at the same time, but not those of two.
+/// The volumes that get a new writer when a stack's services change, as when a service is renamed. A deployment knows
+/// which services have left its files, so it can refuse more cases than the managers' `VolumeRivals` find, and earlier.
 struct VolumeSuccession {
     /// A volume that a service outside the wanted ones shares with a new writer.
     struct Handover {
@@ -120,19 +120,14 @@ struct VolumeSuccession {
 }
 
 extension Docker.TaskSpec {
-    private static let systemFolders = ["/dev/", "/etc/", "/proc/", "/run/", "/sys/", "/var/log/", "/var/run/"]
-
     /// The named volumes that are mounted writable, except for those whose placeholders differ between services. A
     /// writable bind counts as the volume `SOURCE:TARGET`, unless it is of the system, which many services share.
     fileprivate var writableVolumes: Set<String> {
-        let placeholders = [".Service.Name", ".Service.ID", ".Task.Name", ".Task.ID"]
         var volumes: Set<String> = []
         for mount in ContainerSpec?.Mounts ?? [] where mount.ReadOnly != true {
-            guard let name = mount.Source, !name.isEmpty else { continue }
-            if name.contains("{{"), placeholders.contains(where: { name.contains($0) }) { continue }
+            guard let name = mount.Source, WrittenStore.mayHoldData(name) else { continue }
             if mount.mountType == "volume" { volumes.insert(name) }
-            let isShared = name.hasSuffix(".sock") || Self.systemFolders.contains { (name + "/").hasPrefix($0) }
-            if mount.mountType == "bind", name != "/", !isShared { volumes.insert("\(name):\(mount.Target ?? "")") }
+            if mount.mountType == "bind" { volumes.insert("\(name):\(mount.Target ?? "")") }
         }
         return volumes
     }

@@ -42,6 +42,7 @@ struct OwnAssignments: Hashable, Sendable {
             ? nil : tables.logins(for: task.spec.container, of: tables.services[task.serviceID])
         let assigned = task.asAssigned {
             $0.stopsAfter = tables.stopAfter(of: task, spec)
+            $0.rivals = tables.rivals(of: task.serviceID)
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
             if let logins { $0.logins = logins }
@@ -63,8 +64,9 @@ struct OwnAssignments: Hashable, Sendable {
 
     fileprivate mutating func add(_ transfer: VolumeTransfer, with id: NodeID, _ tables: ClusterTables) {
         let peer = tables.nodes[id]
-        let order = TransferOrder(
+        var order = TransferOrder(
             transfer: transfer, peerName: peer?.hostname ?? id.description, peerAddress: peer?.agentAddress ?? "")
+        if id == transfer.source { order.standIns = tables.standIns(for: transfer) }
         add(.volume(.transfer(order)))
     }
 }
@@ -166,6 +168,12 @@ extension ClusterTables {
             return isSame ? .nobody : .some([after.id])
         case (.node(let node), nil), (nil, .node(let node)): return node.manager == nil ? .nobody : .everybody
         case (.service(let before), .service(let after)):
+            if before.spec.sharesVolumes != after.spec.sharesVolumes { return .everybody }
+            // The nodes with its standby copies keep its images.
+            let hasCopies = transfers.contains { $0.slots.contains { $0.service == after.id } }
+            if before.rivals != after.rivals || hasCopies && before.spec.task != after.spec.task {
+                return .everybody
+            }
             // Tasks of other services may share its volumes, and with them this setting.
             if before.spec.disconnect(.stopAfter) != after.spec.disconnect(.stopAfter), !transfers.isEmpty {
                 return .everybody
@@ -175,8 +183,13 @@ extension ClusterTables {
                 && before.spec.backupLabels == after.spec.backupLabels
                 && before.spec.task.container.registryAuth == after.spec.task.container.registryAuth
                 && before.spec.handsOnVolumes == after.spec.handsOnVolumes
+                && before.spec.awaitsFormerWriter == after.spec.awaitsFormerWriter
             if isTold, before.spec.isAutoscaled == after.spec.isAutoscaled { return .nobody }
             return .some(Set(tasks(of: after.id).compactMap(\.nodeID)))
+        case (.service(let removed), nil)
+        where !removed.rivals.isEmpty || !removed.spec.task.writtenStores.isEmpty || removed.spec.standbyInterval != nil:
+            // Its tasks' rivals change, and so do those of its rivals' tasks and the orders for its copies.
+            return .everybody
         case (.service(let removed), nil) where !removed.spec.backupLabels.isEmpty:
             return .some(Set(tasks(of: removed.id).compactMap(\.nodeID)))
         case (.service, _), (_, .service): return .nobody

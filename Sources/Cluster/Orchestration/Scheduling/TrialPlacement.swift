@@ -95,7 +95,7 @@ public struct TrialPlacement: Sendable {
             let counts = obstacles?.counts ?? [:]
             // For these obstacles, the update stops the old tasks first.
             if counts[.hostPorts] == nil, counts[.maxReplicas] == nil, tie != .firm,
-                !tables.handsOnVolumes(service)
+                !tables.handsOnVolumes(service), !service.spec.stopsDatabaseFirst
             {
                 outcome.obstaclesBesideOldTasks = TrialPlacement.sorted(obstacles)
             }

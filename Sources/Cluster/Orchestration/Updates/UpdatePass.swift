@@ -324,7 +324,7 @@ struct UpdatePass {
     private func startFirstObstruction() -> [SlotKey: String] {
         guard config.order == .startFirst else { return [:] }
         // A new task started alongside the old one would get an empty volume.
-        if tables.handsOnVolumes(service) {
+        if tables.handsOnVolumes(service) || service.spec.stopsDatabaseFirst {
             let reason = "tasks are stopped first, because each hands its volume on to the next one"
             return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
         }

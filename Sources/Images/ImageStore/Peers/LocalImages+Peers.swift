@@ -64,6 +64,15 @@ extension LocalImages {
         return Failure(code, "\(text); nodes that may have it: \(other)")
     }
 
+    /// Fetches an image from one node, and gives it the name.
+    public func take(_ digest: ContentDigest, as reference: ImageReference, from holder: ImageHolder) async throws
+        -> ImageSummary
+    {
+        guard let peers else { throw Failure(.unavailable, "this node is in no cluster") }
+        let image = FoundImage(digest: digest, isOfCluster: false, holders: [holder])
+        return try await storing { try await take(image, as: reference, nil, from: peers, ProgressHub()) }
+    }
+
     func take(
         _ image: FoundImage, as reference: ImageReference, _ platform: ImagePlatform?, from peers: any ImagePeers,
         _ hub: ProgressHub

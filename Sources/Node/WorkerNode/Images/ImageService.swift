@@ -6,17 +6,20 @@ import Primitives
 
 /// Serves the blobs of this node's images to other nodes, by digest.
 struct ImageService: RegistrableRPCService {
-    let images: LocalImages
+    let tasks: ContainerTasks
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
         router.stream(NodeCalls.readBlob) { request, response, _ in try await read(request, response) }
+        router.answer(NodeCalls.resolveImage) { name, caller in
+            ValueMessage(try await tasks.manifest(ofImage: name.value, for: try caller.member()))
+        }
     }
 
     private func read(_ request: BlobRequest, _ response: RPCWriter<ValueMessage<[UInt8]>>) async throws {
         guard let digest = ContentDigest(request.digest) else {
             throw RPCError(code: .invalidArgument, message: "\"\(request.digest)\" is not a digest")
         }
-        let blob = try await images.open(digest, at: request.offset)
+        let blob = try await tasks.images.open(digest, at: request.offset)
         var rest = min(Int(request.count), ImagePeerLimits.readBytes)
         while rest > 0 {
             let bytes = try await blob.next(min(rest, WorkerLimits.blobPieceBytes))
@@ -29,5 +32,5 @@ struct ImageService: RegistrableRPCService {
 
 extension ContainerTasks {
     /// The image service, which every node offers on its listener.
-    public var imageService: any RegistrableRPCService { ImageService(images: images) }
+    public var imageService: any RegistrableRPCService { ImageService(tasks: self) }
 }

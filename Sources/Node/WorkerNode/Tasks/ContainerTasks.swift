@@ -25,6 +25,8 @@ public final class ContainerTasks: Sendable {
     private let plainContainer: @Sendable (String) async -> Container?
     let log: Logger
     let containers = Mutex<[TaskID: Container]>([:])
+    /// Written by ``StandbyImages``.
+    let standbyImages = Mutex<[ContentDigest: ImageUser]>([:])
     private let healthLogs = Mutex<[TaskID: Docker.Health]>([:])
     private let networks = Mutex<[NetworkID: Network]>([:])
 
@@ -425,7 +427,7 @@ extension ContainerTasks {
                 record.phase == .ended ? .container(name: name, id: id) : .runningContainer(name: name, id: id)
             return records.images(of: task.id).map { ($0, user) }
         }
-        return Dictionary(users) { min($0, $1) }
+        return Dictionary(users) { min($0, $1) }.merging(standbyImages.withLock { $0 }) { min($0, $1) }
     }
 
     /// The ids of the images that the task mounts, by target path.
@@ -533,9 +535,7 @@ extension ContainerTasks {
             try await container.awaitUnpaused()
             switch readiness.probe {
             case .command(let test):
-                let result = try await container.exec(
-                    Healthcheck.arguments(of: test), timeout: readiness.timeout,
-                    outputBytesMax: WorkerLimits.programOutputBytes)
+                let result = try await container.check(Healthcheck.arguments(of: test), timeout: readiness.timeout)
                 return result.fault(of: test.dropFirst().joined(separator: " "), within: readiness.timeout)
             case .tcp(let port):
                 _ = try await container.ask(port: port, at: addresses(of: task), within: readiness.timeout)

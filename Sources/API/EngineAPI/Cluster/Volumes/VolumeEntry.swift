@@ -15,9 +15,13 @@ struct VolumeEntry {
     let isBackupOverdue: Bool
     /// nil unless a standby copy shows one moment.
     private(set) var standbyAge: Duration?
-    /// Why a failover would lose more than the interval; nil if it would not.
-    private(set) var standbyProblem: String?
-    private(set) var problems: [String] = []
+    private(set) var problems: [VolumeProblem] = []
+
+    /// Whether a failover would lose more than the interval. An incomplete first copy does not count, because that of a
+    /// large volume takes hours.
+    var isStandbyStale: Bool {
+        problems.contains { [.standbyUnplaced, .standbyStale, .standbyFailing].contains($0.kind) }
+    }
 
     private struct Place: Hashable {
         var node: NodeID
@@ -75,41 +79,51 @@ struct VolumeEntry {
         isBackupOverdue = volume.backup?.isOverdue(at: now) ?? false
         if let backup = volume.backup {
             let last = backup.savedAt.map { "the last one is from \($0.rfc3339)" } ?? "this node has made none yet"
-            if isBackupOverdue { problems.append("its backup is overdue: \(last)") }
-            if !backup.fault.isEmpty { problems.append("its backup fails: \(backup.fault)") }
+            if isBackupOverdue { note(.backupOverdue, "its backup is overdue: \(last)") }
+            if !backup.fault.isEmpty { note(.backupFailing, "its backup fails: \(backup.fault)") }
         }
         if let transfer, transfer.phase == .standby {
             noteStandby(transfer, tables, now)
         } else if let transfer, transfer.phase.isMoving {
             if let fault = tables.fault(of: transfer) {
-                problems.append("its move to \(tables.shownName(of: transfer.target)) waits: \(fault)")
+                note(.moveWaiting, "its move to \(tables.shownName(of: transfer.target)) waits: \(fault)")
             }
         } else if isProtected, transfer?.hasJustMoved(at: now) != true {
-            standbyProblem =
+            note(
+                .standbyUnplaced,
                 "it has no standby copy: that needs another active node on which its task may run"
-                + tables.noteOnNamesakes(of: volume.name, on: node)
+                    + tables.noteOnNamesakes(of: volume.name, on: node))
         }
-        if let standbyProblem { problems.append(standbyProblem) }
+    }
+
+    private mutating func note(_ kind: VolumeProblem.Kind, _ text: String) {
+        problems.append(VolumeProblem(kind, text))
     }
 
     private mutating func noteStandby(_ transfer: VolumeTransfer, _ tables: ClusterTables, _ now: Timestamp) {
         // The copy's time is from the source's clock, which may be ahead.
         standbyAge = tables.dataTime(of: transfer).map { max(.zero, now - $0) }
         let copy = "its standby copy on \(tables.shownName(of: transfer.target))"
+        if let target = tables.nodes[transfer.target], let obstacle = target.imageObstacle(to: transfer),
+            target.missingImage(for: transfer)?.fault != "" || now - transfer.since > EngineLimits.standbyGrace
+        {
+            note(.standbyLacksImage, "its standby copy cannot take over: \(obstacle)")
+        }
         if let fault = tables.fault(of: transfer) {
-            standbyProblem = "\(copy) is not refreshed: \(fault)"
+            note(.standbyFailing, "\(copy) is not refreshed: \(fault)")
         } else if let standbyAge, standbyAge > transfer.interval * 2 + EngineLimits.standbyGrace {
-            standbyProblem = "\(copy) is stale: it is \(standbyAge.inWords.lowercased()) old"
+            note(.standbyStale, "\(copy) is stale: it is \(standbyAge.inWords.lowercased()) old")
         } else if standbyAge == nil, now - transfer.since > EngineLimits.standbyGrace {
-            // Not a `standbyProblem`, which raises alerts: the first copy of a large volume takes hours.
-            problems.append("\(copy) is not complete yet, so nothing can take over")
+            note(.standbyIncomplete, "\(copy) is not complete yet, so nothing can take over")
         }
     }
 
     /// The problems of all volumes, as warnings of `/info`.
     static func warnings(in tables: ClusterTables, now: Timestamp) -> [String] {
         let all = all(in: tables, now: now, isForProblems: true).flatMap { entry in
-            entry.problems.map { "WARNING: volume \(tables.shownName(of: entry.node.id))/\(entry.volume.name): \($0)" }
+            entry.problems.map {
+                "WARNING: volume \(tables.shownName(of: entry.node.id))/\(entry.volume.name): \($0.text)"
+            }
         }
         let rest = all.count - EngineLimits.volumeWarnings
         guard rest > 0 else { return all }
@@ -192,7 +206,7 @@ extension Docker.ClusterVolume {
                 Fault: $0.fault.isEmpty ? nil : $0.fault)
         }
         TransferID = entry.transfer?.id.description
-        Problems = entry.problems
+        Problems = entry.problems.map(\.text)
     }
 }
 

@@ -187,7 +187,7 @@ extension Docker.Mount {
         if !VolumeDefinition(driver: VolumeOptions?.DriverConfig?.Name ?? "").driver.isEmpty { found.append(.driver) }
         if VolumeOptions?.DriverConfig?.Options?.isEmpty == false { found.append(.options) }
         if VolumeOptions?.Labels?[BackupPolicy.Label.repository.rawValue] != nil { found.append(.backup) }
-        if VolumeOptions?.Labels?[Standby.label] != nil { found.append(.standby) }
+        if VolumeOptions?.Labels?[Standby.label] ?? Standby.off != Standby.off { found.append(.standby) }
         return found
     }
 }

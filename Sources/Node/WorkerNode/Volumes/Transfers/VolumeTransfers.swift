@@ -47,12 +47,15 @@ public actor VolumeTransfers {
     /// Repeats a failed cleanup.
     private var tidying: Task<Void, Never>?
     private var isStopped = false
+    private let images: StandbyImages
+    private var keepingImages: Task<Void, Never>?
 
     nonisolated var volumes: NodeVolumes { freezer.volumes }
 
     public init(node: NodeID, tasks: ContainerTasks, connections: NodeConnections) {
         self.node = node
         freezer = tasks.freezer
+        images = StandbyImages(tasks: tasks, connections: connections)
         self.connections = connections
     }
 
@@ -68,6 +71,7 @@ public actor VolumeTransfers {
             sendings[id] = duty == .send ? sending(order) : nil
             replaceJob(id, duty) { [sending = sendings[id]] in await self.perform(duty, order.transfer, sending) }
         }
+        keepImages(for: all.filter { !$0.standIns.isEmpty })
         let ended = jobs.filter { orders[$0.key] == nil }
         for (id, job) in ended {
             job.task?.cancel()
@@ -84,9 +88,18 @@ public actor VolumeTransfers {
         publishFaults()
     }
 
+    private func keepImages(for orders: [TransferOrder]) {
+        keepingImages?.cancel()
+        keepingImages = Task { [keepingImages, images] in
+            await keepingImages?.value
+            await images.follow(orders)
+        }
+    }
+
     /// Ends all work, and returns when no file is written any more.
     public func stop() async {
         isStopped = true
+        keepImages(for: [])
         let tasks = jobs.values.compactMap(\.task) + [tidying].compactMap { $0 }
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }

@@ -1,0 +1,212 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// Decides which services must not write to a volume together: `Service.rivals`. Agents start no task beside a rival's.
+///
+/// The decision is made once, when a service gets the volume. So services that share one go on doing so through
+/// updates, restarts and upgrades, in whatever order their tasks start.
+public struct VolumeRivals {
+    /// A service whose tasks are younger than this may be part of the deployment that is under way.
+    private static let deploymentTime = Duration.seconds(1)
+
+    private let tables: ClusterTables
+    private let now: Timestamp
+    private let isReviewed: Bool
+    private let givers: [String]
+
+    /// - Parameters:
+    ///   - isReviewed: the client checks the running writers of the service's stack itself.
+    ///   - givers: the names of services from which the client is about to take the volumes.
+    public init(_ tables: ClusterTables, now: Timestamp, isReviewed: Bool = false, givers: [String] = []) {
+        (self.tables, self.now, self.isReviewed, self.givers) = (tables, now, isReviewed, givers)
+    }
+
+    /// A user's changes, with the rivals of each service that gets a volume.
+    ///
+    /// - Parameter plan: all changes of the request, if it takes several transactions.
+    public func marking(_ changes: [Change], of plan: [Change]? = nil) -> [Change] {
+        guard changes.contains(where: { $0.writtenService.map { !gains(of: $0).isEmpty } ?? false }),
+            StoredFeature.refusal(of: [.volumeProtection], in: tables) == nil
+        else { return changes }
+        var future = Dictionary(uniqueKeysWithValues: tables.services.sorted.map { ($0.id, $0) })
+        let written = (plan ?? changes).compactMap(\.writtenService)
+        for service in written { future[service.id] = service }
+        for case .delete(.service(let id), _) in plan ?? changes { future[id] = nil }
+        var result = changes
+        for (index, change) in changes.enumerated() {
+            guard var service = change.writtenService, !gains(of: service).isEmpty else { continue }
+            let (found, partners) = judge(service, among: future)
+            let kept = service.rivals.filter { future[$0] != nil || !tables.tasks(of: $0).isEmpty }
+            service.rivals = Set(kept).subtracting(partners).union(found).sorted()
+            result[index] =
+                tables.services[service.id] == nil
+                ? .create(.service(service)) : .update(.service(service), bySpec: true)
+            // The service once handed a volume to these, and now shares one with them.
+            for id in partners where written.count == 1 {
+                guard var partner = future[id], partner.rivals.contains(service.id) else { continue }
+                partner.rivals.removeAll { $0 == service.id }
+                result.append(.update(.service(partner), bySpec: false))
+            }
+        }
+        return result
+    }
+
+    /// Warnings about the rivals that the service's tasks would wait for without end.
+    public func warnings(for service: Service) -> [String] {
+        guard !service.spec.sharesVolumes else { return [] }
+        let rivals = marking([.update(.service(service), bySpec: true)]).first?.writtenService?.rivals ?? []
+        return rivals.compactMap { id in
+            guard let other = tables.services[id]?.spec, !other.sharesVolumes, !givers.contains(other.name),
+                other.mode != .replicated(0), let store = service.spec.task.stores(sharedWith: other.task).first
+            else { return nil }
+            return "service \(other.name) also writes to \(store.own.source), so only one of the two runs on a node: "
+                + "remove the other, or allow both with the service label \(WrittenStore.sharingLabel)=true"
+        }
+    }
+
+    private func gains(of service: Service) -> [WrittenStore] {
+        if service.spec.mode.isJob { return [] }
+        let had = tables.services[service.id]?.spec.task.writtenStores ?? []
+        return service.spec.task.writtenStores.filter { !had.contains(where: $0.overlaps) }
+    }
+
+    private func judge(_ service: Service, among future: [ServiceID: Service]) -> (Set<ServiceID>, [ServiceID]) {
+        let gained = gains(of: service)
+        func shared(_ other: TaskSpec) -> [(own: WrittenStore, other: WrittenStore)] {
+            service.spec.task.stores(sharedWith: other).filter { gained.contains($0.own) }
+        }
+        var rivals: Set<ServiceID> = []
+        var partners: [ServiceID] = []
+        for other in future.values where other.id != service.id && !other.spec.mode.isJob {
+            let all = service.spec.task.stores(sharedWith: other.spec.task)
+            let pairs = shared(other.spec.task)
+            if pairs.isEmpty { continue }
+            // If they have shared another volume before, that decision stands.
+            let isNewPair = pairs.count == all.count
+            if givers.contains(other.spec.name) || isNewPair && pairs.contains(where: { isTwin(service, other, $0) }) {
+                rivals.insert(other.id)
+            } else if isNewPair {
+                partners.append(other.id)
+            }
+        }
+        // The last tasks of services that are removed, or have given the volume up.
+        tables.tasks.forEachUnordered { task in
+            guard !task.status.state.isTerminal, task.serviceID != service.id, !shared(task.spec).isEmpty else {
+                return
+            }
+            let staying = future[task.serviceID].map { service.spec.task.stores(sharedWith: $0.spec.task) } ?? []
+            if staying.isEmpty { rivals.insert(task.serviceID) }
+        }
+        return (rivals, partners.sorted())
+    }
+
+    /// Whether the service is the other one by a new name, and not a second program that works with it.
+    private func isTwin(_ service: Service, _ other: Service, _ store: (own: WrittenStore, other: WrittenStore)) -> Bool
+    {
+        let (own, theirs) = (service.spec.task.container, other.spec.task.container)
+        let isOfStack = !service.spec.task.stack.isEmpty && service.spec.task.stack == other.spec.task.stack
+        let isIdle = other.wantedMode == .replicated(0)
+        if isReviewed, isOfStack, !isIdle { return false }
+        if own.servesDatabase(in: store.own), theirs.servesDatabase(in: store.other) {
+            return own.environment.filter { $0.hasPrefix("PGDATA=") }
+                == theirs.environment.filter { $0.hasPrefix("PGDATA=") }
+        }
+        // A program that runs in several replicas on one volume is made for several writers.
+        for spec in [service.spec, other.spec] where !store.own.source.contains(".Task.Slot") {
+            if case .replicated(2...) = spec.mode { return false }
+        }
+        guard store.own.mount.target.pathNames == store.other.mount.target.pathNames, own.runsSameProgram(as: theirs)
+        else { return false }
+        if isOfStack {
+            return isIdle && !isReviewed
+                || tables.tasks(of: other.id).contains {
+                    $0.meta.createdAt + Self.deploymentTime <= now
+                        && $0.spec.writtenStores.contains(where: store.own.overlaps)
+                }
+        }
+        return other.spec.keepsDatabase
+            || tables.nodes.sorted.contains { $0.volumes.named(store.own.source)?.service == other.id }
+    }
+}
+
+extension ClusterTables {
+    /// The value of `ClusterTask.rivals` for a service's tasks.
+    public func rivals(of id: ServiceID) -> [ServiceID] {
+        guard let service = services[id] else { return [] }
+        let spec = service.spec
+        let others = spec.sharesVolumes ? [] : service.rivals.filter { services[$0]?.spec.sharesVolumes != true }
+        return spec.awaitsFormerWriter ? others + [id] : others
+    }
+}
+
+extension ServiceSpec {
+    /// Whether a task starts only after the stopping tasks of its slot have exited, as after scaling to 0 and back.
+    public var awaitsFormerWriter: Bool {
+        !task.writtenStores.isEmpty && localVolumeTie == .firm && (update.order == .stopFirst || keepsDatabase)
+    }
+
+    /// Whether updates stop the old task first, whatever their order.
+    var stopsDatabaseFirst: Bool { localVolumeTie == .firm && !sharesVolumes && keepsDatabase }
+
+    /// Whether the spec alone shows that a volume takes only one writer.
+    var keepsDatabase: Bool {
+        standbyInterval != nil || task.writtenStores.contains { task.container.servesDatabase(in: $0) }
+    }
+}
+
+extension ContainerSpec {
+    private static let databaseImages: Set<String> = [
+        "postgres", "postgresql", "postgis", "pgvector", "timescaledb", "mysql", "mysql-server", "mariadb", "percona",
+        "percona-server", "mongo", "mongodb",
+    ]
+    private static let databaseServers: Set<String> = ["postgres", "mysqld", "mariadbd", "mongod"]
+    private static let databaseFolders = [
+        "/var/lib/postgresql", "/var/lib/postgresql/data", "/var/lib/mysql", "/data/db", "/bitnami/postgresql",
+        "/bitnami/mysql", "/bitnami/mariadb", "/bitnami/mongodb",
+    ]
+
+    /// The last part of the image's repository: `postgres`.
+    private var imageBaseName: String {
+        String((image.split(separator: "/").last ?? "").prefix { $0 != ":" && $0 != "@" })
+    }
+
+    /// Whether the container runs a well-known database server, with its data in the store.
+    fileprivate func servesDatabase(in store: WrittenStore) -> Bool {
+        guard Self.databaseFolders.contains(where: { $0.pathNames == store.mount.target.pathNames }) else {
+            return false
+        }
+        guard let program = (command + arguments).first, !program.hasPrefix("-") else {
+            return Self.databaseImages.contains(imageBaseName)
+        }
+        return Self.databaseServers.contains(String(program.pathNames.last ?? ""))
+    }
+
+    /// Whether nothing that could give a container another role differs. The image's version may.
+    fileprivate func runsSameProgram(as other: ContainerSpec) -> Bool {
+        guard imageBaseName == other.imageBaseName, command + arguments == other.command + other.arguments else {
+            return false
+        }
+        return Set(environment) == Set(other.environment) && hostname == other.hostname
+            && workingDirectory == other.workingDirectory && configs.map(\.id) == other.configs.map(\.id)
+            && Set(mounts.map(\.sourceName)) == Set(other.mounts.map(\.sourceName))
+    }
+}
+
+extension Mount {
+    fileprivate var sourceName: String {
+        switch source {
+        case .volume(let name, _, _), .bind(let name, _, _): name
+        default: ""
+        }
+    }
+}
+
+extension Change {
+    fileprivate var writtenService: Service? {
+        switch self {
+        case .create(.service(let service)), .update(.service(let service), _): service
+        default: nil
+        }
+    }
+}

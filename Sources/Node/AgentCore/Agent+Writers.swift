@@ -1,0 +1,51 @@
+import ClusterModel
+import Primitives
+
+/// Keeps a task from starting while a rival writes to one of its volumes. The managers say who is a rival, but only the
+/// node knows when a container has really exited.
+extension Agent {
+    /// The status of a prepared task that has to wait; nil if it may start.
+    func statusAwaitingWriter(_ record: TaskRecord) -> TaskStatus? {
+        #if MUTANT_SECOND_WRITER
+            if record.phase == .prepared { return nil }
+        #endif
+        let task = record.task
+        if task.spec.container.mounts.isEmpty { return nil }
+        let rivals = records.values.filter { ($0.isRunning || $0.phase == .starting) && $0.isRival(of: task) }
+        for other in rivals.sorted(by: { $0.task.id < $1.task.id }) {
+            let shared = task.spec.stores(sharedWith: other.task.spec).map(\.own.source)
+            guard let name = shared.first(where: { task.slot == other.task.slot || !$0.contains(".Task.Slot") })
+            else { continue }
+            var status = record.status
+            (status.error, status.statedCause) = ("", nil)
+            status.message = "waiting for task \(other.task.name) to stop writing to \(name)"
+            guard other.isWantedRunning else { return status }
+            let service = other.task.serviceName
+            status.error =
+                "waiting: service \(service) writes to \(name), and two writers can destroy the data. Stop it with "
+                + "`swarmctl service rm \(service)`, or allow both with `swarmctl service update --label-add "
+                + "\(WrittenStore.sharingLabel)=true \(task.serviceName)`"
+            status.statedCause = Cause(TaskCause.volumeHasWriter, subject: service)
+            return status
+        }
+        return nil
+    }
+
+    /// Looks again at the tasks that wait for a writer, after another task has changed.
+    mutating func reconcileWaitingWriters(now: Instant, wallClock: Timestamp) -> [Directive] {
+        exchange(&waitingWriters, with: []).sorted().filter { records[$0]?.phase == .prepared }
+            .flatMap { reconcile($0, now: now, wallClock: wallClock) }
+    }
+}
+
+extension TaskRecord {
+    fileprivate func isRival(of new: ClusterTask) -> Bool {
+        // The managers cannot name a task that they do not know, as after a restore of the cluster. It is stopping.
+        if isForgotten, new.rivals.contains(new.serviceID) { return true }
+        guard task.serviceID == new.serviceID else {
+            return new.rivals.contains(task.serviceID) || task.rivals.contains(new.serviceID)
+        }
+        // A predecessor that is still wanted stops only after its successor has started.
+        return task.slot == new.slot && !isWantedRunning && new.rivals.contains(new.serviceID)
+    }
+}
