@@ -157,6 +157,10 @@ test-package: package-deps build ## Test the package in a Debian virtual machine
 storage-deps: test-deps ## Install what `make test-storage` needs; starts no service.
 	@Tests/scripts/install.sh "to try shared storage" $(STORAGE_DEPS)
 
+.PHONY: test-power
+test-power: test-deps bench-deps build ## Cut the power of a virtual machine with PostgreSQL, and continue with its standby copy.
+	@Tests/scripts/power.sh
+
 .PHONY: test-storage
 test-storage: storage-deps build ## Run the manual's examples of NFS, CIFS and a volume plugin in a virtual machine (QEMU).
 	@Tests/scripts/storage.sh
@@ -239,7 +243,7 @@ bench-move: bench-deps build ## Move and back up a volume of GIGABYTES (2) under
 	@Tests/benchmarks/move.py $(RELEASE)
 
 .PHONY: bench-standby
-bench-standby: bench-deps build ## Cut the power of PostgreSQL's node LOSSES (20) times, and check what its standby copy loses.
+bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and check what its standby copy loses.
 	@Tests/benchmarks/standby.py $(RELEASE)
 
 .PHONY: bench-names

@@ -66,6 +66,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("package/lifecycle", f"{SCRIPTS}/package.sh lifecycle", 1100, ("package-deps",)),
         Piece("package/installations", f"{SCRIPTS}/package.sh installations", 700, ("package-deps",)),
         Piece("storage", f"STORAGE_TIMEOUT_SECONDS=2400 {SCRIPTS}/storage.sh", 800, ("storage-deps",)),
+        Piece("power", f"{SCRIPTS}/power.sh", 600, ("bench-deps",)),
         Piece("runtimes", runtimes, 300, ("bench-deps",), frozenset({"runtime-bench"})),
         Piece("clone", f"{SCRIPTS}/clone.sh {PROGRAMS}", 90),
         # A folder of its own spares the cluster of `make demo`.

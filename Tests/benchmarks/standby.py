@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""standby.py PROGRAMS: checks what PostgreSQL with a standby copy loses when its node loses power.
+"""standby.py PROGRAMS: checks what PostgreSQL with a standby copy loses when its node is lost.
 
 A lab of one manager and three workers, on a disk (FOLDER, /var/tmp), runs the host's PostgreSQL 15 with `x-standby` of
 INTERVAL (5) seconds. pgbench, with SCALE (10) and CLIENTS (4), runs for SECONDS_MEASURED (30) without the copy and with
-it. Then the database's node loses power LOSSES (20) times, at moments that SEED (1) determines, while pgbench runs and
-another client inserts numbered rows. Exits with 1 if:
+it. Then the database's node is lost LOSSES (20) times, at moments that SEED (1) determines, while pgbench runs and
+another client inserts numbered rows. In turns, it loses power, is cut off, and loses power after the only manager has
+been away for OUTAGE_SECONDS (45). Exits with 1 if:
 
+- the database stops while the manager is away, unless it is a release's,
+- the old task ends after the new one has started,
 - the database does not answer on another node,
 - a row is missing that was confirmed before the time of the data with which the task continues,
 - that time is more than INTERVAL and REFRESH_SECONDS (10) before the loss,
@@ -38,6 +41,8 @@ SCALE = setting("SCALE", 10, 1)
 CLIENTS = setting("CLIENTS", 4, 2)
 SECONDS_MEASURED = setting("SECONDS_MEASURED", 30, 6)
 SEED = setting("SEED", 1, 1)
+OUTAGE_SECONDS = setting("OUTAGE_SECONDS", 45, 45)
+KINDS = ("power", "partition", "majority")
 BIN = "/usr/lib/postgresql/15/bin"
 STACK, SERVICE, VOLUME = "bank", "bank_db", "bank_data"
 USER_ID, PORT = 70, 5432
@@ -195,6 +200,33 @@ def cut_power(lab, node):
     return lost_at
 
 
+def cut_off(lab, node):
+    """Returns the time of the loss, and starts to watch the old task: the list gets the last time at which it ran."""
+    lab.command("partition", node)
+    seen = [time.time()]
+
+    def watch():
+        while (now := time.time()) and lab.get("/containers/json", node):
+            seen[0] = now
+            time.sleep(0.1)
+    lost_at = seen[0]
+    threading.Thread(target=watch, daemon=True).start()
+    return lost_at, seen
+
+
+def outlives_manager(lab):
+    """Returns whether the database's task ran on, and confirmed writes, while there was no manager."""
+    task = wait("the database runs", lambda: lab.task(SERVICE))
+    lab.command("kill", MANAGER)
+    time.sleep(OUTAGE_SECONDS)
+    write = [*PSQL, "--host", lab.address(task["Node"]), "--command", "UPDATE pgbench_branches SET bbalance = bbalance"]
+    has_written = subprocess.run(write, capture_output=True, timeout=STEP_SECONDS).returncode == 0
+    lab.command("start", MANAGER)
+    lab.wait_ready()
+    wait_copy(lab, time.time())
+    return wait("the database runs", lambda: answers() and lab.task(SERVICE))["ID"] == task["ID"] and has_written
+
+
 def wait_takeover(lab, old):
     """Waits until the database answers on another node. Returns that node, and the time of its data."""
     def successor():
@@ -214,13 +246,14 @@ def check_balances():
         raise Fault(f"the sums of accounts, tellers, branches and history differ: {sums}")
 
 
-def bring_back(lab, node):
+def bring_back(lab, node, is_off):
     """Starts a lost node, and removes its volume once it is kept aside."""
     def listing(volume):
         return {path: (status.st_ino, status.st_size, status.st_mtime_ns) for path, status in files(lab.data(node, volume)).items()}
     before = listing(VOLUME)
     lab.command("heal")
-    lab.command("start", node)
+    if is_off:
+        lab.command("start", node)
     lab.wait_ready()
     # The volume gets its label just before its new name.
     kept = wait(f"{node} keeps its volume aside", lambda: [name for name in lab.kept_aside(node, VOLUME) if name != VOLUME])
@@ -229,7 +262,8 @@ def bring_back(lab, node):
     lab.on(node, "volume", "rm", kept[0])
 
 
-def lose_node(lab, rows, delay, diary):
+def lose_node(lab, rows, kind, delay, diary):
+    has_stopped = kind == "majority" and not outlives_manager(lab)
     node = wait("the database runs", lambda: lab.task(SERVICE))["Node"]
     known = len(rows.confirmed)
     with load(rows) as is_running:
@@ -238,19 +272,24 @@ def lose_node(lab, rows, delay, diary):
         wait_copy(lab, time.time())
         time.sleep(delay)
         if not is_running():
-            raise Fault("a client has lost the database before its node lost power")
-        diary.say(f"{node} loses power")
-        lost_at = cut_power(lab, node)
+            raise Fault("a client has lost the database before its node was lost")
+        diary.say(f"{node} is lost: {kind}")
+        lost_at, seen = cut_off(lab, node) if kind == "partition" else (cut_power(lab, node), None)
     successor, data_time = wait_takeover(lab, node)
     away, age = time.time() - lost_at, lost_at - data_time
+    container = lab.get("/containers/json", successor)[0]["Id"]
+    started = seconds_of(lab.get(f"/containers/{container}/json", successor)["State"]["StartedAt"])
+    if seen and seen[0] >= started:
+        raise Fault(f"two tasks ran at once for {seen[0] - started:.1f} s")
     lost = rows.check(data_time)
     diary.say(f"{successor} answers: away for {away:.1f} s, data {age:.1f} s old, {lost} rows lost")
     if age > INTERVAL + REFRESH_SECONDS:
         raise Fault(f"the data is {age:.1f} s older than the loss: more than the interval and {REFRESH_SECONDS} s for a refresh")
     check_balances()
-    bring_back(lab, node)
+    bring_back(lab, node, is_off=kind != "partition")
     wait_copy(lab, time.time())
-    return {"from": node, "to": successor, "away_s": round(away, 1), "age_s": round(age, 1), "rows_lost": lost}
+    return {"kind": kind, "has_stopped": has_stopped, "from": node, "to": successor,
+            "away_s": round(away, 1), "age_s": round(age, 1), "rows_lost": lost}
 
 
 def connect_to(lab):
@@ -278,10 +317,12 @@ def main(programs):
         diary.say("pgbench with a standby copy")
         copied = measure_pgbench(lab, "copied")
         rows = Rows()
-        losses = [lose_node(lab, rows, chance.uniform(0, 2 * INTERVAL), diary) for _ in range(LOSSES)]
+        losses = [lose_node(lab, rows, KINDS[number % len(KINDS)], chance.uniform(0, 2 * INTERVAL), diary)
+                  for number in range(LOSSES)]
     figures = ("away_s", "age_s", "rows_lost")
     table([("loss", "nodes", "seconds away", "age of the data", "rows lost")]
-          + [(number, f"{loss['from']} to {loss['to']}", *(loss[key] for key in figures)) for number, loss in enumerate(losses, 1)]
+          + [(loss["kind"] + ", stopped" * loss["has_stopped"], f"{loss['from']} to {loss['to']}", *(loss[key] for key in figures))
+             for loss in losses]
           + [(name, "", *(round(summary([loss[key] for loss in losses]), 1) for key in figures))
              for name, summary in [("median", median), ("most", max)]])
     table([("pgbench", "transactions a second", "longest latency")] + [
@@ -293,6 +334,7 @@ def main(programs):
 
 
 try:
-    in_sequence(main)
+    if any(loss["has_stopped"] for loss in in_sequence(main)["losses"]):
+        raise Fault("the database stopped while its manager was away")
 except Fault as fault:
     sys.exit(f"standby.py: {fault}")

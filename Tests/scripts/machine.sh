@@ -1,5 +1,6 @@
-# The virtual machine of cgroup2.sh, storage.sh and runtimes.sh, which source this file: Debian's kernel, the built
-# programs and busybox, in QEMU without KVM, which is not available everywhere. It has no network device and no disk.
+# The virtual machine of cgroup2.sh, power.sh, storage.sh and runtimes.sh, which source this file: Debian's kernel, the built
+# programs and busybox, in QEMU without KVM, which is not available everywhere. It has no network device, and a disk only
+# if the variable disk names its image.
 # The caller sets title (for the last line), work (a folder), programs, timeout_seconds and timeout_variable (its name in
 # the environment), and then calls fetch_kernel, make_root and run_machine.
 kernel=.build/cgroup2/kernel
@@ -134,6 +135,7 @@ run_machine() {
     # With a thread for each CPU, QEMU 7.2 can miss that the kernel patches its own code, and the machine hangs.
     timeout "$timeout_seconds" qemu-system-x86_64 -nodefaults -no-user-config -no-reboot -display none -monitor none \
         -accel tcg,thread=single -cpu max -smp 2 -m 2048 -serial stdio -serial "file:$work/swarmd.log" \
+        ${disk:+-drive "file=$disk,format=raw,if=virtio"} \
         -kernel $kernel/vmlinux -initrd $work/initramfs -append "console=ttyS0 quiet loglevel=1 panic=-1" \
         </dev/null 2>$work/qemu.log | sed -u 's/\r//g' | tee $work/console |
         { grep --line-buffered -E '^(ok |not ok |# )' || true; }
