@@ -69,12 +69,20 @@ extension Lab {
         return found
     }
 
-    /// Simulates a crash and reboot: kills the daemon and all processes in the node's cgroups, and clears its in-memory
-    /// state.
     func reboot(_ node: String) throws {
+        try crash(node)
+        try lab("start", node)
+    }
+
+    /// Kills the daemon and all processes in the node's cgroups, and clears its in-memory state.
+    func crash(_ node: String) throws {
         let script = """
             kill -9 $(cat "$1/swarmd.pid")
             for file in $(grep -l "/$2/" /proc/[0-9]*/cgroup); do kill -9 $(echo "$file" | cut -d / -f 3); done
+            # With cgroup v1, a frozen process dies only once it is thawed.
+            for group in $(sed -n "\\|/$2/|s/.*:freezer://p" /proc/[0-9]*/cgroup); do
+                echo THAWED >"/sys/fs/cgroup/freezer$group/freezer.state"
+            done
             umount -l /run/swarm/network/*.netns
             rm -rf /run/swarm/*
             ip link del swarm0
@@ -86,7 +94,6 @@ extension Lab {
         try waitUntil("swarmd of \(node) is gone") {
             try lab("ls").output.split(separator: "\n").contains { $0.hasPrefix(node) && $0.contains("down") }
         }
-        try lab("start", node)
     }
 
     /// Runs a program on a host until ``stop(_:on:)``. Returns its pid in the lab.

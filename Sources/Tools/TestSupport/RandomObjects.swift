@@ -128,11 +128,30 @@ public struct RandomObjects: Sendable {
                     NodeVolume(
                         name: $0.text(), usedAt: $0.timestamp(), usedBy: $0.text(), isMounted: $0.flag(),
                         service: $0.maybe { $0.id() }, copy: $0.maybe { $0.volumeCopy() }, transferFault: $0.text(),
-                        backup: $0.maybe { $0.backupStatus() })
+                        backup: $0.maybe { $0.backupStatus() }, data: $0.maybe { $0.volumeData() })
                 }
             })
         description.frontDoor = DoorStatus(isServing: flag(), fault: text())
+        description.removedVolumes = list { $0.volumeIdentity() }
+        description.restoredAt = maybe { $0.timestamp() }
         return description
+    }
+
+    public mutating func volumeIdentity() -> VolumeIdentity {
+        let handovers: [HandoverID] = list { $0.id() }
+        return handovers.reduce(VolumeIdentity(lineage: id())) { $0.after($1) }
+    }
+
+    private mutating func volumeData() -> VolumeData {
+        VolumeData(identity: volumeIdentity(), origin: pick(), isWritten: flag(), target: text(), asideOf: text())
+    }
+
+    private mutating func volumeBinding() -> VolumeBinding {
+        var binding = VolumeBinding(
+            slot: number(), target: text(), volume: text(), identity: volumeIdentity(), node: id(),
+            choice: maybe { VolumeBinding.Choice(source: $0.text()) })
+        binding.kind = pick()
+        return binding
     }
 
     public mutating func nodeStatus() -> NodeStatus {
@@ -140,7 +159,7 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func service() -> Service {
-        Service(
+        var service = Service(
             id: id(), meta: meta(), spec: serviceSpec(), taskVersion: number(),
             previousSpec: maybe { $0.serviceSpec() },
             update: maybe { $0.updateStatus() }, ports: list { $0.port() },
@@ -156,6 +175,8 @@ public struct RandomObjects: Sendable {
             autoscale: maybe {
                 AutoscaleStatus(asked: $0.number(), changedAt: $0.timestamp(), message: $0.text())
             }, asleepSince: maybe { $0.timestamp() }, provenPorts: maybe { $0.versionPorts() })
+        service.volumeBindings = list { $0.volumeBinding() }
+        return service
     }
 
     private mutating func versionPorts() -> VersionPorts {
@@ -181,7 +202,7 @@ public struct RandomObjects: Sendable {
     }
 
     public mutating func task() -> ClusterTask {
-        ClusterTask(
+        var task = ClusterTask(
             id: id(), meta: meta(), serviceID: id(), slot: number(), nodeID: maybe { $0.id() }, name: text(),
             serviceName: text(), serviceVersion: number(), spec: taskSpec(), endpointMode: pick(),
             ports: list { $0.port() },
@@ -191,6 +212,8 @@ public struct RandomObjects: Sendable {
             stopsAfter: maybe { $0.duration() }, reportsUsage: flag(), logins: list { $0.registryLogin() },
             isOfJob: flag(), handsOnVolumes: flag(), dataTime: maybe { $0.timestamp() }, isCanary: flag(),
             predecessorPorts: maybe { $0.versionPorts() })
+        task.volumeBindings = list { $0.volumeBinding() }
+        return task
     }
 
     public mutating func taskStatus() -> TaskStatus {
