@@ -136,6 +136,7 @@ import Testing
             "ActiveManagersRequest", "BlobPiece", "RaftSnapshotPiece", "RaftStreamEnd", "SnapshotRecord",
             "SnapshotObjects", "SnapshotTrailer", "LinkFrame", "LinkWelcome", "RaftMessages", "Proposals", "Proposal",
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
+            "ManifestDigest",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
     }

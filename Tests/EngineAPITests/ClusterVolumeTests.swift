@@ -89,6 +89,8 @@ import Testing
             #expect(value("standby_age_seconds", "data") == Double(age) && value("standby_stale", "data") == 1)
             #expect(value("backup_overdue", "logs") == 1 && value("backup_timestamp_seconds", "logs") == 1_789_900_000)
             #expect(value("backup_overdue", "data") == nil)
+            let kind = fault.isEmpty ? "standby-stale" : "standby-failing"
+            #expect(lines.contains { $0.hasPrefix("swarm_volume_problem{") && $0.contains(kind) })
         }
     }
 

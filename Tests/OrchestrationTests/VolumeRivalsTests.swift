@@ -79,6 +79,17 @@ import Testing
         #expect(part.isEmpty ? text.isEmpty : text.contains(part))
     }
 
+    @Test func aDatabaseWithAStandbyCopyIsStoppedFirst() throws {
+        var test = try TransferWorld()
+        let mounts = [TransferWorld.mount("data", [Standby.label: "5s"])]
+        let service = try test.deploy("db", mounts) { $0.update.order = .startFirst }
+        test.silent = [0, 1, 2]
+        try test.update(service) { $0.task.container.image = "v2" }
+        try test.play()
+        let tasks = test.tables.tasks(of: service.id)
+        #expect(tasks.count == 2 && tasks.count(where: { $0.desiredState == .running }) <= 1)
+    }
+
     @Test func theNodeOfACopyLearnsOnlyTheNewestImage() throws {
         var test = try TransferWorld()
         let service = try test.deploy("db", [TransferWorld.mount("data", [Standby.label: "5s"])])

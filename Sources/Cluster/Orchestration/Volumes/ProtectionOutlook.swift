@@ -33,7 +33,9 @@ extension ClusterTables {
     /// The value of `TransferOrder.standIns`. The copy's node learns nothing else of the services.
     public func standIns(for transfer: VolumeTransfer) -> [ClusterTask] {
         let users = Set(transfer.slots.map(\.service)).sorted().compactMap { services[$0] }
-        guard transfer.phase != .cancelled, users.contains(where: { $0.spec.standbyInterval != nil }) else { return [] }
+        guard transfer.phase != .cancelled || transfer.keepsCopy,
+            users.contains(where: { $0.spec.standbyInterval != nil })
+        else { return [] }
         return users.map { service in
             let whole = service.spec.task.container
             var container = ContainerSpec(image: whole.image)
