@@ -128,6 +128,25 @@ import Testing
         }
     }
 
+    @Test mutating func identitiesAreStoredOnceEveryNodeReadsThem() throws {
+        var withheld = WithheldFacts()
+        let identity = VolumeIdentity(lineage: LineageID(value: 1))
+        let full = WithheldFacts.Volumes(
+            present: [NodeVolume(name: "a", usedAt: .zero, data: VolumeData(identity: identity))], removed: [identity])
+        let older = WithheldFacts.Volumes(present: [NodeVolume(name: "a", usedAt: .zero)], removed: [])
+        let steps: [(String, [WithheldFacts.Volumes])] = [
+            ("0.2.0", []), ("0.3.0", [older]), ("0.4.0", []), ("0.5.0", [full]), ("0.5.1", []),
+        ]
+        for (version, expected) in steps {
+            let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
+            let upgrades = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
+            _ = try tables.apply(Transaction(upgrades, time: .zero), at: tables.index + 1).get()
+            if version == "0.2.0" { _ = withheld.readable(full, of: NodeID(value: 1), tables) }
+            let due = withheld.takeVolumes(tables).map(\.volumes)
+            #expect(due == expected, "\(version)")
+        }
+    }
+
     /// A volume that a database has had mounted for a year has an old `usedAt`.
     @Test func serviceVolumesTakePriorityAtTheVolumeLimit() {
         let other = (0..<1_000).map {

@@ -263,7 +263,8 @@ public struct Agent: Sendable {
     ///   - cause: why the preparation failed, if it did.
     public mutating func onPrepared(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, imageHealthcheck: Healthcheck? = nil,
-        hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, cause: TaskCause = .other, now: Instant,
+        hasEmptyStorage: Bool = false, logDriver: LogDriver? = nil, cause: TaskCause = .other, subject: String = "",
+        now: Instant,
         wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .preparing else { return [] }
@@ -284,12 +285,14 @@ public struct Agent: Sendable {
                 state: isWanted ? .rejected : .shutdown, timestamp: wallClock, message: "preparing",
                 error: isWanted ? failure.description : "")
             if isWanted { status.cause = cause }
+            status.statedCause?.subject = subject
             return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
         }
     }
 
     public mutating func onStarted(
-        _ id: TaskID, _ result: Result<ContainerStatus, Failure>, cause: TaskCause = .other, now: Instant,
+        _ id: TaskID, _ result: Result<ContainerStatus, Failure>, cause: TaskCause = .other, subject: String = "",
+        now: Instant,
         wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .starting else { return [] }
@@ -304,6 +307,7 @@ public struct Agent: Sendable {
                 state: .failed, timestamp: wallClock, message: "starting", error: failure.description,
                 container: record.status.container)
             status.cause = cause
+            status.statedCause?.subject = subject
             return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
         }
     }

@@ -212,7 +212,8 @@ extension AgentMessage {
 
     fileprivate init(_ report: Worker.AgentReport) {
         switch report {
-        case .heartbeat(let usage, let volumes): self = .heartbeat(AgentHeartbeat(usage: usage, volumes: volumes))
+        case .heartbeat(let usage, let volumes, let removed):
+            self = .heartbeat(AgentHeartbeat(usage: usage, volumes: volumes, removedVolumes: removed))
         case .door(let status): self = .heartbeat(AgentHeartbeat(frontDoor: status))
         case .traffic(let traffic): self = .heartbeat(AgentHeartbeat(traffic: traffic))
         case .answer(let sequence): self = .answer(sequence: sequence)

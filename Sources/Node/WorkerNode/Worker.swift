@@ -34,6 +34,7 @@ public actor Worker {
     private var sessionCount = 0
     /// The volumes last reported in this session.
     private var toldVolumes: [NodeVolume]?
+    private var toldRemovals: [VolumeIdentity] = []
     private var toldDoor = DoorStatus.off
     private var trafficReports: Task<Void, Never>?
     /// All orders for the node's volumes, at each change from the first complete assignments on.
@@ -57,7 +58,7 @@ public actor Worker {
         /// The latest status of each task, sorted by task.
         case statuses([(task: TaskID, status: TaskStatus)])
         /// Carries the usage of autoscaled services' tasks, and the node's volumes if they have changed.
-        case heartbeat([TaskUsage], [NodeVolume]?)
+        case heartbeat([TaskUsage], [NodeVolume]?, removed: [VolumeIdentity])
         case door(DoorStatus)
         case traffic(DoorTraffic)
         /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
@@ -135,6 +136,7 @@ public actor Worker {
         session?.finish()
         session = continuation
         (unanswered, sessionCount, toldVolumes, toldDoor) = (nil, sessionCount + 1, volumes, door)
+        toldRemovals = []
         perform(agent.onSession())
         return stream
     }
@@ -148,7 +150,8 @@ public actor Worker {
     }
 
     func heartbeat() {
-        report(.heartbeat(usage.take(), changedVolumes { $0 != $1 }))
+        let volumes = changedVolumes { $0 != $1 }
+        report(.heartbeat(usage.take(), volumes, removed: volumes == nil ? [] : toldRemovals))
         reportDoor()
         guard usage.begins(now: Clock.now) else { return }
         let tasks = agent.tasks.filter { $0.phase == .running && $0.task.reportsUsage }.map(\.task.id)
@@ -278,8 +281,11 @@ public actor Worker {
     /// The volumes to report; nil if the session already has them. Managers store the whole list each time.
     private func changedVolumes(_ areNews: ([NodeVolume], [NodeVolume]) -> Bool) -> [NodeVolume]? {
         let volumes = runtime.reportedVolumes
-        guard session != nil, toldVolumes.map({ areNews(volumes, $0) }) ?? true else { return nil }
-        toldVolumes = volumes
+        let removals = runtime.volumes.removed
+        guard session != nil, removals != toldRemovals || toldVolumes.map({ areNews(volumes, $0) }) ?? true else {
+            return nil
+        }
+        (toldVolumes, toldRemovals) = (volumes, removals)
         return volumes
     }
 
@@ -288,7 +294,7 @@ public actor Worker {
         let volumes = changedVolumes { now, told in
             now.count != told.count || zip(now, told).contains { !$0.isSame(as: $1) }
         }
-        if let volumes { report(.heartbeat([], volumes)) }
+        if let volumes { report(.heartbeat([], volumes, removed: toldRemovals)) }
     }
 
     private func reportStatuses() {
@@ -413,8 +419,7 @@ public actor Worker {
             agent.onPrepared(
                 id, result.map(\.status).mapError(\.failure), imageHealthcheck: prepared?.imageHealthcheck,
                 hasEmptyStorage: prepared?.hasEmptyStorage == true, logDriver: prepared?.logDriver, cause: result.cause,
-                now: Clock.now,
-                wallClock: Clock.wallTime))
+                subject: result.subject, now: Clock.now, wallClock: Clock.wallTime))
     }
 
     private func start(_ id: TaskID) {
@@ -428,7 +433,10 @@ public actor Worker {
     }
 
     private func started(_ id: TaskID, _ result: Result<ContainerStatus, TaskFailure>) {
-        act { $0.onStarted(id, result.mapError(\.failure), cause: result.cause, now: $1, wallClock: $2) }
+        act {
+            $0.onStarted(
+                id, result.mapError(\.failure), cause: result.cause, subject: result.subject, now: $1, wallClock: $2)
+        }
         if case .success = result { watch(id) }
     }
 

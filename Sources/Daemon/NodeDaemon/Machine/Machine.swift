@@ -170,6 +170,7 @@ final class Machine: NodePort {
             description.overlayEndpoint = endpoint
             description.agentPort = membership.agentPort
             description.volumes = nodeVolumes.reported
+            description.removedVolumes = nodeVolumes.removed
             description.frontDoor = network.doorStatus
             return description
         }

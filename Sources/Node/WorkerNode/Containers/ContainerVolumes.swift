@@ -67,8 +67,10 @@ extension VolumeRequest {
             isAnonymous: name.isEmpty)
         if copiesImageContent, !mount.subpath.isEmpty { filledSubpath = mount.subpath }
         if task.serviceID.value != 0 { slot = VolumeTransfer.Slot(of: task) }
+        if definition.isFolder, !name.isEmpty { binding = task.volumeBindings.first { $0.volume == name } }
         guard name.isEmpty, task.handsOnVolumes, let slot = VolumeSlot(of: task, at: mount.target) else { return }
         inheritance = VolumeInheritance(slot: slot, startsAfterFormer: task.desiredState < .running)
+        if definition.isFolder { binding = task.volumeBindings.at(mount.target) }
     }
 }
 

@@ -30,6 +30,9 @@ public final class ContainerTasks: Sendable {
     private let healthLogs = Mutex<[TaskID: Docker.Health]>([:])
     private let networks = Mutex<[NetworkID: Network]>([:])
 
+    /// The payloads of prepared tasks whose containers lack their volumes, for the second preparation.
+    private let provisional = Mutex<[TaskID: ([Secret], [Config])]>([:])
+
     /// A lifecycle event of a task's container.
     public enum Notice: Hashable, Sendable {
         case created, removed
@@ -149,6 +152,13 @@ public final class ContainerTasks: Sendable {
         let exposedPort = try TaskFailure.checkingSpec { try task.spec.exposedPort(among: image.config.exposedPorts) }
         try records.save(image: image.id, mounted: mounted.values.sorted(), of: task.id)
         try Task.checkCancellation()
+        // A choice renames volumes, which must wait for the predecessor's end, and an update stops that only after this
+        // task is ready. So the container is created without volumes now, and again at its start.
+        let isProvisional = task.desiredState < .running && volumes.hasOpenChoice(among: task.volumeBindings)
+        if isProvisional {
+            own.spec.container.mounts.removeAll { if case .volume = $0.source { true } else { false } }
+            own.handsOnVolumes = false
+        }
         let plan = ContainerPlan(
             task: own, image: image.config, containerID: id,
             layers: try await images.layersForMount(imageID: image.id),
@@ -178,6 +188,7 @@ public final class ContainerTasks: Sendable {
             throw error
         }
         containers.withLock { $0[task.id] = made.container }
+        provisional.withLock { $0[task.id] = isProvisional ? (secrets, configs) : nil }
         tell(task, .created)
         var status = ContainerStatus(made.container)
         status.exposedPort = exposedPort
@@ -197,10 +208,18 @@ public final class ContainerTasks: Sendable {
     }
 
     func start(_ id: TaskID) async throws -> ContainerStatus {
+        if let (secrets, configs) = provisional.withLock({ $0.removeValue(forKey: id) }) {
+            let (container, record) = try find(id)
+            await host.end(container, of: id)
+            var task = record.task
+            task.desiredState = .running
+            _ = try await prepare(task, secrets: secrets, configs: configs, Preparation())
+        }
         let (container, record) = try find(id)
         do {
             try await volumes.awaitArrival(of: container.id)
             try await volumes.awaitHandover(to: container.id)
+            try volumes.checkBindings(record.task.volumeBindings, of: container.id)
             try await network.takePorts(for: id)
             try await container.start()
             tell(record.task, .started(container.startedAt))
@@ -283,6 +302,7 @@ public final class ContainerTasks: Sendable {
         let id = ContainerTasks.containerID(of: task)
         containers.withLock { _ = $0.removeValue(forKey: task) }
         healthLogs.withLock { $0[task] = nil }
+        provisional.withLock { $0[task] = nil }
         await host.leaveNetworks(task)
         try await host.remove(id)
         // Only tasks of removed services have a desired state other than `shutdown` here: they are marked for removal

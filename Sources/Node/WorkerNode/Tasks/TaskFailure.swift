@@ -9,10 +9,12 @@ import Primitives
 /// An error in preparing or starting a task, with the cause that the task's status gets.
 struct TaskFailure: Error, CustomStringConvertible {
     let cause: TaskCause
+    let subject: String
     let failure: Failure
 
     /// An error that already has a cause keeps it.
-    init(_ error: any Error, _ cause: TaskCause = .other) {
+    init(_ error: any Error, _ cause: TaskCause = .other, subject: String = "") {
+        self.subject = (error as? TaskFailure)?.subject ?? subject
         self.cause = (error as? TaskFailure)?.cause ?? cause
         failure = (error as? TaskFailure)?.failure ?? Failure(wrapping: error)
     }
@@ -27,6 +29,7 @@ struct TaskFailure: Error, CustomStringConvertible {
 
 extension Result where Failure == TaskFailure {
     var cause: TaskCause { if case .failure(let error) = self { error.cause } else { .other } }
+    var subject: String { if case .failure(let error) = self { error.subject } else { "" } }
 }
 
 /// Tells launch failures that the image causes from those that a retry may mend. Pure.

@@ -13,6 +13,8 @@ public struct VolumeRequest: Hashable, Sendable {
     public var inheritance: VolumeInheritance?
     /// Nil for a plain container.
     var slot: VolumeTransfer.Slot?
+    /// The data that the volume must have. Such a volume is never created.
+    var binding: VolumeBinding?
     /// The mount point in the container.
     public var target: String
     public var definition: VolumeDefinition
@@ -60,10 +62,19 @@ extension NodeVolumes {
             let wanted = definition
             let isTask = user.kind == .task
             let isOfTaskAlone = isTask && isAnonymous && wish.inheritance == nil
+            if let binding = wish.binding {
+                discover()
+                try await carryOutChoice(of: binding, labels: wanted.labels)
+            }
             volumes.append(
                 try await whenClaimable(name, by: user, in: wish.slot) { [self] in
+                    if let binding = wish.binding { try check(binding, isStarting: false) }
                     // A task's private volumes need not be durable: the task does not survive a power failure.
                     let volume = try await make(name, wanted, isDurable: !isOfTaskAlone, mayRedefine: isTask)
+                    // An anonymous mount may be bound to a named volume, which must outlive the container.
+                    let isNamed = wish.binding != nil && volume.definition.labels[VolumeName.anonymousLabel] == nil
+                    if wish.binding != nil, !isNamed, let slot = wish.inheritance?.slot { try rehome(volume, to: slot) }
+                    if !isOfTaskAlone { try noteClaim(of: name, byTask: isTask) }
                     try folders.reclaim(name)
                     try claims.change(user, isDurable: !isTask) { record in
                         record.user = user
@@ -71,19 +82,23 @@ extension NodeVolumes {
                         guard !record.claims.contains(where: { $0.target == wish.target && $0.volume == name }) else {
                             return
                         }
+                        // An interrupted attempt may have had no binding yet.
+                        if wish.binding != nil { record.claims.removeAll { $0.target == wish.target } }
                         record.claims.append(
                             VolumeClaim(
                                 volume: name, target: wish.target, copiesImageContent: wish.copiesImageContent,
-                                isAnonymous: isAnonymous, filledSubpath: wish.filledSubpath))
+                                isAnonymous: isAnonymous && !isNamed, filledSubpath: wish.filledSubpath))
                     }
                     return volume
                 })
         }
+        if user.kind == .task, !wishes.isEmpty { watchFirstWrites() }
         return volumes
     }
 
     private func name(of wish: VolumeRequest, for user: VolumeUser) -> String {
         guard wish.isAnonymous else { return wish.name }
+        if let binding = wish.binding { return binding.volume }
         let known = claims[user.id]?.claims.first { $0.target == wish.target && $0.isAnonymous }
         if let name = known?.volume ?? wish.inheritance.flatMap({ inherited($0, by: user) }) { return name }
         return wish.name.isEmpty ? VolumeName.random() : wish.name

@@ -49,7 +49,7 @@ extension NodeVolumes {
     }
 
     /// Whether the volume contains data that did not come from an image.
-    func isWritten(_ volume: String) -> Bool { content(of: volume) == .written }
+    func isWritten(_ volume: String) -> Bool { identities.wasWritten(volume) || content(of: volume) == .written }
 
     /// Waits until no other task writes to the container's anonymous volumes. Call before the start: the container may
     /// have been created while its predecessor ran.

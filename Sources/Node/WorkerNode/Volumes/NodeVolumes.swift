@@ -16,6 +16,11 @@ public final class NodeVolumes: Sendable {
     let content: VolumeContent
     let catalog: VolumeCatalog
     let writes = VolumeWrites()
+    let identities: VolumeIdentities
+    let removals: RemovedVolumes
+    /// The directories that ``discover()`` has examined.
+    let discovered = Mutex<Set<String>>([])
+    let writeWatch = Mutex<Task<Void, Never>?>(nil)
     let log: Logger
     let onEvent: @Sendable (VolumeEvent) -> Void
     let debts = UnmountRetryState()
@@ -44,6 +49,8 @@ public final class NodeVolumes: Sendable {
         claims = VolumeClaims(folder: "\(folder)/.claims")
         content = VolumeContent(mountPoint: "\(folder)/.image")
         catalog = VolumeCatalog(folder: folder)
+        identities = VolumeIdentities(folders, writes, log: log)
+        removals = RemovedVolumes(file: "\(folder)/.removed")
         self.log = log
         self.onEvent = onEvent
     }
@@ -54,12 +61,21 @@ public final class NodeVolumes: Sendable {
             log.warning("what a container's volumes were is not known any more: \(fault) was damaged")
         }
         for fault in folders.removeLeftovers() { log.error("cannot remove what is left of a volume: \(fault)") }
-        for name in try folders.names() {
-            guard let volume = try? folders.find(name) else { continue }
-            catalog.add(volume, copy: copy(name))
-            if folders.isLocked(name) { catalog.setLocked(true, name) }
-        }
+        do { try removals.load() } catch { log.error("removed volumes count as lost: \(error)") }
+        for name in try folders.names() where register(name) { _ = data(of: name) }
         retryPendingUnmounts()
+        watchFirstWrites()
+    }
+
+    /// Adds a volume to the catalog as it is on the disk.
+    ///
+    /// - Returns: false if it is missing, or its record is unreadable.
+    @discardableResult
+    func register(_ name: String) -> Bool {
+        guard let volume = try? folders.find(name) else { return false }
+        catalog.add(volume, copy: copy(name))
+        if folders.isLocked(name) { catalog.setLocked(true, name) }
+        return true
     }
 
     private func copy(_ name: String) -> VolumeCopy? {
@@ -73,12 +89,6 @@ public final class NodeVolumes: Sendable {
     func onChange() { observer.withLock { $0 }?() }
 
     // MARK: Queries
-
-    /// The volumes to report to the managers: those that later tasks may need.
-    public var reported: [NodeVolume] {
-        let ofSlots = Set(catalog.ofSlots)
-        return catalog.list.filter { !ofSlots.contains($0.name) || $0.copy != nil || isWritten($0.name) }
-    }
 
     /// - Returns: the volumes, and a warning for each unresponsive plugin or damaged record. A volume with a damaged
     ///   record is listed as a plain directory.
@@ -191,7 +201,10 @@ public final class NodeVolumes: Sendable {
         defer { onChange() }
         return try await turns.take(name) { [self] in
             try checkUsable(name)
-            return try await make(name, wanted, isDurable: true, mayRedefine: false)
+            let volume = try await make(name, wanted, isDurable: true, mayRedefine: false)
+            // A user who brings lost data back needs the directory. If that fails, the next mount reports it.
+            if volume.definition.isFolder { try? File.createFolders(volume.mountpoint) }
+            return volume
         }
     }
 
@@ -219,6 +232,8 @@ public final class NodeVolumes: Sendable {
                 try await plugins.create(name, definition.options, in: driver)
             } catch { throw error.failure }
         }
+        // The directory of a former volume may have vanished.
+        catalog.remove(name)
         let volume = try folders.make(name, definition, now: Clock.wallTime, isDurable: isDurable)
         report("create", volume)
         return volume
@@ -280,9 +295,11 @@ public final class NodeVolumes: Sendable {
         if volume.definition.driver.isEmpty {
             let data = folders.data(name)
             // Unmount first: the data of a mounted file system must not be deleted.
-            try await OwnThread.run("volumes") { [folders] in
-                try LocalMounts.unmount(name, at: data)
-                try folders.remove(name)
+            try await givingUp(volume) {
+                try await OwnThread.run("volumes") { [folders] in
+                    try LocalMounts.unmount(name, at: data)
+                    try folders.remove(name)
+                }
             }
         } else {
             do throws(PluginFault) {
@@ -302,6 +319,7 @@ public final class NodeVolumes: Sendable {
     ) {
         if action == "destroy" {
             catalog.remove(volume.name)
+            identities.forget(volume.name)
             writes.forget(folders.data(volume.name))
         } else {
             noteUse(of: volume, by: user)

@@ -15,6 +15,26 @@ final class Turns: Sendable {
         return try await body()
     }
 
+    /// Takes the locks in the order of their names, so that two callers cannot deadlock.
+    func take(all names: [String], _ body: @Sendable () async throws -> Void) async throws {
+        let names = Set(names).sorted()
+        for name in names { await begin(name) }
+        defer { names.forEach(end) }
+        try await body()
+    }
+
+    /// Runs `body` under the lock, unless that would have to wait.
+    func ifFree(_ name: String, _ body: () -> Void) {
+        let isFree = waiting.withLock { waiting in
+            guard waiting[name] == nil else { return false }
+            waiting[name] = []
+            return true
+        }
+        guard isFree else { return }
+        defer { end(name) }
+        body()
+    }
+
     private func begin(_ name: String) async {
         await withCheckedContinuation { continuation in
             let isFree = waiting.withLock { waiting in

@@ -39,6 +39,12 @@ public struct Volume: Hashable, Sendable {
 extension Volume {
     /// The slot whose tasks inherit this anonymous volume.
     var slot: VolumeSlot? { VolumeSlot(labels: definition.labels) }
+
+    /// The labels except for those that make it anonymous, a slot's, or an aside volume.
+    var userLabels: [String: String] {
+        let own = Array((slot?.labels ?? [:]).keys) + [VolumeName.anonymousLabel, VolumeFolders.asideLabel]
+        return definition.labels.filter { !own.contains($0.key) }
+    }
 }
 
 extension VolumeName {

@@ -34,6 +34,16 @@ final class VolumeCatalog: Sendable {
         }
     }
 
+    /// Unsorted, and without the limit of ``list``.
+    var all: [NodeVolume] { known.withLock { Array($0.volumes.values) } }
+
+    subscript(name: String) -> NodeVolume? { known.withLock { $0.volumes[name] } }
+
+    /// The last task that used a volume, as recorded on the disk; empty if none did.
+    static func user(of name: String, in folder: String) -> String {
+        (try? File.readText("\(folder)/\(name)/used", maximumBytes: VolumeLimits.recordBytes)) ?? ""
+    }
+
     /// A slot's volumes, newest first. There are several if tasks overlapped or never ran.
     func volumes(of slot: VolumeSlot) -> [String] {
         known.withLock { known in known.slots.filter { $0.value.slot == slot } }
@@ -77,7 +87,7 @@ final class VolumeCatalog: Sendable {
 
     /// Adds a volume as it is on the disk.
     func add(_ volume: Volume, copy: VolumeCopy? = nil) {
-        let user = (try? File.readText(file(volume.name), maximumBytes: VolumeLimits.recordBytes)) ?? ""
+        let user = VolumeCatalog.user(of: volume.name, in: folder)
         // Volumes from earlier releases have no such file: use the directory's time.
         let time = File.changeTime(of: file(volume.name)) ?? File.changeTime(of: "\(folder)/\(volume.name)")
         set(volume, usedAt: time ?? .zero, usedBy: user, copy: copy)

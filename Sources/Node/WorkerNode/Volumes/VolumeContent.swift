@@ -114,7 +114,10 @@ final class VolumeContent: Sendable {
         let target = try filling.open()
         try File.replace(filling.marker, with: [])
         try TreeCopy.copyContent(of: source, to: target)
-        try File.remove(filling.marker)
+        // In this order: without either marker, the files would count as written.
         if let endMarker = filling.endMarker { try VolumeWrites.mark(endMarker) }
+        try File.remove(filling.marker)
+        // A marker that a power failure brings back would let the image overwrite the program's files.
+        try File.synchronizeFolder(of: filling.marker)
     }
 }

@@ -37,12 +37,13 @@ struct VolumeFolders: Sendable {
     func data(_ name: String) -> String { "\(path)/\(name)/_data" }
 
     /// Exists while the image's content is copied into the volume, and so marks incomplete content.
-    func copyMarker(_ name: String) -> String { data(name) + ".copying" }
+    func copyMarker(_ name: String) -> String { data(name) + VolumeFolders.copyingSuffix }
+    static let copyingSuffix = ".copying"
 
     /// A marker file whose ctime records when the image's content was completely copied.
     func fillMarker(_ name: String) -> String { data(name) + ".filled" }
 
-    private func record(_ name: String) -> String { "\(path)/\(name)/volume.json" }
+    func record(_ name: String) -> String { "\(path)/\(name)/volume.json" }
 
     func names() throws(Failure) -> [String] {
         do {
@@ -192,7 +193,7 @@ extension VolumeFolders {
     }
 
     /// The label of a volume that is kept aside: its former name.
-    private static let asideLabel = "swarm.volume.aside-of"
+    static let asideLabel = "swarm.volume.aside-of"
 
     func copy(_ name: String) throws(Failure) -> VolumeCopy? { try VolumeMarker.read("\(path)/\(name)/\(Marker.copy)") }
     func isLocked(_ name: String) -> Bool { File.exists("\(path)/\(name)/\(Marker.locked)") }
@@ -213,15 +214,14 @@ extension VolumeFolders {
         } catch { throw Failure(.internal, "cannot remove \(file): \(error)") }
     }
 
-    /// Renames a volume to `NAME-aside-20261225T140320`, and forgets everything but its data and the user's labels.
+    /// Renames a volume to `NAME-aside-20261225T140320`, and forgets everything but its data, its identity and the user's labels.
     func keepAside(_ volume: Volume, now: Timestamp) throws(Failure) -> Volume {
         let stamp = now.rfc3339.prefix(19).filter { $0 != "-" && $0 != ":" }
         let base = "\(volume.name.prefix(ModelLimits.volumeNameBytes - 40))-aside-\(stamp)"
         var kept = volume
         kept.name = (1...).lazy.map { $0 == 1 ? base : "\(base)-\($0)" }.first { !File.exists("\(path)/\($0)") } ?? base
         kept.mountpoint = data(kept.name)
-        for label in (volume.slot?.labels ?? [:]).keys { kept.definition.labels[label] = nil }
-        kept.definition.labels[VolumeName.anonymousLabel] = nil
+        kept.definition.labels = volume.userLabels
         kept.definition.labels[VolumeFolders.asideLabel] = volume.name
         // First, so that no slot inherits it after a crash.
         try write(kept.definition, created: kept.created, of: volume.name)
@@ -229,7 +229,8 @@ extension VolumeFolders {
         do throws(Errno) {
             guard rename("\(path)/\(volume.name)", folder) == 0 else { throw Errno.current }
             try File.synchronizeFolder(of: folder)
-            for file in try File.names(in: folder) where file != "_data" && file != "volume.json" {
+            for file in try File.names(in: folder)
+            where !["_data", "volume.json", IdentityMarker.fileName].contains(file) {
                 try File.removeTree("\(folder)/\(file)")
             }
         } catch { throw Failure(.internal, "cannot keep the volume \(volume.name) as \(kept.name): \(error)") }

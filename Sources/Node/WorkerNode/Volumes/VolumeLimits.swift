@@ -11,6 +11,12 @@ enum VolumeLimits {
     static let abandonedRetention = Duration.seconds(7 * 24 * 3600)
     /// Maximum files examined to detect whether a program has changed a volume's initial image content.
     static let comparedFiles = 1_000
+    /// How often the unwritten volumes of running tasks are examined.
+    static let firstWriteInterval = Duration.seconds(1)
+    /// How long reports rely on the finding that a volume has only an image's files.
+    static let comparisonInterval = Duration.milliseconds(1_500)
+    /// How long a task waits for other containers to release the volumes of a choice. Its successor tries again.
+    static let choiceTimeout = Duration.seconds(60)
     /// Maximum difference between the time in a fill marker and the file's ctime. More means that the file was copied.
     static let markNanoseconds: Int64 = 2_000_000_000
     /// How long a starting container waits for the exit of its predecessor, which still has its volume.

@@ -20,6 +20,7 @@ final class VolumeWrites: Sendable {
         if written.withLock({ $0.contains(folder) }) { return .written }
         guard let names = try? File.names(in: folder) else { return .written }
         if names.isEmpty { return .empty }
+        if File.exists(folder + VolumeFolders.copyingSuffix) { return .ofImage }
         if let end = VolumeWrites.endOfFilling(marker), !VolumeWrites.hasChanges(in: folder, after: end) {
             return .ofImage
         }

@@ -29,6 +29,9 @@ struct CopyJournal: Sendable {
         folder = "\(volumes.folders.path)/.journal-\(transfer)"
     }
 
+    /// Whether the copy is between two moments.
+    var isApplying: Bool { File.exists(commitFile) }
+
     func file(ofPass number: Int) throws -> BatchFile {
         try File.createFolders(folder, mode: 0o700)
         return try BatchFile(creating: "\(folder)/\(number)")

@@ -267,8 +267,9 @@ extension NodeVolumes {
         guard let volume = try folders.find(name), volume.definition.isFolder, catalog.copy(of: name) == nil else {
             throw Failure(.notFound, "this node has no volume \(name) that is a folder of its own")
         }
+        try checkData(of: name)
         return CopyStart.Volume(
             name: name, labels: volume.definition.labels, createdAt: volume.created,
-            usedBy: catalog.list.named(name)?.usedBy ?? "")
+            usedBy: catalog.list.named(name)?.usedBy ?? "", identity: data(of: name)?.identity)
     }
 }

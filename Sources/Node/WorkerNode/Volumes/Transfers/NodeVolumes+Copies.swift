@@ -97,8 +97,12 @@ extension NodeVolumes {
             let known = catalog.copy(of: name)
             if let volume = try folders.find(name) {
                 // The source may have lost its volume and created an empty one, which must not replace the data.
-                let isOther = volume.created != original.createdAt && known.map { $0.stage >= .consistent } == true
-                if known == nil || isOther { try keepAside(volume) }
+                let isContinued = data(of: name).flatMap { original.identity?.continues($0.identity) } ?? true
+                let isOther = volume.created != original.createdAt || !isContinued
+                let isComplete = known.map { $0.stage >= .consistent } == true
+                // A copy whose disk is away may get its data back.
+                let isMissing = (try? checkData(of: name)) == nil
+                if known == nil || isOther && isComplete || isMissing { try keepAside(volume) }
             }
             var copy = VolumeCopy(transfer: transfer)
             let definition = VolumeDefinition(labels: original.labels)
@@ -112,6 +116,7 @@ extension NodeVolumes {
             }
             catalog.note(user: original.usedBy, of: name)
             if let volume = try folders.find(name) { catalog.add(volume, copy: copy) }
+            try inherit(original.identity ?? .initial(name: name, created: original.createdAt), copy: name)
             onChange()
             return copy
         }
@@ -148,6 +153,7 @@ extension NodeVolumes {
                 else { return }
                 switch end {
                 case .promote:
+                    try noteHandover(transfer, of: name)
                     try folders.reclaim(name)
                     try folders.mark(name, as: nil)
                     catalog.change(name) { $0.copy = nil }
@@ -183,7 +189,7 @@ extension NodeVolumes {
         onChange()
     }
 
-    private func checkUnused(_ name: String) throws(Failure) {
+    func checkUnused(_ name: String) throws(Failure) {
         let users = claims.activeUsers(of: name).map(\.name)
         guard users.isEmpty else {
             throw Failure(.conflict, "the volume \(name) is in use by \(users.joined(separator: ", "))")
@@ -201,12 +207,12 @@ extension NodeVolumes {
     ///
     /// - Returns: its new name.
     @discardableResult
-    private func keepAside(_ volume: Volume) throws(Failure) -> String {
+    func keepAside(_ volume: Volume) throws(Failure) -> String {
         try checkUnused(volume.name)
         guard volume.definition.isFolder else {
             throw Failure(.conflict, "this node has a volume \(volume.name) with a driver or options: remove it first")
         }
-        let kept = try folders.keepAside(volume, now: Clock.wallTime)
+        let kept = try identities.renaming { () throws(Failure) in try folders.keepAside(volume, now: Clock.wallTime) }
         report("destroy", volume)
         report("create", kept)
         log.notice("the former data of the volume \(volume.name) is kept as \(kept.name)")
@@ -229,9 +235,12 @@ extension NodeVolumes {
 
     /// Makes `_data` in a staging folder a volume's data.
     ///
+    /// - Parameter identity: that of the restored volume; nil starts a new lineage.
     /// - Returns: the name under which an existing volume is kept.
     /// - Throws: ``Failure`` `conflict` if that one is in use.
-    func install(_ staging: String, as name: String, labels: [String: String]) async throws -> String? {
+    func install(_ staging: String, as name: String, labels: [String: String], identity: VolumeIdentity? = nil)
+        async throws -> String?
+    {
         try VolumeName.check(name)
         defer { onChange() }
         return try await turns.take(name) { [self] in
@@ -241,6 +250,7 @@ extension NodeVolumes {
             let user = catalog.list.named(name)?.usedBy ?? ""
             let definition = VolumeDefinition(labels: (former?.definition.labels ?? [:]).merging(labels) { $1 })
             try await OwnThread.run("volumes") { [folders] in
+                try VolumeIdentities.write(identity ?? .random(), .restore, in: staging)
                 try folders.complete(staging, definition, now: Clock.wallTime)
             }
             let kept = try former.map { try keepAside($0) }

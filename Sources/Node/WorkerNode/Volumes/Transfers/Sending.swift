@@ -15,8 +15,8 @@ final class Sending: Sendable {
         var fault = ""
         var copiedBytes: UInt64 = 0
         var totalBytes: UInt64 = 0
-        /// The volumes' creation times at the start of the session, which identify them.
-        var originals: [Timestamp?] = []
+        /// The volumes' identities at the start of the session.
+        var originals: [VolumeIdentity?] = []
         var hasCommitted = false
         /// When a round was asked for, and when the last complete one began.
         var flushRequest: Instant?
@@ -46,8 +46,8 @@ final class Sending: Sendable {
         onFault()
     }
 
-    private func originals() throws -> [Timestamp?] {
-        try order.transfer.volumes.map { try freezer.volumes.original($0).createdAt }
+    private func originals() throws -> [VolumeIdentity?] {
+        try order.transfer.volumes.map { try freezer.volumes.original($0).identity }
     }
 
     func checkOriginals() throws {

@@ -1,0 +1,154 @@
+import ClusterModel
+import Glibc
+import LinuxSystem
+import Logging
+import Primitives
+import Synchronization
+
+/// Keeps the ``IdentityMarker`` of each directory volume, and compares it with the disk at each query: disks are
+/// mounted and directories replaced while swarmd runs.
+final class VolumeIdentities: Sendable {
+    enum State {
+        case present(VolumeData)
+        /// The copy of a volume that has neither an identity nor a creation time.
+        case unidentified
+        /// `_data` is gone, or is another directory than the written one and empty.
+        case missing(VolumeIdentity?)
+        /// The marker cannot be read now, or has a newer version.
+        case unreadable(Failure)
+    }
+
+    private struct Entry {
+        var marker: IdentityMarker
+        /// The file's content, which lags while the disk is full.
+        var stored: IdentityMarker?
+        var target: String
+        var asideOf: String
+        /// The ``version(of:)`` of the files that this entry reflects.
+        var version: [Int] = []
+        /// When the volume was last found to have only an image's files.
+        var comparedAt: Instant?
+    }
+
+    private let folders: VolumeFolders
+    private let writes: VolumeWrites
+    private let log: Logger
+    private let entries = Mutex<[String: Entry]>([:])
+
+    init(_ folders: VolumeFolders, _ writes: VolumeWrites, log: Logger) {
+        self.folders = folders
+        self.writes = writes
+        self.log = log
+    }
+
+    /// Gives a volume its identity if it has none.
+    ///
+    /// - Parameter isExact: false accepts a recent comparison with the image's files.
+    func state(of name: String, isExact: Bool = true) -> State {
+        entries.withLock { entries in
+            if entries[name]?.version != version(of: name) {
+                do throws(Failure) { entries[name] = try load(name) } catch { return .unreadable(error) }
+            }
+            let data = folders.data(name)
+            guard let stamp = IdentityMarker.stamp(of: data) else { return .missing(entries[name]?.marker.identity) }
+            guard var entry = entries[name] else { return .unidentified }
+            if entry.marker.directory != stamp {
+                if entry.marker.isWritten, !hasFiles(name) { return .missing(entry.marker.identity) }
+                writes.forget(data)
+                entry.marker.directory = stamp
+            }
+            let isRecent = entry.comparedAt.map { Clock.now < $0 + VolumeLimits.comparisonInterval } ?? false
+            if !entry.marker.isWritten, isExact || !isRecent, hasFiles(name) {
+                entry.marker.isWritten = writes.content(of: data, filledAt: folders.fillMarker(name)) == .written
+                entry.comparedAt = Clock.now
+            }
+            store(&entry, name)
+            entries[name] = entry
+            return .present(
+                VolumeData(
+                    identity: entry.marker.identity, origin: entry.marker.origin, isWritten: entry.marker.isWritten,
+                    target: entry.target, asideOf: entry.asideOf))
+        }
+    }
+
+    /// Whether the volume was found written at any time, even if its data is missing now.
+    func wasWritten(_ name: String) -> Bool { entries.withLock { $0[name]?.marker.isWritten == true } }
+
+    func noteUseByTask(_ name: String) {
+        entries.withLock { $0[name]?.marker.origin = .task }
+        _ = state(of: name)
+    }
+
+    /// Durably declares the present content of `_data` to be that data.
+    func assign(_ identity: VolumeIdentity, _ origin: VolumeData.Origin, isWritten: Bool, to name: String) throws {
+        try entries.withLock { entries in
+            try Self.write(identity, origin, isWritten: isWritten, in: "\(folders.path)/\(name)")
+            entries[name] = nil
+            writes.forget(folders.data(name))
+        }
+        _ = state(of: name)
+    }
+
+    /// - Parameter folder: the parent of `_data`.
+    static func write(
+        _ identity: VolumeIdentity, _ origin: VolumeData.Origin, isWritten: Bool = false, in folder: String
+    ) throws(Failure) {
+        let stamp = IdentityMarker.stamp(of: "\(folder)/_data") ?? ""
+        let marker = IdentityMarker(identity: identity, origin: origin, isWritten: isWritten, directory: stamp)
+        try VolumeMarker.write(marker, to: "\(folder)/\(IdentityMarker.fileName)")
+    }
+
+    func forget(_ name: String) { entries.withLock { $0[name] = nil } }
+
+    /// Runs `body`, which renames volumes, while no query can store a marker under either name.
+    func renaming<Value: Sendable>(_ body: () throws(Failure) -> Value) throws(Failure) -> Value {
+        try entries.withLock { _ throws(Failure) in try body() }
+    }
+
+    private func file(_ name: String) -> String { "\(folders.path)/\(name)/\(IdentityMarker.fileName)" }
+
+    /// Changes whenever the marker or the volume's record is replaced.
+    private func version(of name: String) -> [Int] {
+        [file(name), folders.record(name)].flatMap { path -> [Int] in
+            var status = stat()
+            guard stat(path, &status) == 0 else { return [0] }
+            return [
+                Int(truncatingIfNeeded: status.st_ino), status.st_size, status.st_ctim.tv_sec, status.st_ctim.tv_nsec,
+            ]
+        }
+    }
+
+    /// A new file system has `lost+found`.
+    private func hasFiles(_ name: String) -> Bool {
+        (try? File.names(in: folders.data(name)))?.contains { $0 != "lost+found" } ?? false
+    }
+
+    /// A failure stops no task, and the next query tries again.
+    private func store(_ entry: inout Entry, _ name: String) {
+        guard entry.stored != entry.marker, (try? VolumeMarker.write(entry.marker, to: file(name))) != nil else {
+            return
+        }
+        (entry.stored, entry.version) = (entry.marker, version(of: name))
+    }
+
+    private func load(_ name: String) throws(Failure) -> Entry? {
+        let version = version(of: name)
+        guard let volume = try folders.find(name) else { return nil }
+        let asideOf = volume.definition.labels[VolumeFolders.asideLabel]
+        var identity = VolumeIdentity.initial(name: asideOf ?? name, created: volume.created)
+        var stored: IdentityMarker?
+        do throws(Failure) { stored = try VolumeMarker.read(file(name)) } catch {
+            guard error.code == .dataLoss else { throw error }
+            log.error("\(error.message): the volume \(name) has lost its history")
+            // Nothing tells whether the volume was always empty.
+            if !hasFiles(name) { identity = .random() }
+        }
+        let isCopy = (try? folders.copy(name)) != nil
+        if stored == nil, identity == nil, isCopy { return nil }
+        let isOfTask =
+            isCopy || asideOf != nil || volume.slot != nil || !VolumeCatalog.user(of: name, in: folders.path).isEmpty
+        let marker = stored ?? IdentityMarker(identity: identity ?? .random(), origin: isOfTask ? .task : .user)
+        return Entry(
+            marker: marker, stored: stored, target: volume.slot?.target ?? "", asideOf: asideOf ?? "", version: version)
+    }
+}
