@@ -8,7 +8,7 @@ import Primitives
 
 /// The volumes of all nodes, and their moves. An extension of Docker's API.
 enum ClusterVolumeRoute: SubjectRoute {
-    case list, drain, move, cancel
+    case list, drain, move, cancel, slots, use
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, Array(path.dropFirst())) {
@@ -16,6 +16,8 @@ enum ClusterVolumeRoute: SubjectRoute {
         case (.get, ["volumes", "drain"]): self = .drain
         case (.post, ["volumes", "move"]): self = .move
         case (.post, ["volumes", "cancel"]): self = .cancel
+        case (.get, ["volumes", "slots"]): self = .slots
+        case (.post, ["volumes", "use"]): self = .use
         default: return nil
         }
     }
@@ -25,6 +27,8 @@ enum ClusterVolumeRoute: SubjectRoute {
         case .list: try await api.clusterVolumeList(exchange.query)
         case .drain: try await api.drainMoves(exchange.query)
         case .move: try await api.volumeMove(exchange.query)
+        case .slots: try await api.slotVolumeList(exchange.query)
+        case .use: try await api.volumeUse(exchange.query)
         case .cancel: try await api.cancelMove(exchange.query)
         }
     }
@@ -94,7 +98,7 @@ extension EngineAPI {
         var move = try start(in: tables).transfer
         let survey = await survey([tables.nodes[move.source]].compactMap { $0 }, measures: isTrial)
         // A repeated request only follows the move.
-        if !tables.transfers.contains(move) { try survey.checkContainers(using: move, tables) }
+        if !tables.transfers.contains(move) { try survey.checkContainers(using: move.volumes, on: move.source, "cannot move, because containers stay on their node", tables) }
         if !isTrial {
             try await write { present in
                 let result = try start(in: present)
@@ -120,17 +124,17 @@ extension EngineAPI {
 }
 
 extension VolumeSurvey {
-    /// Refuses a move that would wait for plain containers. If the source has not answered, the move reports them.
-    fileprivate func checkContainers(using move: VolumeTransfer, _ tables: ClusterTables) throws(Failure) {
+    /// Refuses a request that would wait for plain containers. A node that has not answered reports them later.
+    func checkContainers(using names: [String], on node: NodeID, _ problem: String, _ tables: ClusterTables) throws(Failure) {
         // A task's name ends in its id. The managers may have forgotten a task that is still stopping.
         func isTask(_ user: String) -> Bool { user.split(separator: ".").last.flatMap { TaskID(String($0)) } != nil }
-        for name in move.volumes {
-            let containers = readings[move.source]?[name]?.users.filter { !isTask($0) } ?? []
+        for name in names {
+            let containers = readings[node]?[name]?.users.filter { !isTask($0) } ?? []
             if containers.isEmpty { continue }
             throw Failure(
                 .conflict,
-                "the volume \(name) cannot move, because containers stay on their node: first remove "
-                    + "\(containers.joined(separator: ", ")) with `swarmctl rm` on \(tables.shownName(of: move.source))"
+                "the volume \(name) \(problem): first remove "
+                    + "\(containers.joined(separator: ", ")) with `swarmctl rm` on \(tables.shownName(of: node))"
             )
         }
     }

@@ -1,0 +1,109 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// A path at which a slot's tasks mount a local directory volume.
+public struct SlotMount: Sendable {
+    public let service: Service
+    public let slot: UInt64
+    public let target: String
+    /// The volume's name in the spec, which may have placeholders; nil for an anonymous volume.
+    public let pattern: String?
+    /// Nil before the slot has run on a volume.
+    public let binding: VolumeBinding?
+
+    /// `SERVICE.SLOT`.
+    public var slotName: String { "\(service.spec.name).\(slot)" }
+    var key: VolumeTransfer.Slot { VolumeTransfer.Slot(service: service.id, number: slot) }
+
+    /// The mounts of the slots that wait for their volumes, sorted by slot and target.
+    public static func all(of service: Service, in tables: ClusterTables) -> [SlotMount] {
+        guard service.spec.localVolumeTie == .firm, case .replicated = service.spec.mode else { return [] }
+        var patterns: [String: String] = [:]
+        for mount in service.spec.task.container.mounts { patterns[path(mount.target)] = mount.folderName }
+        let bindings = Dictionary(grouping: service.volumeBindings, by: \.slot)
+        let slots = Set(tables.activeTasks(of: service.id).map(\.slot)).union(bindings.keys)
+        return (slots.isEmpty ? [1] : slots.sorted()).flatMap { slot -> [SlotMount] in
+            let own = bindings[slot] ?? []
+            return Set(own.map { path($0.target) }).union(patterns.keys).sorted().map { target in
+                SlotMount(
+                    service: service, slot: slot, target: target, pattern: patterns[target],
+                    binding: own.first { path($0.target) == target })
+            }
+        }
+    }
+
+    /// A target without repeated and trailing slashes.
+    public static func path(_ text: String) -> String { "/" + text.split(separator: "/").joined(separator: "/") }
+
+    /// A task that the slot would get now. It is never stored.
+    var probe: ClusterTask {
+        var random = SeededRandom(seed: 0)
+        return TaskFactory.task(of: service, slot: .number(slot), now: .zero, random: &random)
+    }
+
+    /// The name under which the slot's next task mounts the volume on that node.
+    public func name(on node: Node) -> String {
+        guard let pattern else { return binding?.volume ?? "" }
+        return pattern.contains("{{") ? probe.expanded(pattern, on: NodeNames(node.id, node.description)) : pattern
+    }
+
+    /// The volume that the slot last ran on, if a node still reports it.
+    public func present(in tables: ClusterTables) -> (node: Node, volume: NodeVolume)? {
+        guard let binding else { return nil }
+        func volume(of node: Node) -> (node: Node, volume: NodeVolume)? {
+            guard let volume = node.volumes.named(binding.volume), tables.isOwn(volume, of: node.id),
+                let data = volume.data,
+                (volume.copy.map { data.identity.after($0.transfer) } ?? data.identity).continues(binding.identity)
+            else { return nil }
+            return (node, volume)
+        }
+        return tables.nodes[binding.node].flatMap(volume) ?? tables.nodes.sorted.compactMap(volume).first
+    }
+
+    /// The ready node that has the data under the name that the next task needs, or was told to give it that name.
+    public func place(in tables: ClusterTables) -> Node? {
+        guard let binding else {
+            return tables.nodes.sorted.first { $0.status.state == .ready && $0.hasOriginal(name(on: $0)) }
+        }
+        let node = binding.choice == nil ? present(in: tables)?.node : tables.nodes[binding.node]
+        return node.flatMap { $0.status.state == .ready && name(on: $0) == binding.volume ? $0 : nil }
+    }
+
+    /// The volumes and complete copies that have the mount's lineage or name, newest first.
+    public func candidates(in tables: ClusterTables) -> [VolumeCandidate] {
+        let found = tables.nodes.sorted.flatMap { node -> [VolumeCandidate] in
+            let names = [name(on: node), binding?.volume ?? ""].filter { !$0.isEmpty }
+            return node.volumes.filter { volume in
+                names.contains(volume.name) || names.contains(volume.data?.asideOf ?? "")
+                    || binding != nil && volume.data?.identity.lineage == binding?.identity.lineage
+            }.compactMap { VolumeCandidate($0, on: node, tables) }
+        }
+        return found.sorted { ($1.time, $0.node.id, $0.volume.name) < ($0.time, $1.node.id, $1.volume.name) }
+    }
+}
+
+/// Data on a node that a slot can continue with.
+public struct VolumeCandidate: Sendable {
+    public enum Kind: Hashable, Sendable {
+        case volume, copy, aside
+    }
+
+    public let node: Node
+    public let volume: NodeVolume
+    public let kind: Kind
+
+    /// The moment that a copy shows, or when a container last started or stopped using a volume.
+    public var time: Timestamp { volume.copy?.dataTime ?? volume.usedAt }
+
+    /// Nil for shares, incomplete copies, and data that its node was told to delete.
+    public init?(_ volume: NodeVolume, on node: Node, _ tables: ClusterTables) {
+        let isDoomed = tables.transfers.contains { transfer in
+            if let copy = volume.copy { return transfer.id == copy.transfer && transfer.phase == .cancelled }
+            return transfer.phase == .finished && transfer.source == node.id && transfer.volumes.contains(volume.name)
+        }
+        guard !volume.isMounted, !isDoomed, volume.copy == nil || volume.copy?.dataTime != nil else { return nil }
+        (self.node, self.volume) = (node, volume)
+        kind = volume.copy != nil ? .copy : volume.data?.asideOf.isEmpty == false ? .aside : .volume
+    }
+}

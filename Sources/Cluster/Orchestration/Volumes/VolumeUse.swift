@@ -1,0 +1,243 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// A user's choice of the data that a slot continues with. It deletes nothing: nodes keep displaced volumes, and copies
+/// without a transfer, aside.
+public struct VolumeUse {
+    public struct Outcome: Sendable {
+        /// Empty if the slot has this data already.
+        public var changes: [Change] = []
+        public let node: Node
+        /// The name that the data has from now on.
+        public let volume: String
+        /// The consequences, for the user.
+        public var notes: [String] = []
+        /// The slot's other mounts whose data is not on the node. The task waits until they have a choice too.
+        public var openTargets: [String] = []
+    }
+
+    private let mount: SlotMount
+    private let tables: ClusterTables
+    private let now: Timestamp
+    private let isForced: Bool
+
+    /// - Parameter isForced: the user vouches that no unreachable node still runs the slot's task.
+    public init(_ mount: SlotMount, isForced: Bool = false, in tables: ClusterTables, now: Timestamp) {
+        (self.mount, self.isForced, self.tables, self.now) = (mount, isForced, tables, now)
+    }
+
+    /// - Parameters:
+    ///   - source: nil for a new, empty volume.
+    ///   - id: a fresh random one.
+    public func choose(_ source: VolumeCandidate?, id: HandoverID) throws(Failure) -> Outcome {
+        if let refusal = StoredFeature.refusal(of: [.volumeIdentity], in: tables) { throw refusal }
+        guard let node = source?.node ?? nodeForNewVolume() else {
+            throw refusal("no ready, active node satisfies its placement")
+        }
+        var outcome = Outcome(node: node, volume: mount.name(on: node))
+        outcome.openTargets = siblings.filter { $0.place(in: tables)?.id != node.id }.map(\.target)
+        if isChosen(source, on: node) { return outcome }
+        try check(node)
+        if let doubt = possibleWriter(besides: source) {
+            guard isForced else {
+                throw refusal(
+                    "node \(doubt.hostname) is out of reach and may still run the task, so two tasks could write at "
+                        + "once. Make sure that it is off, and add --force")
+            }
+            outcome.notes.append("if \(doubt.hostname) still runs the task, its writes stay in the volume there")
+        }
+        if let source, let transfer = transfer(of: source) {
+            try takeOver(source, by: transfer, &outcome)
+        } else {
+            try rebind(to: source, id: id, &outcome)
+        }
+        return outcome
+    }
+
+    /// A node that is out of reach and may still run a task on the slot's data.
+    public func possibleWriter(besides source: VolumeCandidate?) -> Node? {
+        let taken = source.flatMap(transfer(of:))?.id
+        for task in sharers.flatMap({ tables.tasks(in: $0.key) }) where !task.isGone && !task.isUnassigned {
+            guard let node = task.nodeID.flatMap({ tables.nodes[$0] }), node.status.state != .ready else { continue }
+            // The node of a standby copy may be renewing the task's lease.
+            let isLeased = tables.transfers.contains {
+                $0.phase.isSending && $0.source == node.id && $0.id != taken && $0.slots.contains(.init(of: task))
+            }
+            guard !isLeased, node.status.state == .down, let spec = tables.services[task.serviceID]?.spec,
+                let stop = spec.disconnect(.stopAfter), let replacement = spec.disconnect(.replaceAfter),
+                stop < replacement, node.status.since.past(at: now) + replacement <= now
+            else { return node }
+        }
+        return nil
+    }
+
+    // MARK: The slot and its neighbours
+
+    private func refusal(_ reason: String) -> Failure {
+        Failure(.failedPrecondition, "\(mount.slotName) cannot continue with that at \(mount.target): \(reason)")
+    }
+
+    /// The slot's mounts of other volumes that have data.
+    private var siblings: [SlotMount] {
+        SlotMount.all(of: mount.service, in: tables).filter {
+            $0.slot == mount.slot && $0.binding != nil && $0.binding?.volume != mount.binding?.volume
+        }
+    }
+
+    /// The mounts of all slots that share this one's volume, including itself. They change together.
+    private var sharers: [SlotMount] {
+        guard let own = mount.binding else { return [mount] }
+        func isSame(_ other: VolumeBinding?) -> Bool { other?.volume == own.volume && other?.identity == own.identity }
+        return tables.services.sorted.filter { $0.volumeBindings.contains(where: isSame) }
+            .flatMap { SlotMount.all(of: $0, in: tables) }.filter { isSame($0.binding) && $0.pattern == mount.pattern }
+    }
+
+    private func transfer(of source: VolumeCandidate) -> VolumeTransfer? {
+        tables.transfers.first { $0.id == source.volume.copy?.transfer && $0.phase.isSending }
+    }
+
+    private func isChosen(_ source: VolumeCandidate?, on node: Node) -> Bool {
+        guard let binding = mount.binding, mount.place(in: tables)?.id == node.id else { return false }
+        return (binding.choice?.source ?? binding.volume) == (source?.volume.name ?? "")
+    }
+
+    /// Prefers the node of the slot's other volumes, then that of its former data.
+    private func nodeForNewVolume() -> Node? {
+        if let node = siblings.compactMap({ $0.place(in: tables) }).first { return node }
+        let probe = mount.probe
+        let ranked = SchedulingRound(tables, for: [probe], now: now).outlook(for: probe).compactMap(\.candidate)
+        let ids = [mount.binding?.node].compactMap { $0 } + ranked.sorted().map(\.node)
+        return (ids.compactMap { tables.nodes[$0] } + tables.nodes.sorted).first {
+            $0.isAvailable && $0.satisfies(probe.spec.placement)
+        }
+    }
+
+    private func check(_ node: Node) throws(Failure) {
+        guard node.isAvailable else {
+            throw refusal(
+                "node \(node.hostname) \(PlacementObstacle.unavailable(node.status.state, node.spec.availability))")
+        }
+        if let barred = sharers.first(where: { !node.satisfies($0.service.spec.task.placement) }) {
+            throw refusal(
+                "the placement of \(barred.service.spec.name) excludes node \(node.hostname). Change its constraints, "
+                    + "or take the volume to another node with `swarmctl volume move`")
+        }
+        if node.volumes.named(mount.name(on: node))?.isMounted == true {
+            throw refusal("its volume has a driver or options on node \(node.hostname)")
+        }
+    }
+
+    /// Refuses to rename or displace a volume that other tasks depend on.
+    private func checkUnused(_ name: String, on node: Node, besides slots: Set<VolumeTransfer.Slot>) throws(Failure) {
+        guard node.hasOriginal(name) else { return }
+        let running = tables.tasks(on: node.id).filter {
+            !$0.isGone && !slots.contains(.init(of: $0)) && tables.volumeNames(of: $0, on: node).contains(name)
+        }
+        let bound = tables.services.sorted.filter { service in
+            service.volumeBindings.contains {
+                $0.volume == name && $0.node == node.id && !slots.contains(.init(service: service.id, number: $0.slot))
+                    && service.id != mount.service.id
+            }
+        }
+        if let user = (running.map(\.serviceName) + bound.map(\.spec.name)).min() {
+            throw refusal(
+                "service \(user) uses \(node.hostname)/\(name). Remove that service or its mount, and wait until its "
+                    + "task has stopped")
+        }
+        if let other = siblings.first(where: { $0.binding?.volume == name && $0.name(on: node) == name }) {
+            throw refusal("it mounts \(name) at \(other.target)")
+        }
+    }
+
+    // MARK: Changes
+
+    /// Hands over all volumes of a standby copy. The leader advances the bindings, as after any takeover.
+    private func takeOver(
+        _ copy: VolumeCandidate, by transfer: VolumeTransfer, _ outcome: inout Outcome
+    ) throws(Failure) {
+        let (name, target) = (copy.volume.name, copy.node)
+        guard name == outcome.volume || name == mount.binding?.volume, var cluster = tables.cluster else {
+            throw refusal("\(target.hostname)/\(name) is the standby copy of another volume")
+        }
+        guard let source = tables.nodes[transfer.source] else {
+            outcome.openTargets = []
+            return outcome.notes.append("the copy takes over once the task on the removed node must have stopped")
+        }
+        if source.status.state != .ready {
+            cluster = try VolumeMoves.start(
+                name, from: source.id, to: target.id, bytesPerSecond: 0, isForced: true, id: transfer.id, in: tables,
+                now: now
+            ).cluster
+        } else if mount.present(in: tables)?.node.id == source.id {
+            throw refusal(
+                "that is a copy of the volume on \(source.hostname), which is newer. `swarmctl volume move "
+                    + "\(source.hostname)/\(name) \(target.hostname)` loses nothing")
+        } else {
+            let taken = transfer.takenOver(withDataOf: copy.time, at: now)
+            cluster.transfers = cluster.transfers.map { $0.id == taken.id ? taken : $0 }
+        }
+        outcome.changes = [.update(.cluster(cluster), bySpec: false)]
+        outcome.notes.append("the copy lacks what was written after \(copy.time.rfc3339)")
+        let along = siblings.filter { transfer.volumes.contains($0.binding?.volume ?? "") }.map(\.target)
+        outcome.openTargets.removeAll(where: along.contains)
+    }
+
+    private func rebind(to source: VolumeCandidate?, id: HandoverID, _ outcome: inout Outcome) throws(Failure) {
+        let (node, name, mounts) = (outcome.node, outcome.volume, sharers)
+        let slots = Set(mounts.map(\.key))
+        let names = Set([name, source?.volume.name ?? name])
+        for name in names.sorted() { try checkUnused(name, on: node, besides: slots) }
+        let identity = source?.volume.data?.identity.after(id) ?? VolumeIdentity(lineage: LineageID(value: id.value))
+        for (_, own) in Dictionary(grouping: mounts, by: \.service.id).sorted(by: { $0.key < $1.key }) {
+            var service = own[0].service
+            for mount in own {
+                service.volumeBindings.removeAll { $0 == mount.binding }
+                service.volumeBindings.append(
+                    VolumeBinding(
+                        slot: mount.slot, target: mount.target, volume: name, identity: identity, node: node.id,
+                        choice: .init(source: source?.volume.name ?? "")))
+            }
+            service.volumeBindings.sort { ($0.slot, $0.target) < ($1.slot, $1.target) }
+            outcome.changes.append(.update(.service(service), bySpec: false))
+        }
+        for task in slots.sorted().flatMap({ tables.tasks(in: $0) }) where task.isActive {
+            // A waiting task is written unchanged, so that its concurrent assignment to the former data conflicts.
+            outcome.changes.append(.update(task.isUnassigned ? task : task.dropped))
+            if task.status.state == .running { outcome.notes.append("\(task.serviceName).\(task.slot) stops first") }
+        }
+        if var cluster = tables.cluster {
+            cluster.transfers = try transfers(leaving: names, on: node, to: slots)
+            if cluster != tables.cluster { outcome.changes.append(.update(.cluster(cluster), bySpec: false)) }
+        }
+        if source?.volume.name != name, node.volumes.named(name) != nil {
+            outcome.notes.append("the present \(node.hostname)/\(name) is kept aside")
+        }
+        if let (holder, volume) = mount.present(in: tables), holder.id != node.id || !names.contains(volume.name) {
+            outcome.notes.append("the former data stays in \(holder.hostname)/\(volume.name)")
+        }
+    }
+
+    /// The transfers without those that would lead the slots to their former data, overwrite or delete it, or take the
+    /// chosen volume from its node.
+    private func transfers(
+        leaving names: Set<String>, on node: Node, to slots: Set<VolumeTransfer.Slot>
+    ) throws(Failure) -> [VolumeTransfer] {
+        var kept: [VolumeTransfer] = []
+        for var transfer in tables.transfers {
+            let isFromNode = transfer.source == node.id && !names.isDisjoint(with: transfer.volumes)
+            if transfer.phase != .cancelled, isFromNode || !slots.isDisjoint(with: transfer.slots) {
+                if transfer.phase.isMoving, tables.nodes[transfer.source]?.status.state == .ready {
+                    throw refusal(
+                        "\(transfer.volumes[0]) is moving. Wait for that, or run `swarmctl volume move --cancel "
+                            + "\(transfer.volumes[0])`")
+                }
+                if isFromNode || transfer.phase.isSending { continue }
+                if transfer.phase == .switched { transfer = transfer.entering(.takenOver, at: now) }
+                transfer.slots.removeAll(where: slots.contains)
+            }
+            kept.append(transfer)
+        }
+        return kept
+    }
+}
