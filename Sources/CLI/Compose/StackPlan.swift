@@ -26,6 +26,8 @@ public struct StackPlan: Hashable, Sendable {
     /// By service name, each list sorted by variable.
     public var interpretedLines: [String: [InterpretedLine]] = [:]
     public var nearMisses: [NearMiss] = []
+    /// The declarations of external volumes, by name.
+    public var externalVolumes: [String: Place] = [:]
 }
 
 /// A line of an `env_file` whose value differs from its text, which `docker stack deploy` passes on unchanged.

@@ -13,6 +13,15 @@ enum CommandLimits {
     static let imageSilenceSeconds = 1
     /// Poll interval while a command waits for a service.
     static let pollMilliseconds = 200
+    /// How long commands wait for a task whose data is missing, since a node may be about to report it.
+    static let missingDataSeconds = 5
+    /// How long `volume use` waits for the report of a restored volume.
+    static let volumeReportSeconds = 30
+    /// Further polls before an external volume counts as missing.
+    static let externalVolumeRetries = 3
+    /// The newest backups that are listed for a waiting task, and the timeout for reading them.
+    static let offeredBackups = 3
+    static let offeredBackupsSeconds = 15
     /// Poll interval of `volume move`, and how long it waits for a fault to pass.
     static let movePollMilliseconds = 500
     static let moveFaultSeconds = 60

@@ -17,6 +17,7 @@ struct StackReader {
     /// By key.
     private(set) var volumes: [String: (name: String, definition: VolumeDefinition)] = [:]
     private var volumeMoves: [VolumeMove] = []
+    private var externalVolumes: [String: Place] = [:]
     private var policies: [VolumePolicy] = []
     /// The links of the services read so far.
     var links: [ServiceLink] = []
@@ -95,7 +96,7 @@ struct StackReader {
             secrets: secrets.values.sorted { $0.name < $1.name }, configs: configs.values.sorted { $0.name < $1.name },
             warnings: diagnostics.warnings, logFaults: diagnostics.logFaults,
             volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied,
-            interpretedLines: diagnostics.interpretedLines)
+            interpretedLines: diagnostics.interpretedLines, externalVolumes: externalVolumes)
     }
 
     static let defaultNetwork = "default"
@@ -178,6 +179,7 @@ extension StackReader {
         for volume in try section.members() where !volume.key.hasPrefix("x-") {
             if let external = try externalName(volume) {
                 volumes[volume.key] = (external, VolumeDefinition())
+                externalVolumes[external] = volume.keyPlace
                 try readPolicy(of: volume, named: external)
                 continue
             }

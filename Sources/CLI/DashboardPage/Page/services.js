@@ -67,12 +67,13 @@ function serviceView(closed, opened) {
   const actions = [["Scale", scale], ["Update", updateImage], ["Restart", restart], ["Roll back", rollBack], ["Promote", promote]]
     .map(([title, action]) => button(title, () => action(service)));
   const about = facts(), trouble = troubles(), tasks = taskTable(service, "It has no tasks.");
+  const offers = dataOffers(service.ID);
   const past = taskTable(service, ""), pastTitle = element("summary"), earlier = element("details", {}, pastTitle, past);
   // Closed at first, because the environment may hold passwords.
   const settings = facts(), setup = element("details", {className: "settings"}, element("summary", {}, "Settings"), settings);
   const stack = service.Stack ? [paint(link(service.Stack, stackAddress(service.Stack), "stack"), service.Stack)] : [];
   return {
-    parts: [heading(service.Name, ...stack, ...actions), about, setup, trouble, section("Tasks", [], tasks, earlier),
+    parts: [heading(service.Name, ...stack, ...actions), about, setup, trouble, offers, section("Tasks", [], tasks, earlier),
       logs({service: service.ID}, service.Name, closed, ["service", "logs", service.Name]), curves({service: service.ID}, closed)],
     async show(cluster, row) {
       service = row;
@@ -84,6 +85,7 @@ function serviceView(closed, opened) {
       about.show([["State", inside.summary], ["Mode", row.Mode], ["Image", row.Image], ["Ports", row.Ports?.replaceAll(",", ", ")],
         [isJob(row) ? "Last run" : "Last update", (row.UpdateMessage !== inside.summary && row.UpdateMessage)
           || (isJob(row) && isPaused(row) ? "failed" : row.UpdateState)]]);
+      offers.show(inside.awaitsData);
       settings.show(inside.settings.map(group => [group.title, group.lines.join("\n")]));
       setup.hidden = !inside.settings.length;
       const isPast = task => !["Running", "Ready"].includes(task.DesiredState) && stateOf(task) !== "Running";

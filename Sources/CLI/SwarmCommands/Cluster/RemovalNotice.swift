@@ -19,6 +19,24 @@ enum RemovalNotice {
         }
     }
 
+    /// Names the volumes of this node's tasks. A worker knows nothing about other nodes' data.
+    static func ofLeaving(_ engine: EngineClient) async -> String? {
+        guard let filters = try? EngineClient.filters([("label", "com.docker.swarm.task.id")]),
+            let tasks = try? await engine.get(
+                ["containers", "json"], filters + [("all", "1")], as: [Docker.ContainerSummary].self),
+            let list = try? await engine.get(["volumes"], as: Docker.VolumeList.self)
+        else { return nil }
+        let mounted = Set(tasks.flatMap(\.Mounts).compactMap(\.Name))
+        let names = list.Volumes.filter { volume in
+            guard volume.Driver == "local", volume.Options?.isEmpty != false else { return false }
+            return mounted.contains(volume.Name) || volume.Labels?["swarm.volume.aside-of"] != nil
+                || volume.Labels?["swarm.volume.copy"] == "complete"
+        }.map(\.Name).sorted()
+        if names.isEmpty { return nil }
+        return "volumes and copies that leave the cluster with this node: \(names.joined(separator: ", ")). "
+            + "On a manager, `swarmctl volume use SERVICE` lists the data that is left"
+    }
+
     private static func text(of node: Docker.Node, _ engine: EngineClient) async throws -> String? {
         let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
@@ -34,7 +52,10 @@ enum RemovalNotice {
         }
         let services = try await engine.get(["services"], as: [Docker.Service].self)
         let keepers = try await engine.servicesWithVolumes()
-        let lines = [doubt, text(name, id: node.ID, tasks, services, volumes, keepers)].compactMap { $0 }
+        let mounts = try await engine.slotVolumes()
+        let lines = [doubt, text(name, id: node.ID, tasks, services, volumes, keepers, mounts: mounts)].compactMap {
+            $0
+        }
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
     }
 
@@ -43,7 +64,8 @@ enum RemovalNotice {
     ///   - keepers: IDs of services with anonymous volumes.
     static func text(
         _ node: String, id: String, _ tasks: [Docker.Task], _ services: [Docker.Service],
-        _ list: Docker.ClusterVolumeList = .init(), _ keepers: Set<String> = [], now: Timestamp = LocalTime.now
+        _ list: Docker.ClusterVolumeList = .init(), _ keepers: Set<String> = [], mounts: [Docker.SlotVolume] = [],
+        now: Timestamp = LocalTime.now
     ) -> String? {
         var lines: [String] = []
         var lost = list.Volumes.filter { $0.NodeID == id }
@@ -54,11 +76,32 @@ enum RemovalNotice {
             covered.formUnion(copied.flatMap(\.Services))
             lost.removeAll(where: copied.contains)
             lines.append(
-                "the standby copy on \(copy.Target) takes over, with the data of \(LocalTime.text(time, now: now)), "
+                "the standby copy on \(copy.Target) takes over, with the data of \(LocalTime.text(time, now: now)) (\(Humanize.ago(time, now: now).lowercasedFirst)), "
                     + "once the tasks on \(node) must have stopped: " + copy.Volumes.joined(separator: ", "))
         }
         if !lost.isEmpty {
             lines.append("volumes that leave the cluster with \(node): \(lost.map(\.Name).joined(separator: ", "))")
+        }
+        for mount in mounts
+        where mount.NodeID == id && lost.contains(where: { $0.Name == mount.Volume })
+            || mount.NodeID == id && !covered.contains(mount.Service)
+        {
+            let rest = remains(of: mount, without: id, now: now)
+            if !rest.isEmpty { covered.insert(mount.Service) }
+            lines += rest
+        }
+        for mount in mounts where mount.NodeID != id {
+            for found in mount.Candidates where found.NodeID == id && found.Kind == .copy {
+                lines.append(
+                    "the standby copy of \(found.Name) leaves the cluster with \(node)"
+                        + (mount.Missing ? ", although \(mount.slotName) waits for that data" : ""))
+            }
+        }
+        for volume in lost {
+            guard let time = volume.Backup?.SavedAt else { continue }
+            lines.append(
+                "the last backup of \(volume.Name) is from \(LocalTime.text(time, now: now)): "
+                    + "`swarmctl volume use \(volume.Services.first ?? "SERVICE")` lists it")
         }
         let waiting = Set(
             tasks.filter { $0.Status.cause == .volumeNodeUnavailable && $0.Status.causeSubject == node }.compactMap(
@@ -70,6 +113,23 @@ enum RemovalNotice {
         let names = Set(tied.map { $0.Spec.Name ?? $0.ID }).subtracting(covered).sorted()
         lines += fates(of: names, losing: lost, on: node, others: list.Volumes.filter { $0.NodeID != id })
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
+    }
+
+    /// Names the data of the mount's lineage on other nodes. While there is any, its task does not start empty.
+    private static func remains(of mount: Docker.SlotVolume, without node: String, now: Timestamp) -> [String] {
+        let left = mount.Candidates.filter {
+            $0.NodeID != node && $0.Relation != nil && $0.Relation != .unrelated
+                && ($0.Kind != .volume || $0.Name == mount.Volume)
+        }
+        if left.isEmpty { return [] }
+        let fate =
+            left.count { $0.Kind == .volume } == 1
+            ? "continues with the volume that is" : "waits until you choose from what is"
+        return ["\(mount.slotName) \(fate) left of its data at \(mount.Target):"]
+            + left.map { found in
+                "  \(found.summary)\(found.Time.map { ", of " + LocalTime.text($0, now: now) } ?? ""): "
+                    + "`swarmctl volume use \(mount.slotName) \(found.Node)/\(found.Name)`"
+            }
     }
 
     /// Says on which data the services start. The scheduler prefers any volume of the right name to an empty one.

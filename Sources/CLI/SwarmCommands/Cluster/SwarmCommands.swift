@@ -170,10 +170,12 @@ struct LeaveCommand: EngineCommand {
     @Flag(name: .shortAndLong, help: "Leave even if this node is a manager") var force = false
 
     func run(_ engine: EngineClient) async throws {
+        let notice = await RemovalNotice.ofLeaving(engine)
         let bytes = try await withNotice(
             "Waiting for the managers. The node leaves after at most 20 seconds, even if you interrupt this command."
         ) { try await engine.send("POST", ["swarm", "leave"], force ? [("force", "true")] : []) }
         Console.line("Node left the swarm.")
+        if let notice { Console.error(notice) }
         // Docker's daemon returns an empty body.
         if bytes.isEmpty { return }
         Console.error("WARNING: \(try DockerJSON.decode(Docker.LeaveAnswer.self, answer: bytes).Warning)")

@@ -1,4 +1,5 @@
 import DashboardPage
+import DockerSchema
 import Foundation
 import NIOCore
 import NIOHTTP1
@@ -126,6 +127,10 @@ final class DashboardServer: Sendable {
             picture.hasLogin = access.withLock { $0.hasLogin }
             return try .json(picture)
         case .service(let id): return try .json(try await look.service(id))
+        case .dataOffers(let id):
+            let tasks = try await engine.get(
+                ["tasks"], try EngineClient.filters([("service", id)]), as: [Docker.Task].self)
+            return try .json(try await engine.offers(for: tasks))
         case .change(let change): return try .json(try await look.perform(change))
         case .tasks: return try .json(try await look.tasks())
         case .costOfDraining(let id): return try .json(try await look.costOfDraining(id))

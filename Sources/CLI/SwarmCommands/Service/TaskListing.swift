@@ -17,6 +17,8 @@ enum TaskListing {
                 ("PORTS", "Ports"),
             ], rows: rows, whole: "Error", hasTaskNames: true
         ).print(output)
+        guard output.format == nil, !output.quiet else { return }
+        for line in await engine.offerLines(for: tasks) { Console.error(line) }
     }
 
     /// Each slot's newest task comes first, with earlier ones indented below it. Tables put the tasks that are wanted

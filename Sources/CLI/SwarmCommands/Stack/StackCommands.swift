@@ -86,6 +86,7 @@ struct StackDeploy: EngineCommand {
         deployment.runsJobs = runJobs
         deployment.buildsAll = build
         deployment.watchesAll = onFailure != .omitted
+        deployment.isStrict = files.strict
         deployment.overrides = target.review.overrides
         if dryRun {
             let preview = try await deployment.preview(prunes: target.prune)

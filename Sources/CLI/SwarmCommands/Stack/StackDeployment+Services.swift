@@ -28,6 +28,7 @@ extension StackDeployment {
             for warning in serviceWarnings.grouped { Console.error("WARNING: \(warning)") }
         }
         var open = plan.services
+        var data = DataWait()
         while !open.isEmpty {
             (progress.look, progress.waits) = (nil, [])
             var left: [ServicePlan] = []
@@ -41,6 +42,7 @@ extension StackDeployment {
                 let restarts = restarts(service, changed: progress.changed)
                 notes.begin("service \(service.spec.name)")
                 let hasChanged = try await deploy(service, restarts: restarts)
+                try await startEmpty(service.spec.name)
                 notes.finish("service \(service.spec.name)")
                 progress.deployed.insert(service.key)
                 if hasChanged { progress.changed.insert(service.key) }
@@ -51,6 +53,12 @@ extension StackDeployment {
                 if let look = progress.look {
                     let stack = StackProgress(look, requested, of: plan.services.count)
                     progress.printer.show(stack.line(progress.waits), problems: [], activity: stack.activity)
+                    let names = Set(left.flatMap(\.dependencies).map { "\(plan.name)_\($0.service)" })
+                    let awaited = look.services.filter { names.contains($0.Spec.Name ?? "") && requested[$0.ID] != nil }
+                    if var failure = await data.failure(among: awaited.flatMap { look.tasks(of: $0).all }, engine) {
+                        failure.message += "\nThen deploy again, for " + left.map(\.spec.name).joined(separator: ", ")
+                        throw failure
+                    }
                 }
                 try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
             }
@@ -188,7 +196,9 @@ extension StackDeployment {
             try await remember()
             let givers = portGivers(for: spec)
             let created = try await engine.post(
-                ["services", "create"], asksRegistry + givers.query + volumeGivers(for: spec), Docker.ServiceSpec(spec),
+                ["services", "create"],
+                predecessorQuery(for: name) + asksRegistry + givers.query + volumeGivers(for: spec),
+                Docker.ServiceSpec(spec),
                 headers: headers,
                 as: Docker.Created.self)
             warn(created.warnings, of: name)

@@ -19,6 +19,9 @@ struct StackDeployment {
     /// Whether new services are watched for failures even if their file has no `monitor`.
     var watchesAll = false
     var overrides = DeploymentReview.Overrides()
+    /// Whether an external volume that no node has refuses the deployment.
+    var isStrict = false
+    private(set) var renamings: [VolumeRenaming] = []
     var objects = StackObjects()
     /// The specs of the services deployed so far, by ID.
     var requested: [String: RequestedSpec] = [:]
@@ -77,6 +80,7 @@ struct StackDeployment {
         try await checkRoutes(prunes: prunes)
         try await checkAcceptance(prunes: prunes)
         review.printNotices()
+        renamings = review.renamings
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
         try await buildImages()
@@ -235,7 +239,7 @@ extension StackDeployment {
         if let notice = StandbyNotice.text(of: spec, existing?.Spec) {
             Console.error("service \(spec.name): \(notice)")
         }
-        guard spec.localVolumeTie == .firm else { return }
+        guard spec.localVolumeTie == .firm, !renamings.contains(where: { $0.service == spec.name }) else { return }
         if spec.volumeTie == .none {
             guard let existing, let keepers = try? await engine.servicesWithVolumes(), keepers.contains(existing.ID)
             else { return }

@@ -32,6 +32,7 @@ struct StackDiff: EngineCommand {
             engine: engine, plan: try target.plan(files, strictly: "nothing was compared"),
             resolution: target.resolveImage, registry: registry,
             wait: try WaitOptions.parse([]))
+        deployment.isStrict = files.strict
         deployment.overrides = target.review.overrides
         let preview = try await deployment.preview(prunes: target.prune)
         try preview.print(asJSON: json)

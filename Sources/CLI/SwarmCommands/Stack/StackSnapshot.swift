@@ -3,7 +3,7 @@ import DockerSchema
 /// A snapshot of a stack's services and their tasks.
 struct StackSnapshot {
     var services: [Docker.Service]
-    private var tasks: [Docker.Task]
+    private(set) var tasks: [Docker.Task]
     /// IDs of the tasks created from their service's newest spec.
     private var current: Set<String>
 

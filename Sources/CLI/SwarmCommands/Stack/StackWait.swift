@@ -25,6 +25,7 @@ struct StackWait {
         var failedSince: ContinuousClock.Instant?
         var canaryTime = Duration.zero
         var watches = watches
+        var data = DataWait()
         while true {
             let look = try await look()
             let replaced = ReplacedSpecs(among: look.services, requested)
@@ -50,6 +51,12 @@ struct StackWait {
                 throw await engine.explained(
                     CommandFailure((progress.failures + rest).joined(separator: "; "), status: .notReached),
                     by: look.culprits(among: progress.open, requested))
+            }
+            let open = Set(progress.open)
+            if let failure = await data.failure(among: look.tasks.filter { open.contains($0.ServiceID ?? "") }, engine)
+            {
+                printer.end()
+                throw failure
             }
             if progress.isConverged {
                 let first = since ?? clock.now

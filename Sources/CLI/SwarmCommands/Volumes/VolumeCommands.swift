@@ -6,7 +6,8 @@ struct VolumeCommand: AsyncParsableCommand {
         commandName: "volume", abstract: "Manage volumes, their backups and their moves between nodes",
         subcommands: [
             VolumeList.self, VolumeCreate.self, VolumeInspect.self, VolumeRemove.self, VolumePrune.self,
-            VolumeMoveCommand.self, VolumeBackupCommand.self, VolumeRestoreCommand.self, RepositoryCommand.self,
+            VolumeMoveCommand.self, VolumeUseCommand.self, VolumeBackupCommand.self, VolumeRestoreCommand.self,
+            RepositoryCommand.self,
         ])
 }
 

@@ -45,6 +45,8 @@ struct ServiceWait {
     var monitor: Duration?
     /// Whether a failure shows the log of the task that caused it.
     var showsLog = true
+    /// The only slot that is waited for, and the node on which it must run; nil for all.
+    var slot: Docker.SlotVolume?
 
     private struct Poll {
         var service: Docker.Service
@@ -65,11 +67,21 @@ struct ServiceWait {
         var since: ContinuousClock.Instant?
         var requested = requested
         var canaryTime = Duration.zero
+        var data = DataWait()
         var watch = monitor.map { FirstStartWatch(monitor: $0, timeout: limit, isNew: true) }
         while true {
             let poll = try await look(at: service, &requested)
             let name = poll.service.Spec.Name ?? service
             var progress = poll.progress
+            let awaited = poll.tasks.filter { slot?.isOfSlot(of: $0) ?? true }
+            if slot != nil, case let wanted = awaited.filter(\.isWanted), !wanted.isEmpty {
+                // An earlier update's failure, and other slots, are not this command's.
+                var alone = poll.service
+                alone.UpdateStatus = nil
+                alone.Spec.Mode?.Replicated?.Replicas = 1
+                progress = ServiceProgress(alone, tasks: awaited, current: poll.current.union(wanted.map(\.ID)))
+                if progress.running.contains(where: { $0.NodeID != slot?.NodeID }) { progress.verdict = .working }
+            }
             watch?.judge(&progress, tasks: poll.tasks, at: clock.now, date: LocalTime.now)
             notes?.reach(.made(progress: progress.summary))
             printer.show(
@@ -88,7 +100,9 @@ struct ServiceWait {
                     if !options.quiet { try await report(name, progress, after: clock.now - start) }
                     return progress
                 }
-            case .working: since = nil
+            case .working:
+                since = nil
+                if let failure = await data.failure(among: awaited, engine) { throw failure }
             }
             canaryTime = max(canaryTime, progress.canaryTime)
             // A converged service may finish settling after the timeout.

@@ -28,7 +28,8 @@ public struct SlotMount: Sendable {
             return Set(own.map { path($0.target) }).union(patterns.keys).sorted().map { target in
                 SlotMount(
                     service: service, slot: slot, target: target, pattern: patterns[target],
-                    binding: own.first { path($0.target) == target })
+                    binding: own.first { path($0.target) == target && $0.volume == patterns[target] }
+                        ?? own.first { path($0.target) == target })
             }
         }
     }
@@ -63,11 +64,26 @@ public struct SlotMount: Sendable {
 
     /// The ready node that has the data under the name that the next task needs, or was told to give it that name.
     public func place(in tables: ClusterTables) -> Node? {
+        // The scheduler also doubts volumes that exist, such as one of two branches.
+        let doubted = tables.tasks(in: key).filter {
+            $0.isActive && $0.isUnassigned && $0.status.cause == .volumeMissing
+        }.map(\.status.causeSubject)
         guard let binding else {
-            return tables.nodes.sorted.first { $0.status.state == .ready && $0.hasOriginal(name(on: $0)) }
+            return tables.nodes.sorted.first {
+                $0.status.state == .ready && $0.hasOriginal(name(on: $0)) && !doubted.contains(name(on: $0))
+            }
         }
+        if binding.choice == nil, binding.kind == .proposed || doubted.contains(binding.volume) { return nil }
         let node = binding.choice == nil ? present(in: tables)?.node : tables.nodes[binding.node]
         return node.flatMap { $0.status.state == .ready && name(on: $0) == binding.volume ? $0 : nil }
+    }
+
+    /// Whether the next task waits because its service or its named volume has a new name.
+    public func isRenamed(in tables: ClusterTables) -> Bool {
+        guard let binding, binding.choice == nil else { return false }
+        if binding.kind == .proposed { return true }
+        guard binding.kind != .inherited, let (node, volume) = present(in: tables) else { return false }
+        return volume.data?.isWritten == true && tables.holders(ofVolume: name(on: node)).isEmpty
     }
 
     /// The volumes and complete copies that have the mount's lineage or name, newest first.
@@ -99,7 +115,9 @@ public struct VolumeCandidate: Sendable {
     /// Nil for shares, incomplete copies, and data that its node was told to delete.
     public init?(_ volume: NodeVolume, on node: Node, _ tables: ClusterTables) {
         let isDoomed = tables.transfers.contains { transfer in
-            if let copy = volume.copy { return transfer.id == copy.transfer && transfer.phase == .cancelled }
+            if let copy = volume.copy {
+                return transfer.id == copy.transfer && transfer.phase == .cancelled && !transfer.keepsCopy
+            }
             return transfer.phase == .finished && transfer.source == node.id && transfer.volumes.contains(volume.name)
         }
         guard !volume.isMounted, !isDoomed, volume.copy == nil || volume.copy?.dataTime != nil else { return nil }

@@ -35,11 +35,14 @@ public struct VolumeUse {
         guard let node = source?.node ?? nodeForNewVolume() else {
             throw refusal("no ready, active node satisfies its placement")
         }
-        var outcome = Outcome(node: node, volume: mount.name(on: node))
+        var name = mount.name(on: node)
+        // The former service keeps its volume, and may still run on it.
+        if mount.pattern == nil, mount.binding?.kind == .proposed, source?.volume.name != name { name = "\(id)" }
+        var outcome = Outcome(node: node, volume: name)
         outcome.openTargets = siblings.filter { $0.place(in: tables)?.id != node.id }.map(\.target)
         if isChosen(source, on: node) { return outcome }
         try check(node)
-        if let doubt = possibleWriter(besides: source) {
+        if let doubt = possibleWriter {
             guard isForced else {
                 throw refusal(
                     "node \(doubt.hostname) is out of reach and may still run the task, so two tasks could write at "
@@ -56,20 +59,41 @@ public struct VolumeUse {
     }
 
     /// A node that is out of reach and may still run a task on the slot's data.
-    public func possibleWriter(besides source: VolumeCandidate?) -> Node? {
-        let taken = source.flatMap(transfer(of:))?.id
-        for task in sharers.flatMap({ tables.tasks(in: $0.key) }) where !task.isGone && !task.isUnassigned {
+    public var possibleWriter: Node? {
+        for task in sharers.flatMap({ tables.tasks(in: $0.key) }) where !task.isUnassigned {
             guard let node = task.nodeID.flatMap({ tables.nodes[$0] }), node.status.state != .ready else { continue }
-            // The node of a standby copy may be renewing the task's lease.
-            let isLeased = tables.transfers.contains {
-                $0.phase.isSending && $0.source == node.id && $0.id != taken && $0.slots.contains(.init(of: task))
+            switch tables.fence(of: node.id, slots: [.init(of: task)]) {
+            // The next task starts only after a pending lease has ended.
+            case .pending, .stopped: continue
+            case .unreachable: return node
+            case .unleased:
+                if task.isGone { continue }
+                guard node.status.state == .down, let spec = tables.services[task.serviceID]?.spec,
+                    let stop = spec.disconnect(.stopAfter), let replacement = spec.disconnect(.replaceAfter),
+                    stop < replacement, node.status.since.past(at: now) + replacement <= now
+                else { return node }
             }
-            guard !isLeased, node.status.state == .down, let spec = tables.services[task.serviceID]?.spec,
-                let stop = spec.disconnect(.stopAfter), let replacement = spec.disconnect(.replaceAfter),
-                stop < replacement, node.status.since.past(at: now) + replacement <= now
-            else { return node }
         }
         return nil
+    }
+
+    /// The bindings with which a new service waits for a choice about another one's written anonymous volumes.
+    public static func proposals(from former: ServiceID, in tables: ClusterTables) -> [VolumeBinding] {
+        var bindings: [VolumeBinding] = []
+        let volumes = tables.nodes.sorted.flatMap { node in
+            tables.ownVolumes(of: node).filter { $0.service == former }.map { (node: node.id, volume: $0) }
+        }
+        for (node, volume) in volumes.sorted(by: { $0.volume.usedAt > $1.volume.usedAt }) {
+            guard let data = volume.data, data.isWritten, !data.target.isEmpty, data.asideOf.isEmpty,
+                let slot = volume.usedBy.split(separator: ".").last.flatMap({ UInt64($0) }),
+                !bindings.contains(where: { $0.slot == slot && $0.target == data.target })
+            else { continue }
+            var binding = VolumeBinding(
+                slot: slot, target: data.target, volume: volume.name, identity: data.identity, node: node)
+            binding.kind = .proposed
+            bindings.append(binding)
+        }
+        return bindings.sorted { ($0.slot, $0.target) < ($1.slot, $1.target) }
     }
 
     // MARK: The slot and its neighbours
@@ -87,7 +111,7 @@ public struct VolumeUse {
 
     /// The mounts of all slots that share this one's volume, including itself. They change together.
     private var sharers: [SlotMount] {
-        guard let own = mount.binding else { return [mount] }
+        guard let own = mount.binding, mount.pattern != nil else { return [mount] }
         func isSame(_ other: VolumeBinding?) -> Bool { other?.volume == own.volume && other?.identity == own.identity }
         return tables.services.sorted.filter { $0.volumeBindings.contains(where: isSame) }
             .flatMap { SlotMount.all(of: $0, in: tables) }.filter { isSame($0.binding) && $0.pattern == mount.pattern }
@@ -137,7 +161,7 @@ public struct VolumeUse {
         let bound = tables.services.sorted.filter { service in
             service.volumeBindings.contains {
                 $0.volume == name && $0.node == node.id && !slots.contains(.init(service: service.id, number: $0.slot))
-                    && service.id != mount.service.id
+                    && service.id != mount.service.id && $0.kind != .proposed
             }
         }
         if let user = (running.map(\.serviceName) + bound.map(\.spec.name)).min() {
@@ -187,16 +211,32 @@ public struct VolumeUse {
         let (node, name, mounts) = (outcome.node, outcome.volume, sharers)
         let slots = Set(mounts.map(\.key))
         let names = Set([name, source?.volume.name ?? name])
-        for name in names.sorted() { try checkUnused(name, on: node, besides: slots) }
-        let identity = source?.volume.data?.identity.after(id) ?? VolumeIdentity(lineage: LineageID(value: id.value))
+        // The slot joins another service that mounts this volume, or is about to create it.
+        let shared = tables.services.sorted.filter { other in !slots.contains { $0.service == other.id } }.flatMap(
+            \.volumeBindings
+        ).first {
+            $0.volume == name && $0.node == node.id && ($0.choice?.source ?? name) == (source?.volume.name ?? "")
+        }
+        for name in names.sorted() where shared == nil { try checkUnused(name, on: node, besides: slots) }
+        let identity =
+            shared?.identity ?? source?.volume.data?.identity.after(id)
+            ?? VolumeIdentity(lineage: LineageID(value: id.value))
         for (_, own) in Dictionary(grouping: mounts, by: \.service.id).sorted(by: { $0.key < $1.key }) {
             var service = own[0].service
             for mount in own {
-                service.volumeBindings.removeAll { $0 == mount.binding }
-                service.volumeBindings.append(
+                service.volumeBindings.removeAll {
+                    $0.slot == mount.slot && (SlotMount.path($0.target) == mount.target || $0.volume == name)
+                }
+                var binding =
                     VolumeBinding(
                         slot: mount.slot, target: mount.target, volume: name, identity: identity, node: node.id,
-                        choice: .init(source: source?.volume.name ?? "")))
+                        choice: shared?.choice ?? .init(source: source?.volume.name ?? ""))
+                if mount.pattern == nil { binding.kind = .inherited }
+                service.volumeBindings.append(binding)
+            }
+            if service.update?.state == .paused, mount.isRenamed(in: tables) {
+                service.update = UpdateStatus(
+                    state: .updating, startedAt: now, completedAt: nil, message: "update in progress")
             }
             service.volumeBindings.sort { ($0.slot, $0.target) < ($1.slot, $1.target) }
             outcome.changes.append(.update(.service(service), bySpec: false))
@@ -207,7 +247,10 @@ public struct VolumeUse {
             if task.status.state == .running { outcome.notes.append("\(task.serviceName).\(task.slot) stops first") }
         }
         if var cluster = tables.cluster {
-            cluster.transfers = try transfers(leaving: names, on: node, to: slots)
+            cluster.transfers = try transfers(leaving: shared == nil ? names : [], on: node, to: slots)
+            if let lost = possibleWriter {
+                cluster.overruleLeases(of: lost.id, volumes: [mount.binding?.volume ?? name], in: tables)
+            }
             if cluster != tables.cluster { outcome.changes.append(.update(.cluster(cluster), bySpec: false)) }
         }
         if source?.volume.name != name, node.volumes.named(name) != nil {
@@ -226,6 +269,10 @@ public struct VolumeUse {
         var kept: [VolumeTransfer] = []
         for var transfer in tables.transfers {
             let isFromNode = transfer.source == node.id && !names.isDisjoint(with: transfer.volumes)
+            let isOnNode = transfer.target == node.id && !names.isDisjoint(with: transfer.volumes)
+            if transfer.phase == .cancelled, transfer.keepsCopy, isOnNode || !slots.isDisjoint(with: transfer.slots) {
+                continue
+            }
             if transfer.phase != .cancelled, isFromNode || !slots.isDisjoint(with: transfer.slots) {
                 if transfer.phase.isMoving, tables.nodes[transfer.source]?.status.state == .ready {
                     throw refusal(

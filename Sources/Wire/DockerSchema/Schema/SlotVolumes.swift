@@ -18,7 +18,9 @@ extension Docker {
         public var Written = true
         /// No ready node has the data under the name that the next task mounts.
         public var Missing = false
-        /// An empty volume needs `force`, because an unreachable node may still run the task.
+        /// The data exists, but the service or the volume has a new name.
+        public var Renamed = false
+        /// A choice needs `force`, because an unreachable node may still run the task.
         public var NeedsForce = false
         /// Newest first.
         public var Candidates: [SlotCandidate] = []
@@ -53,7 +55,6 @@ extension Docker {
         public var Time: String?
         public var Size: Int64?
         public var NodeReady = true
-        public var NeedsForce = false
 
         public init(Name: String, NodeID: String, Node: String, Kind: Kind) {
             self.Name = Name

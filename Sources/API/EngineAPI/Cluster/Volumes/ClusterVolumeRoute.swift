@@ -98,7 +98,10 @@ extension EngineAPI {
         var move = try start(in: tables).transfer
         let survey = await survey([tables.nodes[move.source]].compactMap { $0 }, measures: isTrial)
         // A repeated request only follows the move.
-        if !tables.transfers.contains(move) { try survey.checkContainers(using: move.volumes, on: move.source, "cannot move, because containers stay on their node", tables) }
+        if !tables.transfers.contains(move) {
+            try survey.checkContainers(
+                using: move.volumes, on: move.source, "cannot move, because containers stay on their node", tables)
+        }
         if !isTrial {
             try await write { present in
                 let result = try start(in: present)
@@ -125,7 +128,9 @@ extension EngineAPI {
 
 extension VolumeSurvey {
     /// Refuses a request that would wait for plain containers. A node that has not answered reports them later.
-    func checkContainers(using names: [String], on node: NodeID, _ problem: String, _ tables: ClusterTables) throws(Failure) {
+    func checkContainers(using names: [String], on node: NodeID, _ problem: String, _ tables: ClusterTables)
+        throws(Failure)
+    {
         // A task's name ends in its id. The managers may have forgotten a task that is still stopping.
         func isTask(_ user: String) -> Bool { user.split(separator: ".").last.flatMap { TaskID(String($0)) } != nil }
         for name in names {

@@ -124,12 +124,12 @@ extension Docker.SlotVolume {
         NodeID = (present?.node.id ?? mount.binding?.node)?.description
         Anonymous = mount.pattern == nil
         Written = present?.volume.data?.isWritten ?? (mount.binding != nil)
+        Renamed = mount.isRenamed(in: tables)
         Missing = mount.place(in: tables) == nil
-        NeedsForce = use.possibleWriter(besides: nil) != nil
+        NeedsForce = use.possibleWriter != nil
         Candidates = mount.candidates(in: tables).map { found in
             var candidate = Docker.SlotCandidate(found, mount.binding, tables)
             candidate.Size = survey.readings[found.node.id]?[found.volume.name]?.bytes.map { Int64(clamping: $0) }
-            candidate.NeedsForce = use.possibleWriter(besides: found) != nil
             return candidate
         }
     }

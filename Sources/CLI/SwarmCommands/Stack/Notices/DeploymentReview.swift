@@ -10,8 +10,12 @@ struct ReviewOptions: ParsableArguments {
     var allowLoss = false
     @Flag(help: "Let a new service write to a volume together with a service of the stack that is not in the files")
     var allowSharedVolumes = false
+    @Flag(help: "Start renamed volumes and services empty instead of waiting for `volume use`; the former data stays")
+    var newVolumes = false
 
-    var overrides: DeploymentReview.Overrides { .init(loss: allowLoss, sharedVolumes: allowSharedVolumes) }
+    var overrides: DeploymentReview.Overrides {
+        .init(loss: allowLoss, sharedVolumes: allowSharedVolumes, newVolumes: newVolumes)
+    }
 }
 
 /// The things that a deployment takes away or leaves behind. Deployments and previews get the same review.
@@ -19,6 +23,7 @@ struct DeploymentReview {
     struct Overrides {
         var loss = false
         var sharedVolumes = false
+        var newVolumes = false
     }
 
     /// They change no exit code.
@@ -29,6 +34,7 @@ struct DeploymentReview {
     var handovers: [VolumeSuccession.Handover] = []
     /// IDs of the left-over services that keep writing to a volume together with a new writer.
     var sharers: Set<String> = []
+    var renamings: [VolumeRenaming] = []
 
     func printNotices() {
         for notice in notices { Console.error("WARNING: \(notice)") }
@@ -111,7 +117,15 @@ extension StackDeployment {
         let deployed = objects.services(of: plan.name).filter {
             !$0.isPreDeploy && !leftOver.contains($0.Spec.Name ?? "")
         }
-        review.add(StackLoss.all(by: plan, of: deployed.map(\.Spec)), by: plan, isAllowed: overrides.loss)
+        let renamings = try await volumeRenamings(prunes: prunes)
+        let losses = StackLoss.all(by: plan, of: deployed.map(\.Spec)).filter { loss in
+            !renamings.contains { $0.explains(loss) }
+        }
+        review.add(losses, by: plan, isAllowed: overrides.loss)
+        review.renamings = renamings
+        review.notices += renamings.map { $0.notice(startsEmpty: overrides.newVolumes) }
+        let missing = try await missingExternalVolumes()
+        if isStrict { review.refusals += missing.map { $0 + ", or omit --strict" } } else { review.notices += missing }
         if !leftOver.isEmpty {
             review.notices.append(
                 "not in the files or their active profiles, but kept without --prune: "

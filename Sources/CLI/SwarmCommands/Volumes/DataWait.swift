@@ -1,0 +1,77 @@
+import DockerSchema
+
+/// Ends a command's wait for tasks that need a user's choice of their data.
+struct DataWait {
+    /// By task ID.
+    private var since: [String: ContinuousClock.Instant] = [:]
+
+    /// The tasks that have waited for longer than the nodes' reports may lag.
+    mutating func overdue(among tasks: [Docker.Task], at now: ContinuousClock.Instant) -> [Docker.Task] {
+        let waiting = tasks.filter(\.awaitsChoice)
+        since = Dictionary(waiting.map { ($0.ID, since[$0.ID] ?? now) }) { first, _ in first }
+        return waiting.filter { now - (since[$0.ID] ?? now) >= .seconds(CommandLimits.missingDataSeconds) }
+    }
+
+    /// - Returns: a failure that lists the choices; nil if the wait goes on.
+    mutating func failure(among tasks: [Docker.Task], _ engine: EngineClient) async -> CommandFailure? {
+        let waiting = overdue(among: tasks, at: .now)
+        if waiting.isEmpty { return nil }
+        let reasons = waiting.map { "\(TaskListing.place($0)): \(TerminalText.line($0.Status.Err ?? ""))" }.sorted()
+        let lines = reasons + (await engine.offerLines(for: waiting))
+        return CommandFailure(lines.joined(separator: "\n"), status: .notReached)
+    }
+}
+
+extension EngineClient {
+    /// - Parameter services: names or IDs; empty for all.
+    /// - Returns: nothing from a daemon before 0.5.0.
+    func slotVolumes(of services: [String] = [], measures: Bool = false) async throws -> [Docker.SlotVolume] {
+        let query = try EngineClient.filters(services.map { ("service", $0) }) + (measures ? [("size", "1")] : [])
+        do {
+            return try await get(["swarm", "volumes", "slots"], query)
+        } catch let failure as CommandFailure where failure.isUnknownRoute { return [] }
+    }
+
+    /// - Parameter all: all mounts of their services.
+    func offers(for mounts: [Docker.SlotVolume], among all: [Docker.SlotVolume]) async -> [DataOffer] {
+        if mounts.isEmpty { return [] }
+        let backups = await backups(of: Set(mounts.map(\.Volume)).sorted())
+        return mounts.map { mount in
+            DataOffer(mount, backups: backups, namesMount: all.count { $0.slotName == mount.slotName } > 1)
+        }
+    }
+
+    /// The offers for those of the tasks that wait for their data.
+    func offers(for tasks: [Docker.Task]) async throws -> [DataOffer] {
+        let waiting = tasks.filter(\.awaitsData)
+        if waiting.isEmpty { return [] }
+        let services = Set(waiting.compactMap(\.ServiceID)).sorted().prefix(CommandLimits.explainedServices)
+        let all = try await slotVolumes(of: Array(services), measures: true)
+        return await offers(for: all.filter { $0.Missing && waiting.contains(where: $0.isOfSlot) }, among: all)
+    }
+
+    func offerLines(for tasks: [Docker.Task]) async -> [String] {
+        do {
+            return try await offers(for: tasks).flatMap(\.lines)
+        } catch { return ["cannot list the data that waiting tasks can continue with: \(error)"] }
+    }
+
+    /// A repository may be out of reach together with a node, so faults and a timeout become warnings.
+    private func backups(of volumes: [String]) async -> Docker.VolumeBackupList {
+        let late = Docker.VolumeBackupList(
+            Backups: [], Warnings: ["a repository is slow; `swarmctl volume ls --backups` waits for it"])
+        return await withTaskGroup(of: Docker.VolumeBackupList.self) { group in
+            group.addTask {
+                do {
+                    return try await get(["swarm", "backups"], try EngineClient.filters(volumes.map { ("name", $0) }))
+                } catch { return Docker.VolumeBackupList(Backups: [], Warnings: ["\(error)"]) }
+            }
+            group.addTask {
+                try? await Task.sleep(for: .seconds(CommandLimits.offeredBackupsSeconds))
+                return late
+            }
+            defer { group.cancelAll() }
+            return await group.next() ?? late
+        }
+    }
+}

@@ -1,0 +1,119 @@
+import ArgumentParser
+import DockerSchema
+import Primitives
+
+struct VolumeUseCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "use", abstract: "Choose the data that a service's task continues with",
+        discussion: """
+            The task starts on the node of the chosen volume, standby copy or aside volume, which gets the name that the \
+            service mounts. A running task stops first. Nothing is deleted: a volume in the way is kept aside.
+
+            Without a choice, the command lists what there is.
+
+            EXAMPLES
+              swarmctl volume use shop_db
+              swarmctl volume use shop_db n2/shop_data-aside-20261225T140320
+              swarmctl volume use shop_db --backup 4f2a91c3
+              swarmctl volume use shop_queue.2 --empty --mount /var/log
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var wait: WaitOptions
+    @Argument(help: "Name of the service; SERVICE.SLOT if it has several replicas") var service: String
+    @Argument(help: "Name of the volume; NODE/NAME if several nodes have that name") var volume: String?
+    @Flag(help: "Continue with a new, empty volume") var empty = false
+    @Option(help: ArgumentHelp("Continue with a backup: its ID, or a time as for `restore --at`", valueName: "id"))
+    var backup: String?
+    @Option(help: ArgumentHelp("Path in the container, if the task has several volumes", valueName: "path"))
+    var mount: String?
+    @Flag(name: .shortAndLong, help: "Confirm that a node that is out of reach no longer runs the task")
+    var force = false
+    @Flag(help: "Only show what would happen") var dryRun = false
+
+    private var choices: Int { [volume != nil, empty, backup != nil].count { $0 } }
+
+    func validate() throws {
+        if choices > 1 { throw ValidationError("choose one of a volume, --empty and --backup") }
+        if choices == 0, force || dryRun { throw ValidationError("name a volume, or add --empty or --backup") }
+    }
+
+    func run(_ engine: EngineClient) async throws {
+        let parts = service.split(separator: ".")
+        let slot = parts.count > 1 ? parts.last.flatMap { UInt64($0) } : nil
+        let name = slot == nil ? service : parts.dropLast().joined(separator: ".")
+        if choices == 0 { return try await list(name, slot, engine) }
+        var query = [("service", name)]
+        if let slot { query.append(("slot", String(slot))) }
+        if let mount { query.append(("mount", mount)) }
+        if force { query.append(("force", "1")) }
+        if let backup { return try await use(backup: backup, query, engine) }
+        query.append(volume.map { ("volume", $0) } ?? ("empty", "1"))
+        let chosen = try await engine.useVolume(query + (dryRun ? [("dry-run", "1")] : []))
+        try await follow(chosen, as: volume ?? "an empty volume", engine)
+    }
+
+    private func list(_ name: String, _ slot: UInt64?, _ engine: EngineClient) async throws {
+        let all = try await engine.reading(service: name) { try await engine.slotVolumes(of: [$0], measures: true) }
+        let wanted = all.filter { found in
+            (slot ?? found.Slot) == found.Slot
+                && (mount ?? found.Target).split(separator: "/") == found.Target.split(separator: "/")
+        }
+        guard !wanted.isEmpty else {
+            throw CommandFailure("\(service) has no volume\(mount.map { " at \($0)" } ?? "") that its tasks wait for")
+        }
+        for line in await engine.offers(for: wanted, among: all).flatMap(\.lines) { Console.line(line) }
+    }
+
+    /// Restores under another name first, so that a running task stops only once its next data is complete.
+    private func use(backup: String, _ query: [(String, String)], _ engine: EngineClient) async throws {
+        let plan = try await engine.useVolume(query + [("empty", "1"), ("dry-run", "1")])
+        let name = "\(plan.Volume)-restored-\(LocalTime.now.rfc3339.prefix(19).filter { $0.isNumber || $0 == "T" })"
+        let arguments = ["\(plan.NodeID)/\(plan.Mount.Volume)", "--at=\(backup)", "--as=\(name)"]
+        try await VolumeRestoreCommand.parse(arguments + (dryRun ? ["--dry-run"] : [])).run(engine)
+        if dryRun { return try await follow(plan, as: "that backup", engine) }
+        let choice = plan.Mount.query + [("volume", "\(plan.NodeID)/\(name)")] + (force ? [("force", "1")] : [])
+        let end = ContinuousClock.now + .seconds(CommandLimits.volumeReportSeconds)
+        while true {
+            let chosen: Docker.VolumeChosen
+            do {
+                chosen = try await engine.useVolume(choice)
+            } catch let failure as CommandFailure where failure.httpStatus == 404 && ContinuousClock.now < end {
+                try await Task.sleep(for: .milliseconds(CommandLimits.movePollMilliseconds))
+                continue
+            } catch var failure as CommandFailure {
+                failure.message +=
+                    "\nThe backup is restored: `swarmctl volume use \(service) \(plan.Node)/\(name)` tries again"
+                throw failure
+            }
+            return try await follow(chosen, as: "that backup", engine)
+        }
+    }
+
+    private func follow(_ chosen: Docker.VolumeChosen, as data: String, _ engine: EngineClient) async throws {
+        let mount = chosen.Mount
+        if !wait.quiet {
+            let verb = dryRun ? "would continue" : chosen.Changed ? "continues" : "already continues"
+            let name = mount.Anonymous ? "" : "as volume \(chosen.Volume) "
+            Console.line("\(mount.slotName) \(verb) at \(mount.Target) with \(data), \(name)on \(chosen.Node)")
+            for note in chosen.Notes { Console.line("  " + BackupAnswer.withLocalTimes(note)) }
+        }
+        guard chosen.OpenTargets.isEmpty else {
+            return Console.error(
+                "WARNING: \(mount.slotName) also needs data on \(chosen.Node) for "
+                    + "\(chosen.OpenTargets.joined(separator: ", ")): `swarmctl volume use \(mount.slotName)` lists it")
+        }
+        if dryRun || wait.detach { return }
+        var waiter = ServiceWait(engine: engine, options: wait)
+        waiter.slot = mount
+        waiter.slot?.NodeID = chosen.NodeID
+        try await waiter.run(mount.ServiceID)
+    }
+}
+
+extension EngineClient {
+    @discardableResult
+    func useVolume(_ query: [(String, String)]) async throws -> Docker.VolumeChosen {
+        try await newer { try await post(["swarm", "volumes", "use"], query) }
+    }
+}

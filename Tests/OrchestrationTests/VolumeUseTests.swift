@@ -1,0 +1,76 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import Orchestration
+
+@Suite struct VolumeUseTests {
+    /// `db` runs on `data`, and another node has an aside volume `old` of its lineage.
+    private struct Scene {
+        var world: TransferWorld
+        let service: Service
+        let home: Int
+        let other: Int
+
+        init(_ labels: [String: String] = [:]) throws {
+            var world = try TransferWorld()
+            let service = try world.deploy("db", [TransferWorld.mount("data", labels)])
+            let home = try #require(world.originals().first)
+            let identity =
+                try world.node(home).volumes.named("data")?.data?.identity
+                ?? VolumeIdentity(lineage: LineageID(value: 7))
+            try world.report(home) { $0["data"]?.data = VolumeData(identity: identity, isWritten: true) }
+            try world.report((home + 1) % 3) {
+                $0["old"] = NodeVolume(
+                    name: "old", usedAt: .zero, data: VolumeData(identity: identity, isWritten: true, asideOf: "data"))
+            }
+            try world.settle()
+            (self.world, self.service, self.home, other) = (world, service, home, (home + 1) % 3)
+        }
+
+        func mount() throws -> SlotMount {
+            try #require(SlotMount.all(of: try world.world.stored(service), in: world.tables).first)
+        }
+
+        /// - Parameter kind: nil for an empty volume.
+        func choose(_ kind: VolumeCandidate.Kind?, isForced: Bool = false) throws -> [Change] {
+            let source = try mount().candidates(in: world.tables).first { $0.kind == kind }
+            try #require(source?.kind == kind)
+            return try VolumeUse(try mount(), isForced: isForced, in: world.tables, now: world.world.now).choose(
+                source, id: HandoverID(value: 99)
+            ).changes
+        }
+    }
+
+    @Test(arguments: [VolumeCandidate.Kind.aside, nil])
+    func theRunningTaskStopsBeforeItsSuccessorGetsTheChoice(kind: VolumeCandidate.Kind?) throws {
+        var scene = try Scene()
+        #expect(try scene.choose(.volume).isEmpty)
+        try scene.world.apply(try scene.choose(kind))
+        try scene.world.settle()
+        let active = scene.world.world.active(scene.service)
+        #expect(active.map(\.desiredState) == [.ready])
+        #expect(scene.world.index(of: active.first?.nodeID) == (kind == nil ? scene.home : scene.other))
+        #expect(active.first?.volumeBindings.first?.choice?.source == (kind == nil ? "" : "old"))
+        #expect(try scene.choose(kind).isEmpty)
+    }
+
+    @Test func aNodeThatMayStillWriteNeedsForce() throws {
+        var scene = try Scene()
+        try scene.world.set(scene.home, isDown: true)
+        try scene.world.settle()
+        let failure = #expect(throws: Failure.self) { try scene.choose(.aside) }
+        #expect(failure?.message.contains("--force") == true)
+        #expect(try !scene.choose(.aside, isForced: true).isEmpty)
+    }
+
+    @Test func theFormerDatasCopyIsNeitherCancelledNorPreferredToItsSource() throws {
+        var scene = try Scene([Standby.label: "30s"])
+        #expect(scene.world.phases == [.standby])
+        let failure = #expect(throws: Failure.self) { try scene.choose(.copy) }
+        #expect(failure?.message.contains("volume move") == true)
+        try scene.world.apply(try scene.choose(nil))
+        #expect(scene.world.phases.isEmpty)
+    }
+}

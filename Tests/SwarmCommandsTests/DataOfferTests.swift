@@ -1,0 +1,72 @@
+import ClusterModel
+import DockerSchema
+import Primitives
+import Testing
+
+@testable import SwarmCommands
+
+/// The texts about missing and renamed volumes.
+@Suite struct DataOfferTests {
+    private func mount(isAnonymous: Bool = false) -> Docker.SlotVolume {
+        var mount = Docker.SlotVolume(ServiceID: "s", Service: "db", Slot: 1, Target: "/d", Volume: "data")
+        (mount.NodeID, mount.Missing, mount.Anonymous) = ("id3", true, isAnonymous)
+        var lost = Docker.SlotCandidate(Name: "data", NodeID: "id3", Node: "n3", Kind: .volume)
+        var aside = Docker.SlotCandidate(Name: "old", NodeID: "id2", Node: "n2", Kind: .aside)
+        (lost.NodeReady, aside.Relation) = (false, .earlier)
+        mount.Candidates = [lost, aside]
+        return mount
+    }
+
+    @Test func eachReachableCandidateHasItsCommand() {
+        let backups = (1...6).map { number in
+            var backup = Docker.VolumeBackup(
+                ID: "b\(number)", Volume: "data", Node: "n3", Repository: "/r", Time: "", Scheduled: true, Live: false)
+            backup.Lineage = number < 3 ? "first" : "second"
+            return backup
+        }
+        var mount = mount()
+        mount.NeedsForce = true
+        let offer = DataOffer(mount, backups: .init(Backups: backups, Warnings: []), namesMount: true)
+        let choices = ["n2/old", "--backup b6", "--backup b5", "--backup b4", "--backup b2", "--empty"]
+        #expect(offer.rows.map(\.command) == [""] + choices.map { "swarmctl volume use db.1 \($0) --mount /d --force" })
+    }
+
+    @Test func aRemovalNamesWhatIsLeft() throws {
+        let text = try #require(RemovalNotice.text("n3", id: "id3", [], [], mounts: [mount()]))
+        #expect(text.contains("db.1 waits") && text.contains("`swarmctl volume use db.1 n2/old`"))
+    }
+
+    @Test func renamingsAreToldApart() {
+        func spec(_ name: String, _ volume: String? = nil, image: String = "pg:1") -> ServiceSpec {
+            var spec = ServiceSpec(
+                name: name, task: TaskSpec(container: ContainerSpec(image: image)), mode: .replicated(1))
+            if let volume {
+                spec.task.container.mounts = [
+                    Mount(source: .volume(name: volume, copiesImageContent: true, definition: .init()), target: "/d/")
+                ]
+            }
+            return spec
+        }
+        let rows: [(isAnonymous: Bool, wanted: ServiceSpec, prunes: Bool, kinds: [VolumeRenaming.Kind])] = [
+            (false, spec("db", "data"), false, []),
+            (false, spec("db", "new"), false, [.volume("new")]),
+            (false, spec("db", "new-{{.Task.Slot}}"), false, [.volume("new-1")]),
+            (false, spec("db", "other"), false, []),
+            (true, spec("db"), false, []),
+            (true, spec("db", "new"), false, [.named("new")]),
+            (true, spec("pg", image: "pg:2"), true, [.service]),
+            (true, spec("pg"), false, [.possibleService]),
+            (true, spec("web", image: "web:1"), true, []),
+        ]
+        for (index, row) in rows.enumerated() {
+            for isWritten in [true, false] {
+                var former = mount(isAnonymous: row.isAnonymous)
+                former.Written = isWritten
+                let found = VolumeRenaming.all(
+                    from: [Docker.ServiceSpec(spec("db"))], [former], to: [row.wanted], existing: ["data", "other"],
+                    prunes: row.prunes)
+                #expect(found.map(\.kind) == (isWritten ? row.kinds : []), "row \(index)")
+            }
+        }
+    }
+}
