@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Primitives
+public import Primitives
 
 /// Whether tasks on a node that is out of reach have certainly stopped.
 public enum SourceFence: Hashable, Sendable {
