@@ -2,6 +2,30 @@ import Foundation
 import Testing
 
 @Suite(.serialized, .lab("standby", number: 42, managers: 1, workers: 2)) struct StandbyTests {
+    @Test func theCopyGetsTheImageAndASecondWriterWaits() throws {
+        let lab = try #require(Lab.current)
+        // No registry listens there.
+        let image = "127.0.0.1:1/only:1"
+        try lab.on("n2", "tag", "box:1", image)
+        try lab.on("n2", "volume", "create", "only")
+        try lab.awaitVolumeList(with: "only")
+        func create(_ name: String) throws {
+            try lab.on(
+                "n1", "service", "create", "--detach", "--name", name, "--no-resolve-image", "--init", "--constraint",
+                "node.role==worker", "--mount", "src=only,dst=/d,volume-label=swarm.standby=1s", image, "sleep", "999")
+        }
+        try create("first")
+        try lab.waitUntil("the copy's node has the image") { try lab.on("n3", "images").contains("/only") }
+        try create("second")
+        try lab.waitUntil("the second writer waits") {
+            try lab.on("n1", "service", "ps", "--no-trunc", "second").contains("service first writes to only")
+        }
+        try lab.on("n1", "service", "rm", "first")
+        try lab.waitUntil("it runs") { try lab.on("n2", "ps").contains("second.1") }
+        try lab.on("n1", "service", "rm", "second")
+        try lab.waitUntil("the volume is removed") { (try? lab.on("n2", "volume", "rm", "only")) != nil }
+    }
+
     @Test func aLostNodesTaskContinuesWithTheCopyAndItsOwnDataIsKeptAside() throws {
         let stack = try CountingStack(
             "safe", on: "n2",
