@@ -83,6 +83,38 @@ import Testing
         #expect(next.contains(.start(second.id)))
     }
 
+    @Test mutating func aGracePeriodEndsBeforeTheTaskIsReplaced() {
+        var limited = task { $0.stopsAfter = .seconds(30) }
+        limited.change { $0.killsAfter = .seconds(38) }
+        run(limited)
+        agent.onSessionEnd(now: start)
+        _ = agent.onTick(now: start + .seconds(30), wallClock: clock)
+        #expect(agent.nextWakeUp == start + .seconds(38))
+        let last = agent.onTick(now: start + .seconds(38), wallClock: clock)
+        #expect(last == [.stop(limited.id, signal: "KILL", grace: .zero)] && agent.nextWakeUp == nil)
+    }
+
+    @Test mutating func aLeaseDecidesWhetherATaskStartsAndRunsOn() {
+        let leased = task { $0.stopsAfter = .seconds(30) }
+        let (id, grantor) = (LeaseID(value: 1), NodeID(value: 2))
+        let lease = WriterLease(
+            id: id, node: NodeID(value: 1), slot: .init(of: leased), volumes: [], grantor: grantor,
+            duration: .seconds(17))
+        var holder = LeaseHolder(orders: [LeaseOrder(lease: lease)])
+        _ = agent.onLeases(holder.standings, now: start, wallClock: clock)
+        run(leased)
+        #expect(agent[leased.id]?.phase == .prepared)
+        holder.onRenewal(of: [id], by: grantor, sentAt: start)
+        let next = agent.onLeases(holder.standings, now: start, wallClock: clock)
+        #expect(next.contains(.start(leased.id)))
+        _ = agent.onStarted(leased.id, .success(ContainerStatus(containerID: "c")), now: start, wallClock: clock)
+        agent.onSessionEnd(now: start)
+        #expect(agent.nextWakeUp == nil)
+        _ = agent.onExited(
+            leased.id, ContainerExit(code: 137, finishedAt: clock), now: start + .seconds(17), wallClock: clock)
+        #expect(agent[leased.id]?.status.cause == .managersUnreachable)
+    }
+
     @Test mutating func aPreparationReportsEachActivityOnce() {
         let task = task()
         _ = assign([.task(task)])

@@ -67,6 +67,8 @@ import Testing
         Checked("Admission", Admission.self), Checked("LeaveRequest", LeaveRequest.self),
         Checked("LeaveAnswer", LeaveAnswer.self), Checked("ImageLocation", ImageLocation.self),
         Checked("ImageLocation.Holder", ImageLocation.Holder.self), Checked("ActiveManagers", ActiveManagers.self),
+        Checked("WriterLease", WriterLease.self), Checked("LeaseRequest", LeaseRequest.self),
+        Checked("LeaseOrder", LeaseOrder.self),
         Checked("BlobRequest", BlobRequest.self), Checked("LogsRequest", LogsRequest.self),
         Checked("LogFrames", LogFrames.self), Checked("LogFrame", LogFrame.self), Checked("Refusal", Failure.self),
         Checked("LinkHello", LinkHello.self), Checked("RaftMessage", Consensus.Message.Stored.self),
@@ -136,6 +138,7 @@ import Testing
             "ActiveManagersRequest", "BlobPiece", "RaftSnapshotPiece", "RaftStreamEnd", "SnapshotRecord",
             "SnapshotObjects", "SnapshotTrailer", "LinkFrame", "LinkWelcome", "RaftMessages", "Proposals", "Proposal",
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
+            "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
             "ManifestDigest",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
@@ -151,6 +154,7 @@ import Testing
         try check("BindPropagation", BindPropagation.self)
         try check("BindRecursion", BindRecursion.self)
         try check("RestartCondition", RestartCondition.self)
+        try check("WriterLease.Phase", WriterLease.Phase.self)
         try check("NodeRole", NodeRole.self)
         try check("NodeAvailability", NodeAvailability.self)
         try check("NodeState", NodeState.self)

@@ -26,6 +26,21 @@ import Testing
         try lab.waitUntil("the volume is removed") { (try? lab.on("n2", "volume", "rm", "only")) != nil }
     }
 
+    /// The fence process renews the lease at the copy's node, for longer than a lease lasts.
+    private func outliveManagerAndDaemon(_ stack: CountingStack) throws {
+        let lab = stack.lab
+        let container = try lab.on("n2", "ps", "--quiet")
+        try lab.waitUntil("both nodes have stored the lease") {
+            ["n2", "n3"].allSatisfy { FileManager.default.fileExists(atPath: "\(lab.folder)/\($0)/lib/leases") }
+        }
+        for node in ["n1", "n2"] { try lab.lab("kill", node) }
+        Thread.sleep(forTimeInterval: 20)
+        for node in ["n2", "n1"] { try lab.lab("start", node) }
+        let written = try stack.rows(on: "n2").count
+        try lab.waitUntil("the copy follows again") { try stack.rows(on: "n3").count > written }
+        #expect(try lab.on("n2", "ps", "--quiet") == container)
+    }
+
     @Test func aLostNodesTaskContinuesWithTheCopyAndItsOwnDataIsKeptAside() throws {
         let stack = try CountingStack(
             "safe", on: "n2",
@@ -37,6 +52,8 @@ import Testing
         // The rows arrive before the manager learns that the copy can take over.
         try lab.awaitVolumeList(with: "standby on n3, as of")
         let copied = try stack.rows(on: "n3").count
+
+        try outliveManagerAndDaemon(stack)
 
         try lab.lab("partition", "n2")
         try lab.waitUntil("the old task has stopped by itself", seconds: 60) {

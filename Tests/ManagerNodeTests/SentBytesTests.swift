@@ -70,6 +70,8 @@ import Testing
             (NodeCalls.namedVolumes.descriptor, "swarm.v1.Control/NamedVolumes"),
             (NodeCalls.copyVolumes.descriptor, "swarm.v1.Volumes/Copy"),
             (NodeCalls.surveyVolumes.descriptor, "swarm.v1.Volumes/Survey"),
+            (NodeCalls.leases.descriptor, "swarm.v1.Control/Leases"),
+            (NodeCalls.renewLeases.descriptor, "swarm.v1.Volumes/Renew"),
             (NodeCalls.logs.descriptor, "swarm.v1.Agent/Logs"),
             (NodeCalls.installSnapshot.descriptor, "swarm.v1.Raft/InstallSnapshot"),
         ]

@@ -34,7 +34,9 @@ extension ServiceSpec {
 
     /// The time without managers after which a node kills the tasks; nil unless they must end before they are replaced.
     public var killAfter: Duration? {
-        guard let stop = disconnect(.stopAfter), let replace = disconnect(.replaceAfter), stop < replace else { return nil }
+        guard let stop = disconnect(.stopAfter), let replace = disconnect(.replaceAfter), stop < replace else {
+            return nil
+        }
         return max(stop, replace - LeaseLimits.killTime)
     }
 }

@@ -187,7 +187,9 @@ final class NodeRuntime: Sendable {
             onRefusal: { [log, complaints = RepeatedLogFilter()] refusal in
                 if complaints.isNews(refusal, at: Clock.now) { log.warning("a connection is refused: \(refusal)") }
             },
-            services: worker.services(tasks) + [tasks.imageService, transfers.service, backups.service] + slot.services,
+            services: worker.services(tasks) + [
+                tasks.imageService, transfers.service, backups.service, worker.leases.service,
+            ] + slot.services,
             links: slot.links,
             tunnels: tunnels, connections: accepted)
         var failure: (any Error)?
@@ -196,6 +198,7 @@ final class NodeRuntime: Sendable {
                 group.addTask { try await NodeListener.serve(server, accepted) }
                 group.addTask { [keeper] in try await keeper.run() }
                 group.addTask { [backups] in await backups.run() }
+                group.addTask { [self] in await worker.leases.run(worker, credentials, connections) }
                 group.addTask { await self.followVolumeOrders() }
                 defer { group.cancelAll() }
                 try await group.next()

@@ -95,7 +95,7 @@ struct Swarmd: AsyncParsableCommand {
 
     static func main() async {
         CurrentProcess.configureInvariants()
-        NetworkProgram.runIfAsked()
+        await HelperPrograms.runIfAsked()
         CurrentProcess.restart(keepingBlocks: blocksKept)
         await main(nil)
     }

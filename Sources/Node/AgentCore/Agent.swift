@@ -45,7 +45,10 @@ public struct Agent: Sendable {
     /// Containers that could not be stopped or removed.
     private var failures: [TaskID: Backoff] = [:]
     /// When contact with the managers was lost; nil while there is contact.
-    private var aloneSince: Instant?
+    private(set) var aloneSince: Instant?
+    public internal(set) var leases: [VolumeTransfer.Slot: LeaseHolder.Standing] = [:]
+    /// Stopping tasks whose grace period was cut short.
+    private(set) var killed: Set<TaskID> = []
     /// Buffers the parts of a complete assignment set until the last one arrives.
     private var incoming: [AssignmentItem]?
     /// The prepared tasks that wait for another writer of their volumes.
@@ -73,14 +76,15 @@ public struct Agent: Sendable {
         let drains = records.values.compactMap { record in
             if case .draining(let until) = record.phase { until } else { nil }
         }
-        let ends = records.values.compactMap { endWithoutManagers(of: $0) }
+        let ends = records.values.compactMap { endWithoutManagers(of: $0) ?? killTime(of: $0) }
         let probes = health.values.compactMap(\.nextProbeAt) + readiness.values.compactMap(\.nextProbeAt)
         return (drains + ends + probes + failures.values.compactMap(\.retryAt)).min()
     }
 
     /// When the agent stops the task unless contact with a manager is restored first.
     private func endWithoutManagers(of record: TaskRecord) -> Instant? {
-        guard record.phase == .running, record.isWantedRunning, let aloneSince, let limit = record.task.stopsAfter
+        guard record.phase == .running, record.isWantedRunning, let aloneSince, let limit = record.task.stopsAfter,
+            !outlivesManagers(record.task)
         else {
             return nil
         }
@@ -380,6 +384,9 @@ public struct Agent: Sendable {
             status.error = "task: \(Agent.unhealthy) (exit \(exit.code))\(output)"
         } else if record.isWantedRunning, record.phase == .stopping {
             (status.error, status.statedCause) = (record.status.error, record.status.statedCause)
+        } else if record.isWantedRunning, wasFenced(record.task, exit, now: now) {
+            status.error = "killed: its lease was not renewed, and its standby copy might have taken over"
+            status.cause = .managersUnreachable
         } else if record.isWantedRunning {
             status.state = exit.code == 0 ? .complete : .failed
             status.error = exit.code == 0 ? "" : "task: non-zero exit (\(exit.code))"
@@ -403,6 +410,7 @@ public struct Agent: Sendable {
     }
 
     public mutating func onRemoved(_ id: TaskID) {
+        killed.remove(id)
         records[id] = nil
         health[id] = nil
         failures[id] = nil
@@ -422,6 +430,10 @@ public struct Agent: Sendable {
                 status.error = "stopped: no manager was heard of for \(record.task.stopsAfter?.description ?? "long")"
                 status.cause = .managersUnreachable
                 directives += move(id, to: .stopping, status) + [stopDirective(record)]
+            }
+            if let end = killTime(of: record), end <= now {
+                killed.insert(id)
+                directives.append(stopDirective(record))
             }
             if failures[id]?.beginIfDue(now: now) == true {
                 directives.append(record.phase == .removing ? .remove(id) : stopDirective(record))
@@ -470,7 +482,7 @@ extension Agent {
                     container.configs.compactMap { configs[$0.id] })
             ]
         case (.prepared, true):
-            guard record.task.desiredState == .running else { return [] }
+            guard record.task.desiredState == .running, !hasLeaseExpired(record.task, now: now) else { return [] }
             if let waiting = statusAwaitingWriter(record) {
                 waitingWriters.insert(id)
                 return waiting == record.status ? [] : move(id, to: .prepared, waiting)
@@ -521,6 +533,7 @@ extension Agent {
     }
 
     private func stopDirective(_ record: TaskRecord) -> Directive {
+        if killed.contains(record.task.id) { return .stop(record.task.id, signal: "KILL", grace: .zero) }
         let container = record.task.spec.container
         return .stop(record.task.id, signal: container.stopSignal, grace: container.stopGracePeriod)
     }

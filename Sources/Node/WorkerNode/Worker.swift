@@ -12,6 +12,7 @@ public actor Worker {
     private let runtime: ContainerTasks
     private let log: Logger
     private var agent = Agent()
+    public nonisolated let leases: NodeLeases
     private var work: [TaskID: Task<Void, Never>] = [:]
     private var waits: [TaskID: Task<Void, Never>] = [:]
     private var preparations: [TaskID: Preparation] = [:]
@@ -69,18 +70,22 @@ public actor Worker {
 
     /// - Parameter onManagers: persists the list of managers for the next start.
     public init(
-        runtime: ContainerTasks, managers: [String], log: Logger,
+        runtime: ContainerTasks, stateFolder: String, managers: [String], log: Logger,
         onManagers: @escaping @Sendable ([String]) -> Void
     ) {
         self.runtime = runtime
         self.managers = managers
         self.log = log
         self.onManagers = onManagers
+        leases = NodeLeases(tasks: runtime, stateFolder: stateFolder)
+        leases.follow(managers: managers)
         (volumeOrders, orderFeed) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
     /// Restores the tasks of an earlier run of the daemon. Call once, before any session.
     public func restore() async throws {
+        try leases.restore()
+        followLeases()
         for (record, container) in try await runtime.restore() {
             let id = record.task.id
             act { $0.onRestored(record, container, now: $1, wallClock: $2) }
@@ -168,6 +173,7 @@ public actor Worker {
     public func follow(_ known: [String]) {
         guard !known.isEmpty, known != managers else { return }
         managers = known
+        leases.follow(managers: known)
         onManagers(managers)
     }
 
@@ -179,11 +185,17 @@ public actor Worker {
         updateNetworks()
         if session != nil, message.kind == .incremental || message.isLast {
             confirmedVolumeOrders = agent.volumeOrders.map { Array($0.values) } ?? []
+            leases.follow(confirmedVolumeOrders, isNewSession: message.kind == .complete)
         }
         if let orders = agent.volumeOrders, orders != toldOrders {
             toldOrders = orders
             orderFeed.yield(orders.sorted { $0.key < $1.key }.map(\.value))
         }
+    }
+
+    func followLeases() {
+        let standings = leases.standings
+        if standings != agent.leases { act { $0.onLeases(standings, now: $1, wallClock: $2) } }
     }
 
     private func report(_ report: AgentReport) {
@@ -426,6 +438,7 @@ public actor Worker {
         run { [runtime] in
             let result: Result<ContainerStatus, TaskFailure>
             do {
+                try self.leases.cover(id)
                 result = .success(try await runtime.start(id))
             } catch { result = .failure(await runtime.diagnose(error, of: id)) }
             await self.started(id, result)

@@ -38,6 +38,7 @@ public enum NodeCalls {
     /// Answers with those of the calling node's volumes that a service names, which `volume prune` must keep.
     public static let namedVolumes = NodeCall<EmptyMessage, ListMessage<String>>("Control", "NamedVolumes", .unary)
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)
+    public static let leases = NodeCall<LeaseRequest, ListMessage<LeaseOrder>>("Control", "Leases", .unary)
 
     // From nodes to nodes.
     public static let resolveImage = NodeCall<ValueMessage<String>, ValueMessage<String>>("Images", "Resolve", .unary)
@@ -48,6 +49,8 @@ public enum NodeCalls {
     /// The request says whether the volumes are measured, which reads all their directories.
     public static let surveyVolumes = NodeCall<ValueMessage<Bool>, ListMessage<VolumeUsage>>(
         "Volumes", "Survey", .unary)
+    /// From the node of a ``WriterLease`` to its grantor, which answers with the leases that it has renewed.
+    public static let renewLeases = NodeCall<EmptyMessage, ListMessage<LeaseID>>("Volumes", "Renew", .unary)
 
     // Between managers, for data that is too large for a link.
     public static let installSnapshot = NodeCall<RaftSnapshotPiece, EmptyMessage>(

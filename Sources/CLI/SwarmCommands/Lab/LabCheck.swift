@@ -121,7 +121,8 @@ struct DaemonReaper {
         let pid = child._sifields._sigchld.si_pid
         let program = LabFolder.word("/proc/\(pid)/comm") ?? ""
         let group = LabFolder.read("/proc/\(pid)/cgroup") ?? ""
-        guard let end = try? ChildProcess.wait(pid), ["swarmd", "swarm-network", "swarm-monitor"].contains(program)
+        guard let end = try? ChildProcess.wait(pid),
+            ["swarmd", "swarm-network", "swarm-monitor", "swarm-fence"].contains(program)
         else {
             return
         }

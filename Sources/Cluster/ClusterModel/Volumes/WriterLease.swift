@@ -43,6 +43,16 @@ public struct WriterLease: Hashable, Sendable {
     public var expiry: Duration { duration + duration / 100 + LeaseLimits.killTime }
 }
 
+extension Cluster {
+    /// Forgets which leases are enforced or have ended. For a restored state: nodes may have had later ones since.
+    public mutating func reopenLeases() {
+        for index in leases.indices {
+            leases[index].isAcknowledged = false
+            if leases[index].phase == .ended { leases[index].phase = .revoked }
+        }
+    }
+}
+
 public enum LeaseLimits {
     /// The duration of a lease with a grantor.
     public static let duration = Duration.seconds(17)

@@ -41,7 +41,12 @@ struct OwnAssignments: Hashable, Sendable {
             task.status.state.isTerminal
             ? nil : tables.logins(for: task.spec.container, of: tables.services[task.serviceID])
         let assigned = task.asAssigned {
-            $0.stopsAfter = tables.stopAfter(of: task, spec)
+            let fencing = tables.fencingSpecs(of: task, spec)
+            $0.stopsAfter = fencing.compactMap { $0.disconnect(.stopAfter) }.min()
+            $0.killsAfter = fencing.compactMap(\.killAfter).min()
+            #if !MUTANT_STANDBY_UNFENCED
+                if task.desiredState == .running, tables.awaitsLease(task) { $0.desiredState = .ready }
+            #endif
             $0.rivals = tables.rivals(of: task.serviceID)
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
@@ -100,14 +105,13 @@ extension ClusterTables {
         return own
     }
 
-    /// How long the task runs on without managers. One that shares volumes with a standby copy must have stopped by
-    /// the takeover too, whatever its own service asks for.
-    fileprivate func stopAfter(of task: ClusterTask, _ spec: ServiceSpec?) -> Duration? {
-        let own = spec?.disconnect(.stopAfter)
+    /// The specs that limit how long the task runs on without managers. One that shares volumes with a standby copy
+    /// must have stopped by the takeover too, whatever its own service asks for.
+    fileprivate func fencingSpecs(of task: ClusterTask, _ spec: ServiceSpec?) -> [ServiceSpec] {
         let slot = VolumeTransfer.Slot(of: task)
         let shared = transfers.filter { $0.source == task.nodeID && $0.phase.isSending && $0.slots.contains(slot) }
             .flatMap(\.slots).compactMap { services[$0.service]?.spec }.filter { $0.standbyInterval != nil }
-        return ([own] + shared.map { $0.disconnect(.stopAfter) }).compactMap { $0 }.min()
+        return spec.map { shared + [$0] } ?? shared
     }
 
     /// The backups of the task's volumes, by its service's current spec. A task that has ended counts too, as long as
@@ -175,11 +179,10 @@ extension ClusterTables {
                 return .everybody
             }
             // Tasks of other services may share its volumes, and with them this setting.
-            if before.spec.disconnect(.stopAfter) != after.spec.disconnect(.stopAfter), !transfers.isEmpty {
-                return .everybody
-            }
+            let isSameFence = Disconnect.allCases.allSatisfy { before.spec.disconnect($0) == after.spec.disconnect($0) }
+            if !isSameFence, !transfers.isEmpty { return .everybody }
             let isTold =
-                before.spec.disconnect(.stopAfter) == after.spec.disconnect(.stopAfter)
+                isSameFence
                 && before.spec.backupLabels == after.spec.backupLabels
                 && before.spec.task.container.registryAuth == after.spec.task.container.registryAuth
                 && before.spec.handsOnVolumes == after.spec.handsOnVolumes

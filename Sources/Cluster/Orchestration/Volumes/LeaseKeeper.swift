@@ -59,7 +59,9 @@ public struct LeaseKeeper: Sendable {
         let stored = Dictionary(grouping: cluster.leases) { Tenant(node: $0.node, slot: $0.slot) }
         var sending: [Tenant: [VolumeTransfer]] = [:]
         for transfer in cluster.transfers where transfer.phase.isSending {
-            for slot in transfer.slots { sending[Tenant(node: transfer.source, slot: slot), default: []].append(transfer) }
+            for slot in transfer.slots {
+                sending[Tenant(node: transfer.source, slot: slot), default: []].append(transfer)
+            }
         }
         var leases: [WriterLease] = []
         for tenant in Set(stored.keys).union(sending.keys).sorted(by: { ($0.node, $0.slot) < ($1.node, $1.slot) }) {
@@ -67,7 +69,9 @@ public struct LeaseKeeper: Sendable {
             let own = (stored[tenant] ?? []).map { advanced($0, transfers, tables, now) }
             leases += replaced(own, of: tenant, transfers, tables, &random)
         }
-        guard leases != cluster.leases, StoredFeature.refusal(of: [.standbyLease], in: tables) == nil else { return nil }
+        guard leases != cluster.leases, StoredFeature.refusal(of: [.standbyLease], in: tables) == nil else {
+            return nil
+        }
         cluster.leases = leases
         return cluster
     }
@@ -145,7 +149,8 @@ public struct LeaseKeeper: Sendable {
             return isOusted && !alive.isEmpty ? leases : []
         }
         if let last = leases.last, last.phase == .granted {
-            let isSame = (last.grantor, last.duration, last.volumes) == (wanted.grantor, wanted.duration, wanted.volumes)
+            let isSame =
+                (last.grantor, last.duration, last.volumes) == (wanted.grantor, wanted.duration, wanted.volumes)
             if isSame || !last.isAcknowledged { return leases }
         }
         guard lastRequests[tenant.node] != nil else { return leases }

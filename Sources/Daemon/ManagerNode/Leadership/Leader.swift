@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Consensus
 import LinuxSystem
 import Logging
 import ManagerCore
@@ -12,6 +13,8 @@ actor Leader {
     typealias Watch =
         @Sendable (@escaping @Sendable ([StateChange], Replica.View) -> Void) async throws -> Replica.Watch
 
+    /// The term in which it was created.
+    nonisolated let term: Term
     private let replica: Replica
     private let propose: Propose
     private let isStuck: @Sendable () -> Bool
@@ -35,6 +38,7 @@ actor Leader {
         isStuck: @escaping @Sendable () -> Bool, propose: @escaping Propose
     ) {
         self.replica = replica
+        term = replica.view.status.term
         self.propose = propose
         self.isStuck = isStuck
         self.log = log
@@ -162,6 +166,11 @@ actor Leader {
     func statuses(_ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)]) {
         // Do not copy the tables: statuses arrive constantly, and a copy would force copy-on-write on the next change.
         perform(replica.look { duties.onStatuses(id, statuses, $0, wallClock: Clock.wallTime) })
+    }
+
+    /// Call only after a majority has confirmed ``term``.
+    func leases(_ request: LeaseRequest, from node: NodeID) -> [LeaseOrder] {
+        replica.look { duties.onLeaseRequest(request, from: node, $0, now: Clock.now) }
     }
 
     func disconnect(_ id: SessionID) {

@@ -28,6 +28,7 @@ public struct SoleManager: Sendable {
         if var cluster = tables.cluster, let manager = node.manager {
             // The new raft id is random, so it also serves as the new lineage.
             cluster.lineage = manager.raftID
+            cluster.reopenLeases()
             changes.append(.update(.cluster(cluster), bySpec: false))
         }
         if let stored = tables.nodes[node.id] {

@@ -53,7 +53,8 @@ public struct LeaseHolder: Hashable, Sendable {
 
     /// Takes a grantor's answer, which counts only for the leases that name it.
     public mutating func onRenewal(of ids: [LeaseID], by grantor: NodeID, sentAt: Instant) {
-        onRenewal(of: orders.filter { $0.lease.grantor == grantor }.map(\.lease.id).filter(ids.contains), sentAt: sentAt)
+        onRenewal(
+            of: orders.filter { $0.lease.grantor == grantor }.map(\.lease.id).filter(ids.contains), sentAt: sentAt)
     }
 
     /// Takes the deadlines that another process has obtained since the machine booted.

@@ -49,6 +49,10 @@ final class SimulatedLeader {
         knock()
     }
 
+    func leases(_ request: LeaseRequest, from node: NodeID) -> [LeaseOrder] {
+        duties.onLeaseRequest(request, from: node, tables, now: now)
+    }
+
     // MARK: Control loops
 
     private func tickLater() {

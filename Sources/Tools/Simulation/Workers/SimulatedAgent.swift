@@ -15,6 +15,7 @@ final class SimulatedAgent {
     private(set) var description: NodeDescription
     private var toldVolumes: [NodeVolume]?
     var volumes = SimulatedVolumes()
+    var leases = SimulatedLeases()
     /// Whether a transfer may have changed the volumes since their last report.
     var hasVolumeNews = false
     private(set) var startedAt: Microseconds = 0
@@ -68,6 +69,7 @@ final class SimulatedAgent {
         world.trace("agent \(description.hostname) starts")
         daemon = Agent()
         startedAt = world.now
+        restoreLeases()
         // Remove containers that have no task record.
         for id in containers.keys where records[id] == nil { containers[id] = nil }
         for (id, record) in records.sorted(by: { $0.key < $1.key }) {
@@ -96,6 +98,7 @@ final class SimulatedAgent {
         session?.breakUp()
         session = nil
         guard isReboot else { return }
+        leases.holder = LeaseHolder(orders: leases.holder.orders)
         led = []
         for id in containers.keys.sorted() {
             if world.chance.percent(50) { containers[id] = nil } else { containers[id]?.state = .exited(255) }
@@ -124,6 +127,7 @@ final class SimulatedAgent {
 
     func cutOff(until time: Microseconds) {
         cutOffUntil = world.options.agentOutages > 0 ? max(time, cutOffUntil) : time
+        if leases.isTicking, world.chance.percent(50) { leases.bridgedUntil = time }
         session?.breakUp()
     }
 
@@ -198,6 +202,7 @@ final class SimulatedAgent {
         heartbeat = message.heartbeatPeriod
         act { $0.onAssignments(message, now: now, wallClock: wallClock) }
         if message.kind == .complete, !message.isLast { return }
+        followLeases()
         delayWithdrawal()
         later(1...50, butNotBefore: tablesBusyUntil) { [self, session] in
             guard let daemon else { return }
@@ -295,6 +300,7 @@ extension SimulatedAgent {
         case .cancelPreparation: break
         case .start(let id):
             requireFresh(id)
+            leases.covered[id] = records[id].map { .init(of: $0.task) }
             later(5...100) { [self] in startOnceVolumeIsOwn(id) }
         case .probe(let id, _, _):
             later(5...50) { [self] in act { $0.onHealthResult(id, exitCode: 0, now: now, wallClock: wallClock) } }

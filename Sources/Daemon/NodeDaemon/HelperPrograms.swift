@@ -1,0 +1,11 @@
+import NodeNetwork
+import WorkerNode
+
+/// The programs that are swarmd's executable under other names.
+public enum HelperPrograms {
+    /// If this process was started as one of them, runs it and never returns.
+    @MainActor public static func runIfAsked() async {
+        NetworkProgram.runIfAsked()
+        if FenceProgram.isAsked { await FenceProgram.main() }
+    }
+}

@@ -1,0 +1,45 @@
+public import ClusterModel
+public import Primitives
+
+/// The limits on tasks whose node is cut off. The shell kills at a lease's deadline, since that must work without the
+/// daemon.
+extension Agent {
+    private static let killedCode: Int32 = 137
+
+    /// Takes the node's leases, and starts the tasks that have waited for a renewal.
+    public mutating func onLeases(
+        _ standings: [VolumeTransfer.Slot: LeaseHolder.Standing], now: Instant, wallClock: Timestamp
+    ) -> [Directive] {
+        leases = standings
+        let waiting = records.filter { $0.value.phase == .prepared }.keys.sorted()
+        return waiting.flatMap { reconcile($0, now: now, wallClock: wallClock) }
+    }
+
+    func hasLeaseExpired(_ task: ClusterTask, now: Instant) -> Bool {
+        leases[.init(of: task)].map { $0.deadline <= now } ?? false
+    }
+
+    func wasFenced(_ task: ClusterTask, _ exit: ContainerExit, now: Instant) -> Bool {
+        exit.code == Self.killedCode && !exit.wasOutOfMemory && hasLeaseExpired(task, now: now)
+    }
+
+    func outlivesManagers(_ task: ClusterTask) -> Bool { leases[.init(of: task)]?.outlivesManagers == true }
+
+    /// When the agent cuts short the grace period of a stopping task, unless a manager is heard first.
+    func killTime(of record: TaskRecord) -> Instant? {
+        guard record.phase == .stopping, let aloneSince, let limit = record.task.killsAfter,
+            !killed.contains(record.task.id), !outlivesManagers(record.task)
+        else { return nil }
+        return aloneSince + limit
+    }
+}
+
+extension TaskRecord {
+    /// Whether the task's program runs, or may start at any moment.
+    public var mayWrite: Bool {
+        switch phase {
+        case .starting, .running, .draining, .stopping: true
+        case .accepted, .preparing, .prepared, .ended, .removing: false
+        }
+    }
+}

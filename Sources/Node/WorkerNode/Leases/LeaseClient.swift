@@ -1,0 +1,87 @@
+import AgentCore
+import ClusterModel
+import ClusterWire
+import GRPCCore
+import LinuxSystem
+import Primitives
+import Synchronization
+
+/// The calls that renew a node's leases, in swarmd and in the fence process.
+final class LeaseClient: Sendable {
+    let holder = Mutex(LeaseHolder())
+    let managers = Mutex<[String]>([])
+    private let leader = Mutex<String?>(nil)
+
+    private static var options: CallOptions {
+        var options = CallOptions.defaults
+        options.waitForReady = false
+        options.timeout = LeaseLimits.requestTimeout
+        return options
+    }
+
+    /// Runs `body` at the renewal interval until the task is cancelled.
+    static func repeating(_ body: @Sendable () async -> Void) async {
+        repeat { await body() } while (try? await Task.sleep(for: LeaseLimits.renewalInterval)) != nil
+    }
+
+    enum Answer: Sendable {
+        case orders([LeaseOrder], from: String)
+        /// The managers have removed this node.
+        case refused
+        /// A manager runs a version without leases.
+        case unsupported
+        case unanswered
+    }
+
+    /// Asks the manager that answered last. After a failure, asks all at once, so that lost ones cost no time.
+    func askLeader(_ request: LeaseRequest, _ connections: NodeConnections) async -> Answer {
+        let addresses = leader.withLock { $0.take() }.map { [$0] } ?? managers.withLock { $0 }
+        return await withTaskGroup(of: Answer.self) { group in
+            for address in Set(addresses) { group.addTask { await Self.ask(address, request, connections) } }
+            defer { group.cancelAll() }
+            var result = Answer.unanswered
+            for await answer in group {
+                switch answer {
+                case .orders(_, let address):
+                    leader.withLock { $0 = address }
+                    return answer
+                case .refused, .unsupported: result = answer
+                case .unanswered: break
+                }
+            }
+            return result
+        }
+    }
+
+    private static func ask(_ address: String, _ request: LeaseRequest, _ connections: NodeConnections) async -> Answer
+    {
+        do {
+            let answer = try await connections.client(to: address).ask(NodeCalls.leases, request, options: options)
+            return .orders(answer.elements, from: address)
+        } catch {
+            let code = (error as? RPCError)?.code
+            if code == .unauthenticated { return .refused }
+            return code == .unimplemented || code == .permissionDenied ? .unsupported : .unanswered
+        }
+    }
+
+    func renewAtGrantors(_ connections: NodeConnections) async {
+        var addresses: [NodeID: String] = [:]
+        for order in holder.withLock({ $0.orders }) {
+            if let grantor = order.lease.grantor { addresses[grantor] = order.grantorAddress }
+        }
+        await withDiscardingTaskGroup { group in
+            for (grantor, address) in addresses {
+                group.addTask { await self.renew(at: grantor, address, connections) }
+            }
+        }
+    }
+
+    private func renew(at grantor: NodeID, _ address: String, _ connections: NodeConnections) async {
+        let sentAt = Clock.now
+        guard let client = try? connections.client(to: address, of: grantor),
+            let answer = try? await client.ask(NodeCalls.renewLeases, EmptyMessage(), options: Self.options)
+        else { return }
+        holder.withLock { $0.onRenewal(of: answer.elements, by: grantor, sentAt: sentAt) }
+    }
+}

@@ -1,0 +1,192 @@
+import AgentCore
+import ClusterModel
+public import ClusterWire
+import ContainerRuntime
+public import GRPCCore
+import LinuxSystem
+import Logging
+import Primitives
+import Synchronization
+
+/// The shell of ``LeaseHolder`` and ``LeaseGrantor``. Renewals never wait for the agent, and kills not for a disk.
+public final class NodeLeases: Sendable {
+    private static let fileVersion: UInt8 = 1
+
+    private let tasks: ContainerTasks
+    private let file: String
+    private let runFolder: String
+    private let client = LeaseClient()
+    private let grantor = Mutex(LeaseGrantor(now: Clock.now))
+    /// The content of `file`.
+    private let saved = Mutex<[LeaseOrder]>([])
+    /// Its lock also orders the writes of the daemon's ``FenceState``.
+    private let fence = Mutex<(process: FenceProcess, isInUse: Bool)>((FenceProcess(), false))
+    private let credentials = Mutex<CredentialStore?>(nil)
+    private let hasTransfers = Atomic(false)
+    /// The leader may have leases that concern this node.
+    private let isRequestDue = Atomic(false)
+    private let complaints = RepeatedLogFilter()
+
+    private var node: NodeID { tasks.identity.id }
+    var standings: [VolumeTransfer.Slot: LeaseHolder.Standing] { client.holder.withLock { $0.standings } }
+
+    init(tasks: ContainerTasks, stateFolder: String) {
+        self.tasks = tasks
+        file = stateFolder + "/leases"
+        runFolder = tasks.runtime.fenceFolder
+    }
+
+    /// Loads the leases of an earlier daemon. Those of an earlier membership are left out.
+    func restore() throws {
+        let orders = try load()
+        saved.withLock { $0 = orders }
+        grantor.withLock { $0.onAnswer(orders, on: node) }
+        let last = FenceState.read(of: .daemon, in: runFolder)?.holder
+        var holder = LeaseHolder(orders: (last?.orders ?? orders).filter { $0.lease.node == node })
+        holder.merge(last?.deadlines ?? [:])
+        holder.merge(FenceState.read(of: .fence, in: runFolder)?.holder.deadlines ?? [:])
+        client.holder.withLock { $0 = holder }
+        fence.withLock { $0.isInUse = last != nil }
+        isRequestDue.store(!orders.isEmpty || !holder.orders.isEmpty, ordering: .relaxed)
+    }
+
+    private func load() throws -> [LeaseOrder] {
+        guard File.exists(file) else { return [] }
+        do {
+            let bytes = try File.read(file, maximumBytes: FenceLimits.fileBytes)
+            guard bytes.first == Self.fileVersion else {
+                throw Failure(
+                    .dataLoss, "it has version \(bytes.first ?? 0), and this swarmd reads \(Self.fileVersion)")
+            }
+            return try ListMessage<LeaseOrder>(serialized: Array(bytes.dropFirst())).elements
+        } catch {
+            throw Failure(.dataLoss, "cannot read \(file): \(error); remove it while the managers can be reached")
+        }
+    }
+
+    func follow(managers: [String]) { client.managers.withLock { $0 = managers } }
+
+    /// Takes the node's volume orders. Only nodes with transfers or leases keep asking the leader.
+    func follow(_ orders: [VolumeOrder], isNewSession: Bool) {
+        let isInvolved = orders.contains { if case .transfer = $0 { true } else { false } }
+        hasTransfers.store(isInvolved, ordering: .relaxed)
+        if isInvolved || isNewSession { isRequestDue.store(true, ordering: .relaxed) }
+    }
+
+    /// Runs until cancelled. The fence process then carries on.
+    public func run(_ worker: Worker, _ credentials: CredentialStore, _ connections: NodeConnections) async {
+        self.credentials.withLock { $0 = credentials }
+        await withDiscardingTaskGroup { group in
+            group.addTask { await LeaseClient.repeating { await self.askLeader(connections) } }
+            group.addTask { await LeaseClient.repeating { await self.client.renewAtGrantors(connections) } }
+            group.addTask { await LeaseClient.repeating { self.complaining(self.enforce) } }
+            group.addTask { await LeaseClient.repeating { await worker.followLeases() } }
+        }
+    }
+
+    private func complaining(_ body: () throws -> Void) {
+        do { try body() } catch {
+            let text = "leases of tasks with a standby copy: \(error)"
+            if complaints.isNews(text, at: Clock.now) { tasks.log.error("\(text)") }
+        }
+    }
+
+    // MARK: The leader
+
+    private func askLeader(_ connections: NodeConnections) async {
+        guard isRequestDue.exchange(false, ordering: .relaxed) || hasTransfers.load(ordering: .relaxed) else { return }
+        let sentAt = Clock.now
+        let answer = await client.askLeader(request, connections)
+        take(answer, sentAt: sentAt)
+    }
+
+    /// Reports only what a restart cannot undo.
+    private var request: LeaseRequest {
+        let durable = saved.withLock { $0 }.map(\.lease)
+        let enforced = FenceState.read(of: .fence, in: runFolder)?.holder.orders.map(\.lease.id) ?? []
+        let ended = grantor.withLock { $0.ended(at: Clock.now) }
+        return LeaseRequest(
+            held: durable.map(\.id).filter(enforced.contains),
+            ended: ended.filter { id in !durable.contains { $0.id == id && $0.phase == .granted } })
+    }
+
+    private func take(_ answer: LeaseClient.Answer, sentAt: Instant) {
+        switch answer {
+        case .orders(let orders, _):
+            client.holder.withLock { $0.onAnswer(orders, on: node, sentAt: sentAt) }
+            grantor.withLock { $0.onAnswer(orders, on: node) }
+            complaining(enforce)
+        case .refused: grantor.withLock { $0.onAnswer([], on: node) }
+        case .unanswered: isRequestDue.store(true, ordering: .relaxed)
+        case .unsupported: break
+        }
+        let orders = client.holder.withLock { $0.orders } + grantor.withLock { $0.orders }
+        if !orders.isEmpty { isRequestDue.store(true, ordering: .relaxed) }
+        guard orders != saved.withLock({ $0 }) else { return }
+        complaining {
+            do throws(Errno) {
+                try File.replace(file, with: ListMessage(orders).serialized(after: [Self.fileVersion]))
+            } catch { throw Failure(.unavailable, "cannot write \(file)", cause: error) }
+            saved.withLock { $0 = orders }
+        }
+    }
+
+    // MARK: The fence
+
+    /// Puts a task's container under the fence before it starts, if its slot has a lease.
+    func cover(_ id: TaskID) throws {
+        if let task = tasks.records[id]?.task, standings[.init(of: task)] != nil { try enforce() }
+    }
+
+    /// Tells the fence process about leases and containers. It also kills, in case that process is missing.
+    private func enforce() throws {
+        try fence.withLock { fence in
+            for code in fence.process.reap() {
+                complaining { throw Failure(.internal, "the fence process exited with \(code)") }
+            }
+            guard fence.isInUse || !standings.isEmpty else { return }
+            let renewed = FenceState.read(of: .fence, in: runFolder)?.holder.deadlines ?? [:]
+            let holder = client.holder.withLock { holder in
+                holder.merge(renewed)
+                return holder
+            }
+            var state = FenceState(holder)
+            state.managers = client.managers.withLock { $0 }
+            state.containers = containers(in: Set(holder.standings.keys))
+            let supervisors = tasks.runtime.supervisorsGroup
+            state.killExpired(supervisors.layout)
+            do throws(Errno) {
+                try File.createFolders(runFolder, mode: 0o700)
+                try state.write(as: .daemon, in: runFolder)
+            } catch { throw Failure(.unavailable, "cannot write to \(runFolder)", cause: error) }
+            fence.isInUse = !holder.orders.isEmpty
+            guard fence.isInUse, let credentials = credentials.withLock({ $0 })?.current else { return }
+            try fence.process.keepRunning(folder: runFolder, cgroup: supervisors, credentials: credentials)
+        }
+    }
+
+    private func containers(in slots: Set<VolumeTransfer.Slot>) -> [String: VolumeTransfer.Slot] {
+        var found: [String: VolumeTransfer.Slot] = [:]
+        for record in tasks.records.all where record.mayWrite && slots.contains(.init(of: record.task)) {
+            if let container = tasks.container(of: record.task.id) {
+                found[container.cgroupPath] = .init(of: record.task)
+            }
+        }
+        return found
+    }
+
+    // MARK: Granting
+
+    public var service: any RegistrableRPCService { Service(leases: self) }
+
+    private struct Service: RegistrableRPCService {
+        let leases: NodeLeases
+
+        func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
+            router.answer(NodeCalls.renewLeases) { _, caller in
+                let node = try caller.member()
+                return ListMessage(leases.grantor.withLock { $0.renew(for: node, now: Clock.now) })
+            }
+        }
+    }
+}

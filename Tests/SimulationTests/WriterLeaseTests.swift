@@ -1,0 +1,234 @@
+import AgentCore
+import ClusterModel
+import ClusterState
+import Orchestration
+import Primitives
+import Testing
+
+/// A leader, a source and two nodes for its standby copy, with clocks and links of their own.
+private struct LeaseWorld {
+    static let nodes = (1...3).map { NodeID(value: $0) }
+    static let slot = VolumeTransfer.Slot(service: ServiceID(value: 9), number: 1)
+
+    enum Link: Hashable {
+        /// From a node to the leader, and from the source to a node.
+        case leader(Int), peer(Int)
+    }
+
+    var random: SeededRandom
+    var tables = ClusterTables()
+    var keeper = LeaseKeeper()
+    var holder = LeaseHolder()
+    var grantors: [LeaseGrantor] = []
+    var cut: Set<Link> = []
+    /// Only the fence process renews, and there are no heartbeats.
+    var isDaemonAway = false
+    var hasMajority = true
+    var longestDelay = 0
+    private(set) var second = 0
+    private var lastHeard = [0, 0, 0]
+    private var answers: [Link: (due: Int, deliver: (inout LeaseWorld) -> Void)] = [:]
+
+    init(seed: UInt64 = 1, labels: [String: String] = [:]) throws {
+        random = SeededRandom(seed: seed)
+        grantors = (0...2).map { LeaseGrantor(now: clock($0)) }
+        var spec = ServiceSpec(name: "db", task: TaskSpec(container: ContainerSpec(image: "db")))
+        let definition = VolumeDefinition(labels: [Standby.label: "1s"])
+        spec.labels = labels
+        spec.task.container.mounts = [
+            Mount(source: .volume(name: "data", copiesImageContent: true, definition: definition), target: "/data")
+        ]
+        try apply(.create(.cluster(Cluster(id: ClusterID(value: 1), addressPools: []))))
+        try apply(.create(.service(Service(id: Self.slot.service, spec: spec))))
+        var copy = NodeVolume.blank
+        copy.name = "data"
+        copy.copy = VolumeCopy(transfer: TransferID(value: 1), stage: .consistent, dataTime: .zero)
+        for (number, id) in Self.nodes.enumerated() {
+            let description = NodeDescription(
+                hostname: "n\(number)", resources: Resources(nanoCPUs: 1, memoryBytes: 1),
+                engineVersion: EngineVersion.current.description, volumes: number == 1 ? [copy] : [])
+            let status = NodeStatus(state: .ready, address: "192.0.2.\(number)")
+            try apply(
+                .create(.node(Node(id: id, spec: NodeSpec(role: .worker), description: description, status: status))))
+        }
+        try keepCopy(on: 1)
+        try run(5)
+    }
+
+    var mayWrite: Bool { holder.expired(at: clock(0)).isEmpty }
+    var fence: SourceFence { tables.fence(of: Self.nodes[0], slots: [Self.slot]) }
+
+    /// The source's clock is the slowest, and the leader's, number 3, the fastest.
+    func clock(_ number: Int) -> Instant {
+        Instant(nanoseconds: 0) + .milliseconds((number + 1) * 1_000_000 + second * (996 + 3 * number))
+    }
+
+    mutating func apply(_ change: Change) throws {
+        let index = tables.index + 1
+        _ = try tables.apply(Transaction([change], time: .zero), at: index).get()
+    }
+
+    mutating func change(_ body: (inout Cluster, ClusterTables) -> Void) throws {
+        var cluster = try #require(tables.cluster)
+        body(&cluster, tables)
+        try apply(.update(.cluster(cluster), bySpec: false))
+    }
+
+    mutating func keepCopy(on number: Int) throws {
+        let transfer = VolumeTransfer(
+            id: TransferID(value: 1), volumes: ["data"], source: Self.nodes[0], target: Self.nodes[number],
+            phase: .standby, since: .zero, slots: [Self.slot])
+        try change { cluster, _ in cluster.transfers = [transfer] }
+    }
+
+    /// - Returns: the seconds after which the source's tasks were killed, and after which the leader knew that.
+    @discardableResult
+    mutating func run(_ seconds: Int) throws -> (killed: Int?, stopped: Int?) {
+        var times: (killed: Int?, stopped: Int?) = (nil, nil)
+        for elapsed in 1...seconds {
+            try step()
+            let (mayWrite, isStopped) = (mayWrite, fence == .stopped)
+            try #require(!(mayWrite && isStopped), "a copy may take over while the source writes")
+            if !mayWrite { times.killed = times.killed ?? elapsed }
+            if isStopped { times.stopped = times.stopped ?? elapsed }
+        }
+        return times
+    }
+
+    private mutating func step() throws {
+        second += 1
+        for number in 0...2 {
+            if hasMajority { try askLeader(number) } else { lastHeard[number] = second }
+            askGrantor(number)
+            for link in [Link.leader(number), .peer(number)] where answers[link]?.due ?? .max <= second {
+                let answer = answers.removeValue(forKey: link)
+                answer?.deliver(&self)
+            }
+        }
+        let now = clock(3)
+        if hasMajority, let cluster = keeper.review(tables, now: now, random: &random) {
+            try apply(.update(.cluster(cluster), bySpec: false))
+        }
+    }
+
+    private mutating func askLeader(_ number: Int) throws {
+        let (id, link, isAway) = (Self.nodes[number], Link.leader(number), number == 0 && isDaemonAway)
+        guard var status = tables.nodes[id]?.status else { return }
+        if !cut.contains(link), !isAway { lastHeard[number] = second }
+        let isDown = second - lastHeard[number] >= 15
+        status.state = isDown ? .down : .ready
+        status.cause = isDown ? .heartbeatFailure : nil
+        try apply(.observeNode(id, status, nil))
+        guard !cut.contains(link), answers[link] == nil else { return }
+        let (sentAt, now) = (clock(number), clock(3))
+        let request = LeaseRequest(held: holder.orders.map(\.lease.id), ended: grantors[number].ended(at: sentAt))
+        let orders = keeper.onRequest(isAway ? LeaseRequest() : request, from: id, tables, now: now)
+        answer(link) { world in
+            if isAway { return world.holder.onRenewal(by: orders, sentAt: sentAt) }
+            if number == 0 { world.holder.onAnswer(orders, on: id, sentAt: sentAt) }
+            world.grantors[number].onAnswer(orders, on: id)
+        }
+    }
+
+    private mutating func askGrantor(_ number: Int) {
+        guard !cut.contains(.peer(number)), answers[.peer(number)] == nil else { return }
+        let (sentAt, now) = (clock(0), clock(number))
+        let ids = grantors[number].renew(for: Self.nodes[0], now: now)
+        answer(.peer(number)) { $0.holder.onRenewal(of: ids, by: Self.nodes[number], sentAt: sentAt) }
+    }
+
+    private mutating func answer(_ link: Link, _ deliver: @escaping (inout LeaseWorld) -> Void) {
+        let delay = Int.random(in: 0...longestDelay, using: &random)
+        answers[link] = (second + delay, deliver)
+    }
+}
+
+@Suite struct WriterLeaseTests {
+    @Test func noOrderOfFaultsLetsACopyTakeOverFromAWriter() throws {
+        var stops = 0
+        for seed in 1...200 as ClosedRange<UInt64> {
+            var world = try LeaseWorld(seed: seed)
+            var random = SeededRandom(seed: seed)
+            for _ in 0..<60 {
+                let number = Int.random(in: 1...2, using: &random)
+                switch Int.random(in: 0..<8, using: &random) {
+                case 0: world.cut.formSymmetricDifference([.leader(0)])
+                case 1: world.cut.formSymmetricDifference([.leader(number)])
+                case 2: world.cut.formSymmetricDifference([.peer(number)])
+                case 3: world.keeper = LeaseKeeper()
+                case 4:
+                    world.grantors[number] = LeaseGrantor(
+                        orders: world.grantors[number].orders, now: world.clock(number))
+                case 5: try world.keepCopy(on: number)
+                case 6: world.isDaemonAway.toggle()
+                default: world.longestDelay = Int.random(in: 0...12, using: &random)
+                }
+                if try world.run(Int.random(in: 1...12, using: &random)).stopped != nil { stops += 1 }
+            }
+            (world.cut, world.isDaemonAway, world.longestDelay) = ([], false, 0)
+            try world.run(20)
+            #expect(world.mayWrite && world.tables.cluster?.leases.count == 1, "seed \(seed)")
+        }
+        #expect(stops > 200)
+    }
+
+    @Test func eachLossHasItsTimes() throws {
+        typealias Row = (
+            name: String, killed: ClosedRange<Int>?, stopped: ClosedRange<Int>?, (inout LeaseWorld) -> Void
+        )
+        let rows: [Row] = [
+            ("majority", nil, nil, { $0.hasMajority = false }),
+            ("majority and swarmd", nil, nil, { ($0.hasMajority, $0.isDaemonAway) = (false, true) }),
+            ("standby", nil, nil, { $0.cut = [.leader(1), .peer(1)] }),
+            ("standby and swarmd", nil, nil, { ($0.cut, $0.isDaemonAway) = ([.leader(1), .peer(1)], true) }),
+            ("source with standby", nil, nil, { $0.cut = [.leader(0), .leader(1)] }),
+            ("majority and standby", 17...18, nil, { ($0.hasMajority, $0.cut) = (false, [.peer(1)]) }),
+            ("source", 17...18, 19...21, { $0.cut = [.leader(0), .peer(1)] }),
+            ("link to the managers", 32...35, 34...37, { $0.cut = [.leader(0)] }),
+            ("swarmd", 50...53, 52...55, { $0.isDaemonAway = true }),
+        ]
+        for (name, killed, stopped, lose) in rows {
+            var world = try LeaseWorld()
+            lose(&world)
+            let times = try world.run(120)
+            for (time, range) in [(times.killed, killed), (times.stopped, stopped)] {
+                let fits = time.map { range?.contains($0) == true } ?? (range == nil)
+                #expect(fits, "\(name): \(times)")
+            }
+        }
+    }
+
+    @Test func aDaemonThatReturnsAfterTheRevocationKeepsItsTasks() throws {
+        var world = try LeaseWorld()
+        world.isDaemonAway = true
+        try world.run(45)
+        #expect(world.tables.cluster?.leases.first?.phase == .revoked)
+        world.isDaemonAway = false
+        let times = try world.run(60)
+        #expect(times.killed == nil)
+    }
+
+    @Test func anExplicitStopAfterNeedsTheManagers() throws {
+        var world = try LeaseWorld(labels: [Disconnect.stopAfter.label: "30s"])
+        world.hasMajority = false
+        let times = try world.run(60)
+        #expect(times.killed == 41)
+    }
+
+    @Test func aSuccessorWaitsForALostGrantorUntilAUserOverrulesIt() throws {
+        var world = try LeaseWorld()
+        let successor = ClusterTask(
+            id: TaskID(value: 1), serviceID: LeaseWorld.slot.service, slot: 1, nodeID: LeaseWorld.nodes[2],
+            name: "db.1",
+            serviceName: "db", serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "db")),
+            status: TaskStatus(state: .assigned))
+        world.cut = [.leader(0), .leader(1), .peer(1)]
+        try world.run(120)
+        #expect(world.fence == .unreachable(LeaseWorld.nodes[1]) && world.tables.awaitsLease(successor))
+        try world.change { $0.overruleLeases(of: LeaseWorld.nodes[0], in: $1) }
+        try world.run(1)
+        #expect(!world.tables.awaitsLease(successor))
+        try world.change { cluster, _ in cluster.reopenLeases() }
+        #expect(world.tables.awaitsLease(successor))
+    }
+}
