@@ -81,7 +81,7 @@ private struct UseRequest {
                 "the tasks of \(name) wait for no volume: that takes a local volume, and one replica or x-sticky: true")
         }
         let known = Set(all.map(\.slot))
-        var slots = known.intersection(tables.activeTasks(of: service.id).map(\.slot))
+        var slots = known.intersection(tables.tasks(of: service.id).filter { $0.desiredState <= .running }.map(\.slot))
         if slots.isEmpty { slots = known }
         if let text = query["slot"] { slots = known.filter { String($0) == text } }
         guard slots.count == 1 else {
