@@ -313,6 +313,7 @@ WITHOUT_ROW = {
     "HostSettings.realtime_runtime": "it takes from a budget of the whole machine, which tests must not change",
     "swarm.job": "a schedule starts runs by the clock: OrchestrationTests",
     "swarm.backup swarm.standby": "labels of volumes: VolumeBackupTests, StandbyTests",
+    "swarm.shared-volumes": "it relates two services: VolumeRivalsTests",
     "swarm.depends-on swarm.pre-deploy": "they relate two services: SwarmCommandsTests",
     "swarm.volume swarm.stack swarm.macvlan swarm.ipv6": "the product sets them",
 }
