@@ -23,7 +23,7 @@ is_copied() {
 }
 
 before() {
-    swarmctl lab up --dir $lab --managers 1 --workers 2
+    swarmctl lab up --dir $lab --managers 1 --workers 2 || not_ok "the lab starts" "see the console"
     for worker in n2 n3; do on $worker image import /image.tar box:1; done
     on n2 volume create bank_data
     sed -i '/timezone/d' /disk/pg/postgresql.conf
@@ -43,7 +43,7 @@ before() {
 after() {
     same "the page cache was lost" "" "$(cat /disk/cached 2>/dev/null)"
     mv $lab /disk/former
-    swarmctl lab up --dir $lab --managers 1 --workers 2 --no-cluster
+    swarmctl lab up --dir $lab --managers 1 --workers 2 --no-cluster || not_ok "the lab starts" "see the console"
     for name in n1 n2 n3; do swarmctl lab kill --dir $lab $name; done
     for name in n1 n3; do
         rm -rf "${lab:?}/$name/lib/"*

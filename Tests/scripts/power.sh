@@ -25,9 +25,10 @@ rm -f $disk
 mke2fs -q -t ext4 -d "$seed" $disk 2G >/dev/null
 
 for _ in before after; do
-    make_root ip nft nsenter unshare setsid mount rm find env sh $postgres/bin/{postgres,psql,pgbench}
+    make_root ip nft nsenter unshare setsid mount findmnt ls rm find env sh $postgres/bin/{postgres,psql,pgbench}
     mkdir -p "$root$postgres"/{bin,lib}
     mv "$root/bin/postgres" "$root$postgres/bin/"
+    touch "$root"/etc/{resolv.conf,hosts,hostname}
     cp -r --parents /usr/share/postgresql/15/timezonesets "$root"
     # The image has busybox's shell, and the lab needs the host's.
     tar -C "$root/bin" --transform 's|^ash$|./bin/sh|' -rf "$root/image.tar" ash
