@@ -26,6 +26,9 @@ struct ControlService: RegistrableRPCService {
         router.answer(NodeCalls.namedVolumes) { _, caller in
             ListMessage(try await namedVolumes(of: try caller.member()))
         }
+        router.answer(NodeCalls.leases) { request, caller in
+            ListMessage(try await slot.require().renewLeases(request, of: try caller.member()))
+        }
         router.answer(NodeCalls.activeManagers) { _, _ in
             guard let members = try slot.require().activeMembers else {
                 throw RPCError(code: .unavailable, message: "this manager does not lead")
