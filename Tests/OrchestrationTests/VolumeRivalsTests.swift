@@ -58,6 +58,16 @@ import Testing
         #expect(new.rivals == [old.id])
     }
 
+    @Test func aVolumeMayBeGivenUpAfterItWasTaken() throws {
+        var test = try TransferWorld()
+        let first = try test.deploy { $0 = spec("old", "s a /a") }
+        let new = try add("s b /b", to: &test)
+        var old = try test.world.stored(first)
+        old.spec.task.container.mounts = []
+        try test.apply(VolumeRivals(test.tables, now: test.world.now).marking([.update(.service(old), bySpec: true)]))
+        #expect(test.tables.rivals(of: old.id) == [new.id])
+    }
+
     @Test func servicesThatShareAVolumeGoOnDoingSo() throws {
         var test = try TransferWorld()
         try test.deploy { $0 = spec("old", "s app /d") }

@@ -22,11 +22,11 @@ public struct VolumeRivals {
         (self.tables, self.now, self.isReviewed, self.givers) = (tables, now, isReviewed, givers)
     }
 
-    /// A user's changes, with the rivals of each service that gets a volume.
+    /// A user's changes, with the rivals of each service that gets a volume or gives one up.
     ///
     /// - Parameter plan: all changes of the request, if it takes several transactions.
     public func marking(_ changes: [Change], of plan: [Change]? = nil) -> [Change] {
-        guard changes.contains(where: { $0.writtenService.map { !gains(of: $0).isEmpty } ?? false }),
+        guard changes.contains(where: { $0.writtenService.map(changesStores) ?? false }),
             StoredFeature.refusal(of: [.volumeProtection], in: tables) == nil
         else { return changes }
         var future = Dictionary(uniqueKeysWithValues: tables.services.sorted.map { ($0.id, $0) })
@@ -35,10 +35,11 @@ public struct VolumeRivals {
         for case .delete(.service(let id), _) in plan ?? changes { future[id] = nil }
         var result = changes
         for (index, change) in changes.enumerated() {
-            guard var service = change.writtenService, !gains(of: service).isEmpty else { continue }
+            guard var service = change.writtenService, changesStores(service) else { continue }
             let (found, partners) = judge(service, among: future)
             let kept = service.rivals.filter { future[$0] != nil || !tables.tasks(of: $0).isEmpty }
-            service.rivals = Set(kept).subtracting(partners).union(found).sorted()
+            service.rivals = Set(kept).subtracting(partners).union(found).union(heirs(of: service, among: future))
+                .sorted()
             result[index] =
                 tables.services[service.id] == nil
                 ? .create(.service(service)) : .update(.service(service), bySpec: true)
@@ -63,6 +64,25 @@ public struct VolumeRivals {
             return "service \(other.name) also writes to \(store.own.source), so only one of the two runs on a node: "
                 + "remove the other, or allow both with the service label \(WrittenStore.sharingLabel)=true"
         }
+    }
+
+    private func changesStores(_ service: Service) -> Bool {
+        let had = tables.services[service.id]?.spec.task.writtenStores ?? []
+        return !gains(of: service).isEmpty || had.count > service.spec.task.writtenStores.count
+    }
+
+    /// The services that have yet to start on a volume which this one gives up. Docker's client updates the services of a
+    /// stack in any order, so they may have got it a moment ago.
+    private func heirs(of service: Service, among future: [ServiceID: Service]) -> [ServiceID] {
+        guard let former = tables.services[service.id]?.spec.task, !service.spec.mode.isJob else { return [] }
+        return future.values.filter { other in
+            guard other.id != service.id, !other.spec.mode.isJob, !former.stores(sharedWith: other.spec.task).isEmpty,
+                service.spec.task.stores(sharedWith: other.spec.task).isEmpty
+            else { return false }
+            return !tables.tasks(of: other.id).contains {
+                $0.status.state == .running && !former.stores(sharedWith: $0.spec).isEmpty
+            }
+        }.map(\.id)
     }
 
     private func gains(of service: Service) -> [WrittenStore] {
