@@ -50,26 +50,26 @@ struct TargetChoice {
         return nil
     }
 
-    /// The node that the scheduler would choose for the group's tasks, among those that have no volume of its names.
+    /// The node that the scheduler would choose for the group's tasks. One that holds an earlier copy comes first, and
+    /// one that has to keep former data of these services aside comes last. Other volumes of the names exclude a node.
     ///
     /// - Parameters:
     ///   - excluded: nodes that are not considered.
-    ///   - displacesLeftovers: also consider nodes with former data of these tasks, which they then keep aside.
+    ///   - isForStandby: prefer workers, which go on granting the source's lease when managers are lost.
     mutating func best(
-        for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>, displacesLeftovers: Bool = false
+        for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>, isForStandby: Bool = false
     ) -> NodeID? {
         guard let first = group.tasks.first else { return nil }
-        let cancelled = Set(tables.transfers.filter { $0.phase == .cancelled }.map(\.id))
-        for candidate in scheduling().outlook(for: first).compactMap(\.candidate).sorted() {
+        var ranked: [(node: Node, rank: (Vacancy, Int, Candidate))] = []
+        for candidate in scheduling().outlook(for: first).compactMap(\.candidate) {
             guard candidate.node != source.id, !excluded.contains(candidate.node),
-                let node = tables.nodes[candidate.node],
-                group.volumes.compactMap({ node.volumes.named($0) })
-                    .allSatisfy({ volume in
-                        volume.copy.map { cancelled.contains($0.transfer) }
-                            ?? (displacesLeftovers && isLeftover(volume, of: group, on: node))
-                    }),
-                obstacle(to: group, from: source, on: node) == nil
+                let node = tables.nodes[candidate.node], node.isHeard,
+                let vacancy = vacancy(for: group, from: source, on: node)
             else { continue }
+            let isSecondChoice = isForStandby && (node.manager != nil || candidate.isFailing || candidate.serviceTasks > 0)
+            ranked.append((node, (vacancy, isSecondChoice ? 1 : 0, candidate)))
+        }
+        for (node, _) in ranked.sorted(by: { $0.rank < $1.rank }) where obstacle(to: group, from: source, on: node) == nil {
             // Count the tasks there, so that the next group goes elsewhere.
             for task in group.tasks { round?.expect(task, on: node.id) }
             return node.id
@@ -77,9 +77,37 @@ struct TargetChoice {
         return nil
     }
 
-    /// Whether one of the group's slots was the last to use the volume, and no task or transfer needs it any more.
+    private enum Vacancy: Comparable { case hasBase, free, hasLeftover }
+
+    /// Nil if a volume or copy on the node is in the way.
+    private func vacancy(for group: VolumeGroup, from source: Node, on node: Node) -> Vacancy? {
+        var found: [Vacancy] = []
+        for volume in group.volumes.compactMap(node.volumes.named) {
+            let original = source.volumes.named(volume.name)
+            if let copy = volume.copy {
+                guard let former = tables.transfers.first(where: { $0.id == copy.transfer }), former.phase == .cancelled
+                else { return nil }
+                if !former.keepsCopy { continue }
+                guard original?.continues(volume) == true, tables.retention(after: former, on: node) != .keepAside
+                else { return nil }
+                found.append(.hasBase)
+            } else {
+                let isNewer = original.map { volume.continues($0) && !$0.continues(volume) } ?? false
+                guard !isNewer, isLeftover(volume, of: group, on: node) else { return nil }
+                found.append(.hasLeftover)
+            }
+        }
+        return found.max() ?? .free
+    }
+
+    /// Whether one of the group's slots, or a replica that was scaled away, was the last to use the volume, and no task
+    /// or transfer needs it any more. Other slots of a sticky service return to their volumes.
     private func isLeftover(_ volume: NodeVolume, of group: VolumeGroup, on node: Node) -> Bool {
-        !volume.isMounted && group.tasks.contains { "\($0.serviceName).\($0.slot)" == volume.usedBy }
+        let isOfGroup = group.tasks.contains { task in
+            "\(task.serviceName).\(task.slot)" == volume.usedBy
+                || volume.isOf(service: task.serviceName) && tables.services[task.serviceID]?.spec.isSticky == false
+        }
+        return !volume.isMounted && isOfGroup
             && !tables.transfers.contains {
                 $0.phase != .cancelled && $0.source == node.id && $0.volumes.contains(volume.name)
             }

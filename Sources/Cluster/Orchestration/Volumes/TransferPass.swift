@@ -31,7 +31,7 @@ struct TransferPass {
             let next = step(transfer, from: source?.node, source?.residents.group(around: transfer.volumes), &random)
             if next != transfer { transfers = transfers.compactMap { $0.id == transfer.id ? next : $0 } }
         }
-        if let (node, residents) = source, node.status.state == .ready {
+        if let (node, residents) = source, node.isHeard {
             if node.spec.availability == .drain { evacuate(node, residents, &random) }
             protect(node, residents, &random)
         }
@@ -52,15 +52,28 @@ struct TransferPass {
         _ transfer: VolumeTransfer, from source: Node?, _ group: VolumeGroup?, _ random: inout SeededRandom
     ) -> VolumeTransfer? {
         let target = tables.nodes[transfer.target]
-        if transfer.phase.isHandedOver { return conclude(transfer, from: source, to: target) }
+        if transfer.phase.isHandedOver { return conclude(transfer, from: source, to: target, &random) }
         if transfer.phase == .cancelled { return clear(transfer, on: target) }
         guard let target else {
             return transfer.phase == .standby ? nil : transfer.cancelled("its target was removed", at: now)
         }
         // Another transfer has taken the volumes away.
         if transfers.contains(where: { $0.phase.isHandedOver && $0.overlaps(transfer) }) {
-            return transfer.cancelled(transfer.phase == .standby ? "" : "a standby copy has taken over", at: now)
+            return transfer.phase == .standby
+                ? retire(transfer, on: target) : transfer.cancelled("a standby copy has taken over", at: now)
         }
+        // A restore of the cluster has revived a transfer that was handed over since.
+        if target.hasReceived(transfer) || source?.hasReceived(transfer) == true { return nil }
+        if let source, case let orphans = orphans(of: transfer, from: source, on: target), !orphans.isEmpty {
+            return rescue(orphans, of: transfer, from: source, to: target)
+        }
+        return advance(source.map(transfer.witnessing) ?? transfer, from: source, to: target, group, &random)
+    }
+
+    private mutating func advance(
+        _ transfer: VolumeTransfer, from source: Node?, to target: Node, _ group: VolumeGroup?,
+        _ random: inout SeededRandom
+    ) -> VolumeTransfer? {
         // A move that began as a standby copy is one still: cancelling it would delete the only data within reach.
         if transfer.phase.isMoving, let source, source.status.state == .down, let group,
             let copy = target.copy(for: transfer), copy.dataTime != nil,
@@ -77,27 +90,40 @@ struct TransferPass {
 
     // MARK: Ends of transfers
 
+    /// Ends a standby copy. Without an order, a node of any version keeps a complete copy aside.
+    func retire(_ standby: VolumeTransfer, on target: Node) -> VolumeTransfer? {
+        let next = standby.cancelled("", at: now)
+        return tables.retention(after: next, on: target) == .keepAside ? nil : next
+    }
+
     /// Lets the source delete its volumes once their tasks have run elsewhere, and removes the transfer once both nodes
     /// have done their part.
-    private mutating func conclude(_ transfer: VolumeTransfer, from source: Node?, to target: Node?) -> VolumeTransfer?
-    {
+    private mutating func conclude(
+        _ transfer: VolumeTransfer, from source: Node?, to target: Node?, _ random: inout SeededRandom
+    ) -> VolumeTransfer? {
         let isPromoted = target?.hasAnyCopy(for: transfer) != true
         guard let source else {
             // Stay for a while, so that the slots' next tasks learn the time of their data.
             return isPromoted && hasPassed(OrchestrationLimits.transferMemory, since: transfer.since) ? nil : transfer
         }
+        // The volumes have moved back since the backup from which the cluster was restored.
+        if source.hasReceived(transfer) { return nil }
         let isLeft = stopTasks(on: source, using: transfer)
         if isPromoted, !isLeft, !transfer.volumes.contains(where: source.hasOriginal) { return nil }
-        // The target is gone, or no longer has the volumes. The source's are all that is left, unless they have moved on.
-        if transfer.volumes.contains(where: { tables.holders(ofVolume: $0).isEmpty }), transfer.phase == .switched {
-            return nil
+        let isGone = transfer.volumes.map { tables.holders(ofVolume: $0).isEmpty }
+        if target == nil || transfer.phase == .switched && isGone.contains(true) {
+            // Tasks may have written on the target, unreported too. The source's data then returns only on request.
+            let isOutdated =
+                !tables.bindings(following: transfer).isEmpty
+                || transfers.contains { other in
+                    other.source == transfer.target && other.volumes.contains(where: transfer.volumes.contains)
+                        && tables.nodes[other.target]?.copy(for: other)?.dataTime != nil
+                }
+            let hasMovedOn = transfer.phase == .switched ? !isGone.contains(true) : isGone.contains(false)
+            guard isOutdated || hasMovedOn else { return nil }
+            return transfer.phase == .takenOver ? transfer : transfer.entering(.takenOver, at: now)
         }
-        if target == nil {
-            let hasMovedOn = transfer.volumes.contains { !tables.holders(ofVolume: $0).isEmpty }
-            guard hasMovedOn else { return nil }
-            return transfer.phase == .switched ? transfer.entering(.takenOver, at: now) : transfer
-        }
-        guard transfer.phase == .switched, isPromoted, target?.status.state == .ready else { return transfer }
+        guard transfer.phase == .switched, isPromoted, target?.isHeard == true else { return transfer }
         for slot in transfer.slots {
             let active = tables.tasks(in: slot).filter(\.isActive)
             let hasRun = active.contains { task in
@@ -107,7 +133,29 @@ struct TransferPass {
             }
             if !active.isEmpty, !hasRun { return transfer }
         }
-        return transfer.entering(.finished, at: now)
+        return finish(transfer, from: source, &random)
+    }
+
+    /// Ends a move. Until the volumes have a standby copy again, the source's former ones stay as a copy.
+    private mutating func finish(_ move: VolumeTransfer, from source: Node, _ random: inout SeededRandom)
+        -> VolumeTransfer
+    {
+        var finished = move.entering(.finished, at: now)
+        switch tables.retention(after: move, on: source) {
+        case .delete: return finished
+        case .keepAside: return move.entering(.takenOver, at: now)
+        case .hold:
+            // Older nodes cannot turn a volume into a copy, and the source may be the only place for the next one.
+            guard move.sender != nil else { return finished }
+            guard hasRoom else { return move.entering(.takenOver, at: now) }
+            var held = VolumeTransfer(
+                id: TransferID(using: &random), volumes: move.volumes, source: move.target, target: move.source,
+                phase: .cancelled, since: now, slots: move.slots)
+            held.keepsCopy = true
+            transfers.append(held)
+            finished.keptAs = VolumeCopy(transfer: held.id, stage: .consistent, dataTime: move.since)
+            return finished
+        }
     }
 
     /// Stops the tasks that were prepared for a cancelled move, and removes the transfer once its copy is deleted.
@@ -120,6 +168,18 @@ struct TransferPass {
             let isLeft =
                 !isTargetAgain && !isOwner && tables.nodes[transfer.source] != nil
                 && stopTasks(on: target, using: transfer)
+            if transfer.keepsCopy {
+                // The source of a move has yet to turn its volumes into this copy.
+                if transfers.contains(where: { $0.keptAs?.transfer == transfer.id }) { return transfer }
+                switch tables.retention(after: transfer, on: target) {
+                case .hold: return transfer
+                case .keepAside: return isLeft ? transfer : nil
+                case .delete:
+                    var next = transfer
+                    next.keepsCopy = false
+                    return next
+                }
+            }
             if isLeft || target.hasAnyCopy(for: transfer) { return transfer }
         }
         // Users are still to learn why it failed, and a drain is not to try the same node again at once.
@@ -183,8 +243,9 @@ struct TransferPass {
                 continue
             }
             let taken = related.filter { $0.phase == .standby }.map(\.target)
+            let excluded = nodesBusy(with: move).union(failed + taken)
             guard hasRoom, failed.count < OrchestrationLimits.drainMoveAttempts,
-                let target = choice.best(for: group, from: node, without: nodesBusy(with: move).union(failed + taken))
+                let target = choice.best(for: group, from: node, without: excluded)
             else {
                 if task.isActive { batch.add(.update(task.desiring(.shutdown))) }
                 continue
@@ -208,11 +269,14 @@ struct TransferPass {
             let present = related.first
             var target = present.flatMap { tables.nodes[$0.target] }.flatMap { isOfUse($0, for: group) ? $0.id : nil }
             if target != nil, present?.volumes == group.volumes { continue }
-            if target == nil, hasRoom {
+            // The former source's standby copy is about to be released, and is the best base for the new one.
+            let isEarly = tables.transfers.contains { other in
+                other.phase == .standby && other.volumes == group.volumes
+                    && tables.transfers.contains { $0.phase == .switched && $0.target == node.id && $0.overlaps(other) }
+            }
+            if target == nil, hasRoom, !isEarly {
                 let excluded = nodesBusy(with: standby).union(related.map(\.target))
-                target =
-                    choice.best(for: group, from: node, without: excluded)
-                    ?? choice.best(for: group, from: node, without: excluded, displacesLeftovers: true)
+                target = choice.best(for: group, from: node, without: excluded, isForStandby: true)
             }
             guard let target else {
                 outcome.lacksStandby = true
@@ -262,6 +326,15 @@ extension ClusterTables {
     }
 }
 
+extension Node {
+    /// Whether a volume of this node has the transfer's handover in its history.
+    func hasReceived(_ transfer: VolumeTransfer) -> Bool {
+        transfer.volumes.compactMap(volumes.named).contains {
+            $0.copy == nil && $0.data?.identity.handovers.contains(transfer.id) == true
+        }
+    }
+}
+
 extension VolumeTransfer {
     /// Whether both transfers concern the same volume of the same node.
     func overlaps(_ other: VolumeTransfer) -> Bool {
@@ -271,6 +344,8 @@ extension VolumeTransfer {
     func entering(_ phase: Phase, at now: Timestamp) -> VolumeTransfer {
         var next = self
         (next.phase, next.since, next.fault) = (phase, now, "")
+        // `retention(after:on:)` releases the copy. Without `sender`, nodes may be too old to hold it.
+        next.keepsCopy = phase == .cancelled && sender != nil
         return next
     }
 

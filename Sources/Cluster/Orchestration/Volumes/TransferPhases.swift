@@ -11,6 +11,13 @@ extension TransferPass {
         guard let source else { return lost(transfer, on: target) }
         // The source has lost its volumes. Without an order, the target keeps a complete copy under another name.
         guard let group, transfer.volumes.allSatisfy(group.volumes.contains) else { return nil }
+        // The slots have continued with other data elsewhere.
+        if tables.isSuperseded(transfer, on: source),
+            tables.bindings(following: transfer).allSatisfy({ $0.node != source.id && $0.choice == nil }),
+            source.status.state == .down || group.tasks.isEmpty
+        {
+            return nil
+        }
         var next = transfer
         if !group.slots.isEmpty { next.slots = group.slots }
         if source.status.state == .down { return failover(next, from: source, to: target, group, dataTime) }
@@ -20,28 +27,39 @@ extension TransferPass {
             return next
         }
         // A service that is scaled to 0 keeps its copy.
-        return tables.standbyServices(of: transfer, on: source).isEmpty ? transfer.cancelled("", at: now) : next
+        return tables.standbyServices(of: transfer, on: source).isEmpty ? retire(transfer, on: target) : next
     }
 
     /// Hands the volumes of a down node over to their copy, once its tasks must have stopped.
     mutating func failover(
         _ transfer: VolumeTransfer, from source: Node, to target: Node, _ group: VolumeGroup, _ dataTime: Timestamp?
     ) -> VolumeTransfer {
-        let waiting = tables.standbyServices(of: transfer, on: source).filter { !tables.activeTasks(of: $0.id).isEmpty }
+        let waiting = [source, target].flatMap { tables.standbyServices(of: transfer, on: $0) }.filter { !tables.activeTasks(of: $0.id).isEmpty }
         guard let patience = waiting.compactMap({ $0.spec.disconnect(.replaceAfter) }).max() else { return transfer }
         #if !MUTANT_STANDBY_UNFENCED
             guard hasPassed(patience, since: source.status.since) else { return transfer }
         #endif
         guard let dataTime, group.volumes == transfer.volumes else {
-            return transfer.with("the copy on node \(target.hostname) was not complete when its source was lost")
-        }
-        let interval = waiting.compactMap(\.spec.standbyInterval).min() ?? transfer.interval
-        guard source.status.since - dataTime <= interval + OrchestrationLimits.standbyLag else {
+            let hasEarlier = transfers.contains { $0.keepsCopy && $0.slots.contains(where: transfer.slots.contains) }
             return transfer.with(
-                "the copy on node \(target.hostname) has the data of \(dataTime.rfc3339), which is too old to take over by "
-                    + "itself: `swarmctl volume move --force \(source.hostname)/\(transfer.volumes[0]) \(target.hostname)` uses it"
+                "the copy on node \(target.hostname) was not complete when its source was lost"
+                    + (hasEarlier ? "; `swarmctl volume use` continues with an earlier one" : ""))
+        }
+        if let shortfall = tables.shortfall(of: transfer) {
+            return transfer.with(
+                "the copy on node \(target.hostname) has the data of \(dataTime.rfc3339), which \(shortfall): "
+                    + "`swarmctl volume move --force \(source.hostname)/\(transfer.volumes[0]) \(target.hostname)` uses it"
             )
         }
+        return takeOver(transfer, from: source, to: target, group, dataTime)
+    }
+
+    /// Hands the volumes over if their tasks can run on the target. Until then the source may still return with them.
+    mutating func takeOver(
+        _ transfer: VolumeTransfer, from source: Node, to target: Node, _ group: VolumeGroup, _ dataTime: Timestamp
+    ) -> VolumeTransfer {
+        guard target.description?.restoredAt == nil else { return transfer }
+        if let obstacle = target.imageObstacle(to: transfer) { return transfer.with(obstacle) }
         // While switching, the successors have their room on the target already.
         let isPlaced = transfer.phase == .switching && target.isAvailable
         if !isPlaced, let obstacle = choice.obstacle(to: group, from: source, on: target) {
@@ -97,7 +115,7 @@ extension TransferPass {
     /// Hands the volumes of a removed node over to a complete copy, once its tasks must have stopped: `node rm --force`
     /// also removes nodes that are up.
     private mutating func lost(_ transfer: VolumeTransfer, on target: Node) -> VolumeTransfer {
-        guard let copy = target.copy(for: transfer), let dataTime = copy.dataTime else {
+        guard let copy = target.copy(for: transfer), let dataTime = copy.dataTime, !tables.isSuperseded(transfer, on: target) else {
             return transfer.cancelled(transfer.phase == .standby ? "" : "its source was removed", at: now)
         }
         let isWaiting = transfer.fault == Self.fencingFault
@@ -137,7 +155,7 @@ extension TransferPass {
         #else
             let isComplete = target.copy(for: transfer)?.stage == .final
         #endif
-        if isComplete, target.isAvailable { return transfer.entering(.switched, at: now) }
+        if isComplete, target.isAvailable, target.isHeard { return transfer.entering(.switched, at: now) }
         if let fault = reasonToGiveUp(transfer, from: source, to: target, tasks) {
             return transfer.cancelled(fault, at: now)
         }

@@ -23,7 +23,7 @@ public enum VolumeMoves {
         let standby = related.first { $0.phase == .standby && $0.target == to }
         if source.status.state != .ready {
             // A move that began as a standby copy has a complete copy too.
-            guard let standby = related.first(where: { $0.phase.isSending && $0.target == to }),
+            guard let standby = related.first(where: { ($0.phase.isSending || $0.keepsCopy) && $0.target == to && target.copy(for: $0)?.dataTime != nil }),
                 let dataTime = target.copy(for: standby)?.dataTime
             else {
                 throw refuse(
@@ -52,7 +52,7 @@ public enum VolumeMoves {
             throw refuse(obstacle)
         }
         if let obstacle = rival(of: move, on: target, tables) { throw refuse(obstacle) }
-        if let standby, standby.volumes == move.volumes { move.id = standby.id }
+        if let standby, standby.volumes == move.volumes { (move.id, move.sender) = (standby.id, standby.sender) }
         cluster.transfers.removeAll { $0.id == standby?.id }
         keepAside(move.volumes, on: to, &cluster, now: now)
         return (try adding(move, to: cluster), move)
@@ -104,7 +104,7 @@ public enum VolumeMoves {
     private static func wayOut(
         for volume: String, of source: Node, _ transfers: [VolumeTransfer], _ tables: ClusterTables
     ) -> String {
-        for transfer in transfers where transfer.phase.isSending {
+        for transfer in transfers where transfer.phase.isSending || transfer.keepsCopy {
             guard let node = tables.nodes[transfer.target], node.copy(for: transfer)?.dataTime != nil else { continue }
             return "the standby copy is on node \(node.hostname): "
                 + "`swarmctl volume move --force \(source.hostname)/\(volume) \(node.hostname)` uses it"

@@ -58,6 +58,8 @@ public struct VolumesLoop: ControlLoop {
             watchers[transfer.phase == .cancelled ? transfer.target : transfer.source, default: []].append(
                 transfer.source)
         }
+        // A held copy depends on nodes and services that its transfer does not name.
+        let holding = transfers.filter(\.keepsCopy).map(\.source)
         for change in changes {
             switch change.after ?? change.before {
             case .task(let task):
@@ -66,6 +68,7 @@ public struct VolumesLoop: ControlLoop {
                 touched.formUnion(watchers[node] ?? [])
                 if protected.contains(task.serviceID) { touched.insert(node) }
             case .node(let node):
+                touched.formUnion(holding)
                 if !node.volumes.isEmpty { touched.insert(node.id) }
                 touched.formUnion(transfers.filter { $0.source == node.id || $0.target == node.id }.map(\.source))
                 if case .node(let before) = change.before, before.takesTasks(like: node),
@@ -75,7 +78,7 @@ public struct VolumesLoop: ControlLoop {
                 }
                 touched.formUnion(unprotected)
             case .service(let service):
-                touched.formUnion(sources[service.id] ?? [])
+                touched.formUnion((sources[service.id] ?? []) + holding)
                 guard tables.services[service.id]?.spec.standbyInterval != nil else {
                     protected.remove(service.id)
                     continue
@@ -83,7 +86,7 @@ public struct VolumesLoop: ControlLoop {
                 protected.insert(service.id)
                 touched.formUnion(tables.tasks(of: service.id).compactMap(\.nodeID) + transfers.map(\.source))
             case .cluster(let cluster):
-                touched.formUnion(cluster.transfers.map(\.source))
+                touched.formUnion(cluster.transfers.map(\.source) + unprotected)
             default: break
             }
         }

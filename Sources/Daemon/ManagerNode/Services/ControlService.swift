@@ -37,7 +37,7 @@ struct ControlService: RegistrableRPCService {
         }
     }
 
-    /// The node's volumes that a service names, or that are being sent to another node.
+    /// The node's volumes that a service names or may have to continue with, or that are being sent to another node.
     private func namedVolumes(of id: NodeID) async throws -> [String] {
         let tables = try await slot.require().freshTables()
         guard let node = tables.nodes[id] else {
@@ -45,7 +45,7 @@ struct ControlService: RegistrableRPCService {
         }
         let sent = Set(tables.transfers.filter { $0.source == id && $0.phase.isSending }.flatMap(\.volumes))
         return (node.description?.volumes ?? [])
-            .filter { sent.contains($0.name) || !tables.services(naming: $0, on: node).isEmpty }.map(\.name)
+            .filter { sent.contains($0.name) || !tables.services(naming: $0, on: node).isEmpty || tables.isLastResort($0) }.map(\.name)
     }
 
     private func leave(_ request: LeaveRequest, _ node: NodeID) async throws -> LeaveAnswer {

@@ -1,0 +1,87 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+/// The fate of complete data that no transfer refreshes any more.
+enum CopyRetention {
+    /// A successor is complete, or the volume is safe on its node and no service asks for a copy.
+    case delete
+    /// It stays a copy: it is the last but one, or the only one within reach.
+    case hold
+    /// It may have writes that exist nowhere else, so only a user removes it.
+    case keepAside
+}
+
+extension ClusterTables {
+    /// Decides about every deletion by a transfer: of a cancelled one's copy, and of the volumes that a move leaves
+    /// on its source.
+    func retention(after transfer: VolumeTransfer, on node: Node) -> CopyRetention {
+        #if MUTANT_COPY_DELETED_EARLY
+            if !transfer.volumes.isEmpty { return .delete }
+        #endif
+        let isSource = node.id == transfer.source
+        let volumes = isSource ? transfer.volumes.compactMap(node.volumes.named) : node.completeCopies(for: transfer)
+        // The copy may have become complete after the node's last report.
+        if volumes.isEmpty { return node.isHeard || !node.hasAnyCopy(for: transfer) ? .delete : .hold }
+        let isBypassed = transfers.contains { other in
+            other.phase == .takenOver && other.dataTime != nil && other.id != transfer.id
+                && (other.overlaps(transfer)
+                    || other.since > transfer.since && other.slots.contains(where: transfer.slots.contains))
+        }
+        if isBypassed { return .keepAside }
+        var verdict = CopyRetention.delete
+        for volume in volumes {
+            guard let (owner, original) = heir(of: volume, besides: node.id) else { return .keepAside }
+            let hasSuccessor = transfers.contains { other in
+                guard other.phase.isSending, other.id != transfer.id, other.source == owner.id,
+                    other.volumes.contains(volume.name), let target = nodes[other.target]
+                else { return false }
+                return target.isHeard && target.copy(for: other)?.dataTime != nil
+            }
+            let isWanted = services(naming: original, on: owner).contains { $0.spec.standbyInterval != nil }
+            // A lost node passes for ready at first. By ceasing to send, the source shows that it is alive.
+            let isUnconfirmed = !isSource && original.sender != nil
+            if !owner.isHeard || !hasSuccessor && (isWanted || isUnconfirmed) { verdict = .hold }
+        }
+        return verdict
+    }
+
+    /// The newest volume that has all the data of this one, and its node.
+    private func heir(of volume: NodeVolume, besides own: NodeID) -> (Node, NodeVolume)? {
+        let heirs = holders(ofVolume: volume.name).compactMap { node -> (Node, NodeVolume)? in
+            guard node.id != own, let other = node.volumes.named(volume.name), other.continues(volume),
+                other.data?.origin != .restore || volume.data?.origin == .restore
+                    || other.data?.identity == volume.data?.identity
+            else { return nil }
+            return (node, other)
+        }
+        return heirs.max { ($0.1.data?.identity.generation ?? 0) < ($1.1.data?.identity.generation ?? 0) }
+    }
+
+    /// Whether the volume has data of a slot whose own volume is out of reach. `volume prune` leaves it alone.
+    public func isLastResort(_ volume: NodeVolume) -> Bool {
+        guard let lineage = volume.data?.identity.lineage else { return false }
+        return services.sorted.flatMap(\.volumeBindings).contains { binding in
+            guard binding.identity.lineage == lineage else { return false }
+            guard let node = nodes[binding.node], node.isHeard else { return true }
+            return node.volumes.named(binding.volume)?.data?.identity.continues(binding.identity) != true
+        }
+    }
+}
+
+extension Node {
+    /// Whether the node is up, and its report does not stem from a backup of the cluster.
+    var isHeard: Bool { status.state == .ready && description?.restoredAt == nil }
+
+    func completeCopies(for transfer: VolumeTransfer) -> [NodeVolume] {
+        transfer.volumes.compactMap(volumes.named).filter { $0.copy?.transfer == transfer.id && $0.copy?.dataTime != nil }
+    }
+}
+
+extension NodeVolume {
+    /// Without identities, as older nodes report them, the common name has to do.
+    func continues(_ other: NodeVolume) -> Bool {
+        guard let own = data?.identity, let earlier = other.data?.identity else { return true }
+        return own.continues(earlier)
+    }
+}

@@ -1,0 +1,73 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+/// Why a complete copy takes over only at a user's request.
+public enum CopyShortfall: Hashable, Sendable, CustomStringConvertible {
+    case tooOld
+    /// The source went in an orderly way, but could not refresh the copy after its tasks had ended.
+    case lastWrites
+    /// The slot has continued with other data, such as a restored backup.
+    case superseded
+
+    public var description: String {
+        switch self {
+        case .tooOld: "is too old to take over by itself"
+        case .lastWrites: "lacks the last writes before the tasks were stopped, so they wait for their node"
+        case .superseded: "is from before the volume was replaced"
+        }
+    }
+}
+
+extension ClusterTables {
+    /// Nil if the transfer's copy is incomplete, or may take over by itself.
+    public func shortfall(of transfer: VolumeTransfer) -> CopyShortfall? {
+        guard let target = nodes[transfer.target], let copy = target.copy(for: transfer), let dataTime = copy.dataTime
+        else { return nil }
+        if isSuperseded(transfer, on: target) { return .superseded }
+        let asked = standbyServices(of: transfer, on: target).compactMap(\.spec.standbyInterval).min()
+        let limit = (asked ?? transfer.interval) + OrchestrationLimits.standbyLag
+        guard let sender = transfer.sender else {
+            // Nodes before 0.5.0 do not report their clocks.
+            return nodes[transfer.source].flatMap { $0.status.since - dataTime > limit ? .tooOld : nil }
+        }
+        if copy.stage == .final || sender.run != 0 && copy.lastOfRun == sender.run { return nil }
+        #if !MUTANT_STALE_TAKEOVER
+            if sender.hasEnded || sender.idleSince.map({ $0 > dataTime }) == true { return .lastWrites }
+        #endif
+        return sender.overdueAt.flatMap { $0 - dataTime > limit ? .tooOld : nil }
+    }
+
+    /// The bindings of the slots that follow the transfer.
+    func bindings(following transfer: VolumeTransfer) -> [VolumeBinding] {
+        transfer.slots.flatMap { slot in (services[slot.service]?.volumeBindings ?? []).filter { $0.slot == slot.number } }
+    }
+
+    /// Whether the transfer's slots are bound to data that the node's volumes or copies do not continue.
+    func isSuperseded(_ transfer: VolumeTransfer, on node: Node) -> Bool {
+        let all = bindings(following: transfer)
+        return transfer.volumes.contains { name in
+            guard let identity = node.volumes.named(name)?.data?.identity else { return false }
+            let named = all.filter { $0.volume == name }
+            // The volume may have been given another name.
+            let bound = named.isEmpty ? all.filter { $0.identity.lineage == identity.lineage } : named
+            return bound.contains { !identity.continues($0.identity) }
+        }
+    }
+}
+
+extension VolumeTransfer {
+    /// Records the report of a source that has the volumes, because it may return without them.
+    func witnessing(_ source: Node) -> VolumeTransfer {
+        var next = self
+        if let reported = volumes.lazy.compactMap({ source.volumes.named($0)?.sender }).first {
+            next.sender = reported
+            if source.spec.availability != .drain { next.sender?.idleSince = nil }
+        } else {
+            // swarmd has restarted, and may start tasks before it reports again.
+            next.sender?.run = 0
+        }
+        if source.status.state == .down, !source.status.isUnheard { next.sender?.hasEnded = true }
+        return next
+    }
+}

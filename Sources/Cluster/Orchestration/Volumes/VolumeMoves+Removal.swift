@@ -1,0 +1,33 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+extension VolumeMoves {
+    /// Moves the volumes of a node that is up to their complete standby copies, so that its removal loses no writes.
+    ///
+    /// - Returns: nil if no volume can move.
+    public static func vacate(_ id: NodeID, in tables: ClusterTables, now: Timestamp) -> Cluster? {
+        guard var cluster = tables.cluster, tables.nodes[id]?.isHeard == true else { return nil }
+        cluster.transfers = cluster.transfers.map { transfer in
+            guard transfer.source == id, transfer.phase == .standby, tables.canFinishSoon(transfer),
+                !tables.transfers.contains(where: { $0.phase.isMoving && $0.overlaps(transfer) })
+            else { return transfer }
+            var move = transfer.entering(.copying, at: now)
+            move.interval = .zero
+            return move
+        }
+        return cluster.transfers == tables.transfers ? nil : cluster
+    }
+}
+
+extension ClusterTables {
+    /// Whether the node's removal should wait for a move that has only the last changes left to send.
+    public func isVacating(_ id: NodeID) -> Bool {
+        nodes[id]?.isHeard == true && transfers.contains { $0.source == id && $0.phase.isMoving && canFinishSoon($0) }
+    }
+
+    fileprivate func canFinishSoon(_ transfer: VolumeTransfer) -> Bool {
+        guard let target = nodes[transfer.target], target.isAvailable else { return false }
+        return transfer.phase == .switching || target.copy(for: transfer)?.dataTime != nil
+    }
+}
