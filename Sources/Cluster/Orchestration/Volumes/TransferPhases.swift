@@ -37,7 +37,9 @@ extension TransferPass {
         let waiting = [source, target].flatMap { tables.standbyServices(of: transfer, on: $0) }.filter { !tables.activeTasks(of: $0.id).isEmpty }
         guard let patience = waiting.compactMap({ $0.spec.disconnect(.replaceAfter) }).max() else { return transfer }
         #if !MUTANT_STANDBY_UNFENCED
-            guard hasPassed(patience, since: source.status.since) else { return transfer }
+            guard hasSourceStopped(transfer, patience: patience, since: source.status.since) else {
+                return transfer.with("")
+            }
         #endif
         guard let dataTime, group.volumes == transfer.volumes else {
             let hasEarlier = transfers.contains { $0.keepsCopy && $0.slots.contains(where: transfer.slots.contains) }
@@ -119,13 +121,17 @@ extension TransferPass {
             return transfer.cancelled(transfer.phase == .standby ? "" : "its source was removed", at: now)
         }
         let isWaiting = transfer.fault == Self.fencingFault
-        // `failover` gives a standby copy a fault only after it has waited for the source's tasks.
-        let isFenced = copy.stage == .final || transfer.phase == .standby && !isWaiting && !transfer.fault.isEmpty
+        // A standby copy gets a fault only after `failover` has waited, or from `rescue`, whose source lacks the data.
+        let isFenced = transfer.phase == .standby && !isWaiting && !transfer.fault.isEmpty
         let patience = transfer.slots.compactMap { tables.services[$0.service]?.spec }
             .filter { $0.standbyInterval != nil }.compactMap { $0.disconnect(.replaceAfter) }.max()
         var next = transfer.with(Self.fencingFault)
         if !isWaiting { next.since = now }
-        if !isFenced, let patience, !hasPassed(patience, since: next.since) { return next }
+        if copy.stage != .final, let patience,
+            !hasSourceStopped(transfer, patience: isFenced ? .zero : patience, since: next.since)
+        {
+            return next
+        }
         return transfer.takenOver(withDataOf: dataTime, at: now)
     }
 

@@ -34,6 +34,7 @@ public enum VolumeMoves {
                     "node \(source.hostname) is down; --force continues with the standby copy, which lacks what was "
                         + "written after \(dataTime.rfc3339)")
             }
+            cluster.overruleLeases(of: from, volumes: standby.volumes, in: tables)
             move = standby.takenOver(withDataOf: dataTime, at: now)
             cluster.transfers = cluster.transfers.map { $0.id == move.id ? move : $0 }
             return (cluster, move)
