@@ -17,6 +17,10 @@ struct TransferWorld {
     var silent: Set<Int> = []
     /// Services whose image declares an anonymous volume.
     var anonymous: Set<ServiceID> = []
+    /// Whether nodes report identities and their status as senders, as they do since 0.5.0.
+    var hasIdentities = false
+    /// How far the sources' clocks are from the leader's.
+    var clockOffset = Duration.zero
     /// The volumes that tasks have created, and those kept under another name, as `HOST/NAME`.
     private(set) var created: [String] = []
     private(set) var keptAside: [String] = []
@@ -177,13 +181,25 @@ struct TransferWorld {
     private mutating func followOrders(_ index: Int) throws {
         let node = try node(index)
         for volume in node.volumes {
+            let sending = tables.transfers.filter { $0.phase.isSending && $0.volumes.contains(volume.name) }
+            if hasIdentities {
+                let sender = sending.contains { $0.source == node.id } ? volume.sender ?? SenderStatus(run: 1) : nil
+                try report(index) { $0[volume.name]?.sender = sender }
+            }
             let order = tables.transfers.first {
                 volume.copy == nil
                     ? $0.source == node.id && $0.phase.isHandedOver && $0.volumes.contains(volume.name)
                     : $0.id == volume.copy?.transfer
             }
-            if volume.copy != nil, order?.phase.isHandedOver == true {
-                try report(index) { $0[volume.name]?.copy = nil }
+            if let copy = volume.copy, order?.phase.isHandedOver == true {
+                try report(index) {
+                    $0[volume.name]?.copy = nil
+                    if let data = volume.data { $0[volume.name]?.data?.identity = data.identity.after(copy.transfer) }
+                }
+            } else if let kept = order?.keptAs {
+                try report(index) { $0[volume.name]?.copy = kept }
+            } else if order?.keepsCopy ?? (hasIdentities && sending.contains { $0.target == node.id }) {
+                continue
             } else if !isUsed(volume.name, on: node) {
                 let isAside = order == nil ? volume.copy?.dataTime != nil : order?.phase == .takenOver
                 let isDeleted = order.map { $0.phase == .finished || $0.phase == .cancelled } ?? (volume.copy != nil)
@@ -194,13 +210,21 @@ struct TransferWorld {
         for transfer in tables.transfers where transfer.target == node.id && transfer.phase.isSending {
             guard let source = tables.nodes[transfer.source], source.status.state == .ready else { continue }
             for var volume in transfer.volumes.compactMap(source.volumes.named) {
-                let present = try self.node(index).volumes.named(volume.name)?.copy
-                if let present, present.transfer != transfer.id { continue }
+                let held = try self.node(index).volumes.named(volume.name)
+                var present = held?.copy
+                if let held, held.copy?.dataTime != nil, !volume.continues(held) { continue }
+                let hasBase = present.map { $0.transfer != transfer.id } ?? false
+                if hasBase {
+                    guard hasIdentities, copyLimit >= .consistent else { continue }
+                    present = nil
+                }
+                volume.sender = nil
                 let isFinal = transfer.phase == .switching && !transfer.volumes.contains { isUsed($0, on: source) }
-                let stage = min(copyLimit, isFinal ? .final : transfer.phase == .standby ? .consistent : .caughtUp)
+                let stage = min(
+                    copyLimit, isFinal ? .final : transfer.phase == .standby || hasBase ? .consistent : .caughtUp)
                 guard present.map({ $0.stage < stage }) ?? true else { continue }
                 volume.copy = VolumeCopy(
-                    transfer: transfer.id, stage: stage, dataTime: stage >= .consistent ? world.now : nil)
+                    transfer: transfer.id, stage: stage, dataTime: stage >= .consistent ? world.now + clockOffset : nil)
                 try report(index) { $0[volume.name] = volume }
             }
         }
@@ -222,9 +246,14 @@ struct TransferWorld {
                 (status.state, status.container) = (.ready, ContainerStatus(containerID: "\(task.id)"))
                 created += names.filter { node.volumes.named($0) == nil }.map { "\(node.hostname)/\($0)" }
                 for name in names {
-                    let volume = NodeVolume(
+                    var volume = NodeVolume(
                         name: name, usedAt: world.now, usedBy: "\(task.serviceName).\(task.slot)",
                         service: isAnonymous ? task.serviceID : nil, copy: node.volumes.named(name)?.copy)
+                    if hasIdentities {
+                        let fresh = VolumeIdentity(lineage: LineageID(using: &world.random))
+                        volume.data = node.volumes.named(name)?.data ?? VolumeData(identity: fresh, isWritten: true)
+                        volume.sender = node.volumes.named(name)?.sender
+                    }
                     try report(index) { $0[name] = volume }
                 }
             } else if task.desiredState == .running, names.allSatisfy(node.hasOriginal) {

@@ -370,9 +370,13 @@ def can_grow(service: Service) -> bool:
     return (is_scalable(service) or service.mode is Mode.REPLICATED_JOB) and not service.has(Trait.ONE_TASK)
 
 
-def grows_early(service: Service) -> bool:
-    """A second replica leaves a volume of the same name on the other worker, so that a later drain finds no target."""
-    return can_grow(service) and (not service.is_tied_to_volume or service.has(Trait.STICKY))
+def grows_from_one_volume(service: Service) -> bool:
+    """Its second replica gets another volume of the same name, which the later drain has to put aside."""
+    return can_grow(service) and service.is_tied_to_volume and not service.has(Trait.STICKY)
+
+
+def grows_alike(service: Service) -> bool:
+    return can_grow(service) and not grows_from_one_volume(service)
 
 
 def can_start_first(service: Service) -> bool:
@@ -417,16 +421,25 @@ def operations(programs: str) -> list[Operation]:
             applies=can_start_first,
             after="update start-first",
         ),
-        Operation("scale up", Tasks.KEPT, Requests.ALWAYS, scale_up, applies=grows_early),
+        Operation("scale up", Tasks.KEPT, Requests.ALWAYS, scale_up, applies=grows_alike),
         Operation(
             "update while a replica waits",
             Tasks.REPLACED,
             Requests.IN_UPDATE,
             begin_update,
-            applies=lambda service: grows_early(service) and service.has(Trait.ONE_PER_NODE),
+            applies=lambda service: grows_alike(service) and service.has(Trait.ONE_PER_NODE),
             after="scale up",
         ),
-        Operation("scale down", Tasks.ANY, Requests.ALWAYS, scale_down, applies=grows_early, after="scale up"),
+        Operation("scale down", Tasks.ANY, Requests.ALWAYS, scale_down, applies=grows_alike, after="scale up"),
+        Operation("scale up from one volume", Tasks.KEPT, Requests.NEVER, scale_up, applies=grows_from_one_volume),
+        Operation(
+            "scale down to one volume",
+            Tasks.ANY,
+            Requests.NEVER,
+            scale_down,
+            applies=grows_from_one_volume,
+            after="scale up from one volume",
+        ),
         Operation("scale to 0", Tasks.ANY, Requests.NEVER, lambda service: scale(service, 0), applies=is_scalable),
         Operation("scale from 0", Tasks.ANY, Requests.NEVER, scale_down, applies=is_scalable, after="scale to 0"),
         Operation("drain", Tasks.MOVED, Requests.IN_DRAIN, expect_waiting(DRAINED, is_lost=False), drain),
@@ -514,12 +527,5 @@ def operations(programs: str) -> list[Operation]:
             applies=is_service,
             after="second values",
             is_slow=True,
-        ),
-        Operation(
-            "scale up from one volume",
-            Tasks.KEPT,
-            Requests.NEVER,
-            scale_up,
-            applies=lambda service: can_grow(service) and not grows_early(service),
         ),
     ]

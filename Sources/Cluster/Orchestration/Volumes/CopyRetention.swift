@@ -74,7 +74,9 @@ extension Node {
     var isHeard: Bool { status.state == .ready && description?.restoredAt == nil }
 
     func completeCopies(for transfer: VolumeTransfer) -> [NodeVolume] {
-        transfer.volumes.compactMap(volumes.named).filter { $0.copy?.transfer == transfer.id && $0.copy?.dataTime != nil }
+        transfer.volumes.compactMap(volumes.named).filter {
+            $0.copy?.transfer == transfer.id && $0.copy?.dataTime != nil
+        }
     }
 }
 

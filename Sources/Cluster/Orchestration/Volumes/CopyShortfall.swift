@@ -40,7 +40,9 @@ extension ClusterTables {
 
     /// The bindings of the slots that follow the transfer.
     func bindings(following transfer: VolumeTransfer) -> [VolumeBinding] {
-        transfer.slots.flatMap { slot in (services[slot.service]?.volumeBindings ?? []).filter { $0.slot == slot.number } }
+        transfer.slots.flatMap { slot in
+            (services[slot.service]?.volumeBindings ?? []).filter { $0.slot == slot.number }
+        }
     }
 
     /// Whether the transfer's slots are bound to data that the node's volumes or copies do not continue.

@@ -66,10 +66,12 @@ struct TargetChoice {
                 let node = tables.nodes[candidate.node], node.isHeard,
                 let vacancy = vacancy(for: group, from: source, on: node)
             else { continue }
-            let isSecondChoice = isForStandby && (node.manager != nil || candidate.isFailing || candidate.serviceTasks > 0)
+            let isSecondChoice =
+                isForStandby && (node.manager != nil || candidate.isFailing || candidate.serviceTasks > 0)
             ranked.append((node, (vacancy, isSecondChoice ? 1 : 0, candidate)))
         }
-        for (node, _) in ranked.sorted(by: { $0.rank < $1.rank }) where obstacle(to: group, from: source, on: node) == nil {
+        for (node, _) in ranked.sorted(by: { $0.rank < $1.rank })
+        where obstacle(to: group, from: source, on: node) == nil {
             // Count the tasks there, so that the next group goes elsewhere.
             for task in group.tasks { round?.expect(task, on: node.id) }
             return node.id

@@ -35,14 +35,18 @@ extension TransferPass {
         }
         let loss = "node \(source.hostname) has lost the volume \(orphans[0].name)"
         let group = VolumeGroup(volumes: transfer.volumes, tasks: tasks.filter(\.isActive))
-        guard !group.tasks.isEmpty, let dataTime = target.copy(for: transfer)?.dataTime else { return transfer.with(loss) }
+        guard !group.tasks.isEmpty, let dataTime = target.copy(for: transfer)?.dataTime else {
+            return transfer.with(loss)
+        }
         if let shortfall = tables.shortfall(of: transfer) {
             return transfer.with(
                 "\(loss), and the data of \(dataTime.rfc3339) on node \(target.hostname) \(shortfall): "
                     + "`swarmctl volume use` continues with it")
         }
         if source.status.state == .down { return failover(transfer, from: source, to: target, group, dataTime) }
-        guard source.isHeard, !runs else { return transfer.with("\(loss): the copy takes over once its tasks have ended") }
+        guard source.isHeard, !runs else {
+            return transfer.with("\(loss): the copy takes over once its tasks have ended")
+        }
         return takeOver(transfer, from: source, to: target, group, dataTime)
     }
 }

@@ -34,7 +34,9 @@ extension TransferPass {
     mutating func failover(
         _ transfer: VolumeTransfer, from source: Node, to target: Node, _ group: VolumeGroup, _ dataTime: Timestamp?
     ) -> VolumeTransfer {
-        let waiting = [source, target].flatMap { tables.standbyServices(of: transfer, on: $0) }.filter { !tables.activeTasks(of: $0.id).isEmpty }
+        let waiting = [source, target].flatMap { tables.standbyServices(of: transfer, on: $0) }.filter {
+            !tables.activeTasks(of: $0.id).isEmpty
+        }
         guard let patience = waiting.compactMap({ $0.spec.disconnect(.replaceAfter) }).max() else { return transfer }
         #if !MUTANT_STANDBY_UNFENCED
             guard hasSourceStopped(transfer, patience: patience, since: source.status.since) else {
@@ -117,7 +119,9 @@ extension TransferPass {
     /// Hands the volumes of a removed node over to a complete copy, once its tasks must have stopped: `node rm --force`
     /// also removes nodes that are up.
     private mutating func lost(_ transfer: VolumeTransfer, on target: Node) -> VolumeTransfer {
-        guard let copy = target.copy(for: transfer), let dataTime = copy.dataTime, !tables.isSuperseded(transfer, on: target) else {
+        guard let copy = target.copy(for: transfer), let dataTime = copy.dataTime,
+            !tables.isSuperseded(transfer, on: target)
+        else {
             return transfer.cancelled(transfer.phase == .standby ? "" : "its source was removed", at: now)
         }
         let isWaiting = transfer.fault == Self.fencingFault

@@ -23,7 +23,10 @@ public enum VolumeMoves {
         let standby = related.first { $0.phase == .standby && $0.target == to }
         if source.status.state != .ready {
             // A move that began as a standby copy has a complete copy too.
-            guard let standby = related.first(where: { ($0.phase.isSending || $0.keepsCopy) && $0.target == to && target.copy(for: $0)?.dataTime != nil }),
+            guard
+                let standby = related.first(where: {
+                    ($0.phase.isSending || $0.keepsCopy) && $0.target == to && target.copy(for: $0)?.dataTime != nil
+                }),
                 let dataTime = target.copy(for: standby)?.dataTime
             else {
                 throw refuse(

@@ -45,7 +45,9 @@ struct ControlService: RegistrableRPCService {
         }
         let sent = Set(tables.transfers.filter { $0.source == id && $0.phase.isSending }.flatMap(\.volumes))
         return (node.description?.volumes ?? [])
-            .filter { sent.contains($0.name) || !tables.services(naming: $0, on: node).isEmpty || tables.isLastResort($0) }.map(\.name)
+            .filter {
+                sent.contains($0.name) || !tables.services(naming: $0, on: node).isEmpty || tables.isLastResort($0)
+            }.map(\.name)
     }
 
     private func leave(_ request: LeaveRequest, _ node: NodeID) async throws -> LeaveAnswer {
