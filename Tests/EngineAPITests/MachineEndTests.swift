@@ -3,11 +3,15 @@ import Synchronization
 import Testing
 
 @Suite struct MachineEndTests {
-    @Test func systemStopStopsTheContainers() async throws {
+    @Test(arguments: [[], ["a copy is stale"]]) func systemStopStopsTheContainers(warnings: [String]) async throws {
         let calls = Calls()
-        try await FakeEngine.serve(endContainers: { calls.count.withLock { $0 += 1 } }) { engine in
+        let end: @Sendable () -> [String] = {
+            calls.count.withLock { $0 += 1 }
+            return warnings
+        }
+        try await FakeEngine.serve(endContainers: end) { engine in
             let answer = try await TestClient(engine: engine).send("POST", "/v1.47/system/stop")
-            #expect(answer.status == 204 && calls.count.withLock { $0 } == 1)
+            #expect(answer.status == (warnings.isEmpty ? 204 : 200) && calls.count.withLock { $0 } == 1)
         }
     }
 

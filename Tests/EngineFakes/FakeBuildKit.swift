@@ -38,7 +38,8 @@ extension FakeEngine {
             curves: curves, socketPath: socketPath + "-2")
         var api = EngineAPI(
             cluster: cluster, images: images, volumes: volumes, node: FakeNode(), containers: containers,
-            files: FakeFiles(), networks: FakeNetworks(), builds: FakeBuilds(), registry: registry, endContainers: {})
+            files: FakeFiles(), networks: FakeNetworks(), builds: FakeBuilds(), registry: registry,
+            endContainers: { [] })
         api.buildKit = buildKit
         var logger = Logger(label: "engine")
         logger.logLevel = .error

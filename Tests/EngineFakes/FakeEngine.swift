@@ -21,7 +21,7 @@ public struct FakeEngine: Sendable {
         metrics: (any MetricsPort)? = nil,
         scope: EngineServer.Scope = .all, node: FakeNode = FakeNode(),
         clusterVolumes: (any ClusterVolumePort)? = nil, backups: FakeBackups = FakeBackups(),
-        endContainers: @escaping MachineEnd = {}, check: @escaping ServiceCheck = { _, _ in [] },
+        endContainers: @escaping MachineEnd = { [] }, check: @escaping ServiceCheck = { _, _ in [] },
         _ body: @Sendable (FakeEngine) async throws -> Result
     ) async throws -> Result {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("engine-\(UUID().uuidString)")
@@ -63,6 +63,6 @@ extension EngineAPI {
         return EngineAPI(
             cluster: FakeCluster(), images: images, volumes: FakeVolumes(), node: FakeNode(),
             containers: FakeContainers(images: images), files: FakeFiles(), networks: FakeNetworks(),
-            builds: FakeBuilds(), registry: FakeRegistry(), endContainers: {})
+            builds: FakeBuilds(), registry: FakeRegistry(), endContainers: { [] })
     }
 }

@@ -136,6 +136,13 @@ extension Daemon {
                 rest = "the managers do not know that this locked one has left: remove it there with `swarmctl node rm`"
             case .member(let runtime, let held, _):
                 rest = try await Leaving(runtime: runtime, isForced: force, log: daemon.log).run()
+                // A clone must not write to the copies of the node itself.
+                if await runtime.transfers.hasStandbys, await !runtime.keeper.isFenced {
+                    await held.worker.end()
+                    let warnings = await runtime.transfers.flush()
+                    for warning in warnings { daemon.log.warning("\(warning)") }
+                    if !warnings.isEmpty { rest = ([rest].compactMap { $0 } + warnings).joined(separator: "\n") }
+                }
                 agent = held
             }
             try await daemon.stopWriting()

@@ -295,8 +295,9 @@ extension Daemon {
     /// containers with their stop settings, and removes their networks. No container starts until the daemon is
     /// restarted.
     ///
+    /// - Returns: warnings about standby copies that lack the last writes.
     /// - Throws: ``Failure`` `unavailable` while the node joins or leaves.
-    private func endContainers() async throws {
+    private func endContainers() async throws -> [String] {
         try await changing { daemon in
             daemon.log.notice("this machine shuts down: its containers are stopped")
             let agent: LocalAgent? =
@@ -308,9 +309,11 @@ extension Daemon {
             async let plain: Void = machine.endPlainContainers()
             await agent?.worker.end()
             await plain
-            await daemon.runtime?.transfers.flush()
+            let warnings = await daemon.runtime?.transfers.flush() ?? []
+            for warning in warnings { daemon.log.warning("\(warning)") }
             await machine.standAlone()
             daemon.log.notice("no container runs here any more, until swarmd is started again")
+            return warnings
         }
     }
 }

@@ -108,7 +108,7 @@ import Testing
             id: TransferID(value: 1), volumes: ["data"], source: NodeID(value: 1), target: NodeID(value: 2),
             phase: .standby, since: .zero)
         _ = try await volumes.beginCopy(
-            of: CopyStart.Volume(name: "data", labels: [:], createdAt: .zero, usedBy: ""), for: standby.id)
+            of: CopyStart.Volume(name: "data", labels: [:], createdAt: .zero, usedBy: ""), for: standby)
         volumes.transfers.withLock { $0 = [(standby, isSource: false)] }
         let refused = await refusal { try await volumes.remove("data", force: true) }
         #expect(refused?.message.contains("is a copy of another node's") == true)

@@ -87,7 +87,10 @@ import Testing
             try source.identities.assign(identity, .task, isWritten: true, to: "data")
         }
         let other = try Fixture()
-        _ = try await other.start().beginCopy(of: source.original("data"), for: handover)
+        let transfer = VolumeTransfer(
+            id: handover, volumes: ["data"], source: NodeID(value: 1), target: NodeID(value: 2), phase: .takenOver,
+            since: .zero)
+        _ = try await other.start().beginCopy(of: source.original("data"), for: transfer)
         if isOfOlderRelease { try File.remove("\(other.folder)/volumes/data/identity") }
         #expect(try other.start().data(of: "data")?.identity == identity)
         // A crash in the middle of the promotion.
@@ -95,7 +98,7 @@ import Testing
         try await other.start().endCopies(of: handover, named: ["data"], .promote)
         let promoted = try #require(try other.start().reported.first)
         #expect(promoted.copy == nil && promoted.data?.identity == identity.after(handover))
-        try await source.giveUp("data", isCopied: false)
+        try await source.giveUp("data", after: transfer)
         let aside = try #require(source.reported.first)
         #expect(aside.data?.identity == identity && aside.data?.asideOf == "data")
         try await source.remove(aside.name)

@@ -67,6 +67,7 @@ extension ClusterModel.Node: UpdatableKind {
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let force = exchange.query.flag("force")
         try await waitUntilOutOfRaft(name, api)
+        if force { try await api.vacate(name) }
         try await api.write { tables in
             let node = try Lookup.node(name, in: tables)
             if node.manager != nil || node.spec.role == .manager {

@@ -1,10 +1,11 @@
+import DockerSchema
 import HTTPTypes
 import HummingbirdCore
 import Primitives
 
-/// Stops all containers of the node in order, for a machine shutdown, and returns when none is running. Throws
-/// ``Failure``.
-public typealias MachineEnd = @Sendable () async throws -> Void
+/// Stops all containers of the node in order, for a machine shutdown, and returns warnings when none is running.
+/// Throws ``Failure``.
+public typealias MachineEnd = @Sendable () async throws -> [String]
 
 /// An extension of Docker's API, called to stop the containers when the machine shuts down.
 enum MachineEndRoute: SubjectRoute {
@@ -16,7 +17,8 @@ enum MachineEndRoute: SubjectRoute {
     }
 
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
-        try await api.endContainers()
-        return Reply.empty(.noContent)
+        let warnings = try await api.endContainers()
+        if warnings.isEmpty { return Reply.empty(.noContent) }
+        return try Reply.json(Docker.LeaveAnswer(Warning: warnings.joined(separator: "\n")))
     }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import DockerSchema
 
 /// Run by systemd at shutdown, see `deploy/systemd/swarm-containers.service`.
 struct SystemStop: EngineCommand {
@@ -15,6 +16,10 @@ struct SystemStop: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run(_ engine: EngineClient) async throws {
-        try await engine.send("POST", ["system", "stop"])
+        let bytes = try await engine.send("POST", ["system", "stop"])
+        if bytes.isEmpty { return }
+        for line in try DockerJSON.decode(Docker.LeaveAnswer.self, answer: bytes).Warning.split(separator: "\n") {
+            Console.error("WARNING: \(line)")
+        }
     }
 }

@@ -44,8 +44,11 @@ enum VolumeLimits {
     static let probeInterval = Duration.seconds(1)
     /// Maximum size of the labels and the last user that another node sends with a volume.
     static let copiedRecordBytes = 64 << 10
-    /// How long a machine's shutdown waits for the last refresh of its standby copies.
+    /// How long a node that shuts down or leaves retries a failing refresh, and how long it waits for one that works.
     static let flushTimeout = Duration.seconds(20)
+    static let flushCeiling = Duration.seconds(120)
+    /// The delay after which a refresh is overdue, and the interval at which the source then reports its clock.
+    static let overdueInterval = Duration.seconds(30)
     /// How long a manager's request waits for the volumes' sizes.
     static let measuringTimeout = Duration.seconds(2)
     static let measuringInterval = Duration.milliseconds(10)

@@ -1,3 +1,4 @@
+import ClusterMessages
 import ClusterModel
 import LinuxSystem
 import Primitives
@@ -8,15 +9,30 @@ import TreeSync
 /// A round's passes are stored as the files `1`, `2`, … and applied only after the file `commit` is durable. Each is
 /// deleted once it is applied, and can be applied again after a crash.
 struct CopyJournal: Sendable {
+    /// The complete copy of an earlier transfer, from which the first round starts.
+    struct Base: StructMessage, Hashable, Sendable {
+        var transfer: TransferID
+        var original: CopyStart.Volume
+
+        static let blank = Base(transfer: TransferID(value: 0), original: .blank)
+
+        mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+            try coder.field(1, "transfer", &transfer)
+            try coder.field(2, "original", &original)
+        }
+    }
+
     private struct Commit: StructMessage {
         var volumes: [String]
         var copy: VolumeCopy
+        var bases: [Base] = []
 
         static let blank = Commit(volumes: [], copy: .blank)
 
         mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
             try coder.list(1, "volumes", &volumes)
             try coder.field(2, "copy", &copy)
+            try coder.list(3, "bases", &bases)
         }
     }
 
@@ -38,7 +54,7 @@ struct CopyJournal: Sendable {
     }
 
     /// Applies the stored passes, which must be durable.
-    func commit(_ copy: VolumeCopy, of names: [String]) async throws {
+    func commit(_ copy: VolumeCopy, of names: [String], bases: [Base]) async throws {
         try File.createFolders(folder, mode: 0o700)
         // A disk that fills up while the passes are applied would leave the copy between two moments.
         let bytes = try TreeSurvey(of: [folder]).bytes
@@ -51,16 +67,24 @@ struct CopyJournal: Sendable {
                     + "space there (`swarmctl system df`)")
         }
         try File.synchronizeFolder(of: folder)
-        try VolumeMarker.write(Commit(volumes: names, copy: copy), to: commitFile)
+        try VolumeMarker.write(Commit(volumes: names, copy: copy, bases: bases), to: commitFile)
         try await recover()
+    }
+
+    func hasCopies(_ names: [String], of transfer: TransferID, bases: [Base]) -> Bool {
+        names.allSatisfy { name in
+            let present = volumes.catalog.copy(of: name)?.transfer
+            return present == transfer || bases.contains { $0.original.name == name && $0.transfer == present }
+        }
     }
 
     /// Completes a committed round, or discards one that is not. Cancellation does not interrupt it.
     func recover() async throws {
         guard File.isDirectory(folder) else { return }
         if let commit: Commit = try VolumeMarker.read(commitFile),
-            commit.volumes.allSatisfy({ volumes.catalog.copy(of: $0)?.transfer == commit.copy.transfer })
+            hasCopies(commit.volumes, of: commit.copy.transfer, bases: commit.bases)
         {
+            for base in commit.bases { try await volumes.adopt(base, as: commit.copy) }
             let roots = commit.volumes.map(volumes.folders.data)
             for number in try File.names(in: folder).compactMap({ Int($0) }).sorted() {
                 let path = "\(folder)/\(number)"

@@ -15,7 +15,7 @@ struct CopyReception {
     private var journal: CopyJournal { CopyJournal(of: transfer.id, in: volumes) }
 
     /// Prepares the copies, and tells the source what they have.
-    func begin(_ start: CopyStart) async throws -> VolumeCopy {
+    func begin(_ start: CopyStart) async throws -> (VolumeCopy, [CopyJournal.Base]) {
         guard start.volumes.map(\.name) == transfer.volumes else {
             throw Failure(.invalidArgument, "the source offers other volumes than the managers have ordered")
         }
@@ -24,17 +24,22 @@ struct CopyReception {
         try await journal.recover()
         try await checkRoom(for: start.bytes)
         var states: [VolumeCopy] = []
-        for volume in start.volumes { states.append(try await volumes.beginCopy(of: volume, for: transfer.id)) }
-        let state = states.min { $0.stage < $1.stage } ?? VolumeCopy(transfer: transfer.id)
-        // If one copy is partial, all are written without the journal.
-        if states.contains(where: { $0 != state }) { try await volumes.note(state, of: transfer.volumes) }
+        for volume in start.volumes { states.append(try await volumes.beginCopy(of: volume, for: transfer)) }
+        let bases = zip(states, start.volumes).filter { $0.0.transfer != transfer.id }
+            .map { CopyJournal.Base(transfer: $0.0.transfer, original: $0.1) }
+        // A partial state with a time says that some copies are complete, and change only by whole rounds.
+        var state = VolumeCopy(transfer: transfer.id, dataTime: states.compactMap(\.dataTime).min())
+        if bases.isEmpty, let least = states.min(by: { $0.stage < $1.stage }), least.stage >= .consistent {
+            state = least
+            if states.contains(where: { $0 != least }) { try await volumes.note(least, of: transfer.volumes) }
+        }
         try await BlockingStream.run { [roots] stream in
             try TreeInventory.list(roots: roots, key: key, progress: { _ in try stream.check() }, emit: stream.emit)
         } consume: {
             try await answers.write(.inventory($0))
         }
         try await answers.write(.state(state))
-        return state
+        return (state, bases)
     }
 
     /// The labels must not make the copy a volume of a slot that the managers have not named.
@@ -62,9 +67,10 @@ struct CopyReception {
 
     /// Applies rounds until the source ends the session.
     func receive(
-        _ messages: inout RPCAsyncSequence<CopyMessage, any Error>.AsyncIterator, after first: VolumeCopy
+        _ messages: inout RPCAsyncSequence<CopyMessage, any Error>.AsyncIterator,
+        after first: (VolumeCopy, [CopyJournal.Base])
     ) async throws {
-        var state = first
+        var (state, bases) = first
         var pass: Pass?
         var passes = 0
         while let message = try await messages.next(isolation: #isolation) {
@@ -83,22 +89,23 @@ struct CopyReception {
                 guard pass == nil, next.transfer == transfer.id, next.stage >= state.stage,
                     (next.stage >= .consistent) == (next.dataTime != nil)
                 else { throw Failure(.invalidArgument, "the source commits a state that the copy cannot have") }
-                guard transfer.volumes.allSatisfy({ volumes.catalog.copy(of: $0)?.transfer == transfer.id }) else {
+                guard journal.hasCopies(transfer.volumes, of: transfer.id, bases: bases) else {
                     throw Failure(.conflict, "its copy was removed")
                 }
-                if state.stage >= .consistent, passes > 0 {
-                    try await journal.commit(next, of: transfer.volumes)
+                for name in transfer.volumes { try volumes.checkData(of: name) }
+                if state.dataTime != nil, passes > 0 || !bases.isEmpty {
+                    try await journal.commit(next, of: transfer.volumes, bases: bases)
                 } else {
                     try await volumes.note(next, of: transfer.volumes)
                 }
-                (state, passes) = (next, 0)
+                (state, passes, bases) = (next, 0, [])
                 try await answers.write(.state(state))
             }
         }
     }
 
     private func newPass(_ number: Int, _ state: VolumeCopy) throws -> Pass {
-        state.stage >= .consistent ? .journaled(try journal.file(ofPass: number)) : .direct(TreeReceiver(roots: roots))
+        state.dataTime != nil ? .journaled(try journal.file(ofPass: number)) : .direct(TreeReceiver(roots: roots))
     }
 
     private enum Pass: Sendable {

@@ -48,6 +48,7 @@ struct CopySession {
             var answers = answers.makeAsyncIterator()
             // First, because the writing side never runs if the call fails at once.
             let state = try await readState(from: &answers, for: sender)
+            sending.change { $0.copy = state }
             var found = writers.stream.makeAsyncIterator()
             guard let writer = await found.next() else { throw Failure(.unavailable, "the connection was lost") }
             let (states, source) = AsyncThrowingStream.makeStream(
@@ -125,7 +126,7 @@ struct CopySession {
                 return try await commit(.final, time)
             }
         }
-        if transfer.phase != .standby, state.stage < .consistent {
+        if transfer.phase != .standby, state.dataTime == nil {
             // Half of the time at most, so that a move that waits does not keep the disk busy.
             if lastPass.map({ Clock.now >= $0.end + max($0.duration, VolumeLimits.passPause) }) ?? true
                 || state.stage < .caughtUp
@@ -136,7 +137,7 @@ struct CopySession {
             // While tasks are about to stop, only a new session freezes them: its round clears an earlier fault.
             let interval = transfer.phase == .standby ? transfer.interval : VolumeLimits.sendCeiling
             let flush = sending.read { $0.flushRequest }
-            if lastRound.map({ last in Clock.now >= last + interval || flush.map { $0 > last } == true }) ?? true {
+            if lastRound.map({ last in Clock.now >= last + interval || flush.map { $0 >= last } == true }) ?? true {
                 return try await refresh()
             }
         }
@@ -176,6 +177,7 @@ struct CopySession {
     private mutating func refresh() async throws {
         let (start, startTime) = (Clock.now, Clock.wallTime)
         var time = startTime
+        let lastOfRun = sending.read { $0.endingRun }
         // If no file has changed since the last round, the copy still shows the present.
         if try await send() || lastRound == nil {
             let folder = try volumes.stagingFolder()
@@ -192,7 +194,7 @@ struct CopySession {
             }
             try await send { stream in try BatchFile.read(spool, stream.emit) }
         }
-        try await commit(.consistent, time)
+        try await commit(.consistent, time, lastOfRun: lastOfRun)
         lastRound = start
         sending.change { $0.lastRound = start }
     }
@@ -251,13 +253,15 @@ struct CopySession {
         try await write(.endOfPass)
     }
 
-    private mutating func commit(_ stage: VolumeCopy.Stage, _ time: Timestamp?) async throws {
+    private mutating func commit(_ stage: VolumeCopy.Stage, _ time: Timestamp?, lastOfRun: UInt64 = 0) async throws {
         // A volume that was replaced or removed meanwhile must not pass for the one that was copied.
         try sending.checkOriginals()
-        try await write(.commit(VolumeCopy(transfer: transfer.id, stage: stage, dataTime: time)))
+        var copy = VolumeCopy(transfer: transfer.id, stage: stage, dataTime: time)
+        copy.lastOfRun = lastOfRun
+        try await write(.commit(copy))
         state = try await nextState()
         sending.report("")
-        sending.change { $0.hasCommitted = true }
+        sending.change { [state] in ($0.hasCommitted, $0.copy) = (true, state) }
     }
 }
 

@@ -89,20 +89,31 @@ extension NodeVolumes {
 
     /// Creates the copy of a source's volume, or reuses an earlier one.
     ///
-    /// - Returns: the copy's state; an earlier transfer's copy is only a base for this one, and so partial.
-    func beginCopy(of original: CopyStart.Volume, for transfer: TransferID) async throws -> VolumeCopy {
+    /// - Returns: the copy's state; a complete one stays part of its earlier transfer until a round replaces it.
+    func beginCopy(of original: CopyStart.Volume, for order: VolumeTransfer) async throws -> VolumeCopy {
+        let transfer = order.id
         let name = original.name
         try VolumeName.check(name)
         return try await turns.take(name) { [self] in
             let known = catalog.copy(of: name)
             if let volume = try folders.find(name) {
-                // The source may have lost its volume and created an empty one, which must not replace the data.
-                let isContinued = data(of: name).flatMap { original.identity?.continues($0.identity) } ?? true
-                let isOther = volume.created != original.createdAt || !isContinued
-                let isComplete = known.map { $0.stage >= .consistent } == true
+                let held = data(of: name)?.identity
+                if known == nil, held?.handovers.contains(transfer) == true {
+                    throw Failure(.conflict, "it has taken the volume \(name) over already")
+                }
+                var reuse = CopyReuse.keepAside
                 // A copy whose disk is away may get its data back.
-                let isMissing = (try? checkData(of: name)) == nil
-                if known == nil || isOther && isComplete || isMissing { try keepAside(volume) }
+                if let known, (try? checkData(of: name)) != nil {
+                    reuse = CopyReuse(
+                        known, held: held, offered: original.identity,
+                        isSameCreation: volume.created == original.createdAt, for: order)
+                }
+                switch reuse {
+                case .overwrite: break
+                case .refresh: if let known, known.transfer != transfer { return known }
+                case .keepAside: try keepAside(volume)
+                case .refuse: throw Failure(.conflict, "its copy of \(name) has other data than the volume has now")
+                }
             }
             var copy = VolumeCopy(transfer: transfer)
             let definition = VolumeDefinition(labels: original.labels)
@@ -119,6 +130,23 @@ extension NodeVolumes {
             try inherit(original.identity ?? .initial(name: name, created: original.createdAt), copy: name)
             onChange()
             return copy
+        }
+    }
+
+    /// Makes an earlier transfer's copy part of the one whose round is about to be applied to it.
+    func adopt(_ base: CopyJournal.Base, as copy: VolumeCopy) async throws {
+        let name = base.original.name
+        try await turns.take(name) { [self] in
+            let present = catalog.copy(of: name)?.transfer
+            guard present == base.transfer || present == copy.transfer else {
+                throw Failure(.conflict, "its copy was removed")
+            }
+            try folders.mark(name, as: copy)
+            try folders.write(
+                VolumeDefinition(labels: base.original.labels), created: base.original.createdAt, of: name)
+            catalog.note(user: base.original.usedBy, of: name)
+            try inherit(base.original.identity, copy: name)
+            if let volume = try folders.find(name) { catalog.add(volume, copy: copy) }
         }
     }
 
@@ -176,15 +204,25 @@ extension NodeVolumes {
         }
     }
 
-    /// Gives up a volume that another node owns now.
+    /// Gives up a volume that another node owns now. It is kept aside unless that node has all of its data, and its lock
+    /// proves that nothing was written since.
     ///
-    /// - Parameter isCopied: whether that node has all of its data. Only then is it deleted, and only if its lock
-    ///   proves that nothing was written since.
     /// - Throws: ``Failure`` `conflict` while a container uses it.
-    func giveUp(_ name: String, isCopied: Bool) async throws {
+    func giveUp(_ name: String, after transfer: VolumeTransfer) async throws {
         try await turns.take(name) { [self] in
             guard catalog.copy(of: name) == nil, let volume = try folders.find(name) else { return }
-            if isCopied, catalog.isLocked(name) { try await delete(volume) } else { try keepAside(volume) }
+            // A restored cluster may repeat the order for a volume that has moved back since.
+            if data(of: name)?.identity.handovers.contains(transfer.id) == true { return }
+            if transfer.phase != .finished || !catalog.isLocked(name) {
+                try keepAside(volume)
+            } else if let copy = transfer.keptAs {
+                try checkUnused(name)
+                // The lock ends with the order.
+                try folders.mark(name, as: copy)
+                catalog.change(name) { $0.copy = copy }
+            } else {
+                try await delete(volume)
+            }
         }
         onChange()
     }

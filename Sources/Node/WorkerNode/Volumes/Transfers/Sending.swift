@@ -21,6 +21,16 @@ final class Sending: Sendable {
         /// When a round was asked for, and when the last complete one began.
         var flushRequest: Instant?
         var lastRound: Instant?
+        /// The target's last answer.
+        var copy: VolumeCopy?
+        /// The daemon's run once its tasks have ended for good, else 0.
+        var endingRun: UInt64 = 0
+        /// See ``SenderStatus``.
+        var idleSince: Timestamp?
+        var overdue: (time: Timestamp, noted: Instant)?
+
+        /// Whether the copy has all that the tasks wrote before they ended.
+        var isFlushed: Bool { copy?.stage == .final || endingRun != 0 && copy?.lastOfRun == endingRun }
     }
 
     let freezer: VolumeFreezer
@@ -44,6 +54,26 @@ final class Sending: Sendable {
         change { $0.fault = fault }
         if !fault.isEmpty { freezer.volumes.log.warning("\(fault); trying again") }
         onFault()
+    }
+
+    /// Updates the status, and asks for a round when the volumes' last user has ended, as in a drain.
+    func status(run: UInt64) -> SenderStatus {
+        let isIdle = order.transfer.volumes.allSatisfy { freezer.volumes.claims.activeUsers(of: $0).isEmpty }
+        let (time, now) = (Clock.wallTime, Clock.now)
+        return state.withLock { state in
+            if !isIdle {
+                state.idleSince = nil
+            } else if state.idleSince == nil {
+                state.idleSince = time
+                if state.order.transfer.phase == .standby { state.flushRequest = now }
+            }
+            if let last = state.lastRound, now < last + state.order.transfer.interval + VolumeLimits.overdueInterval {
+                state.overdue = nil
+            } else if state.overdue.map({ now >= $0.noted + VolumeLimits.overdueInterval }) ?? true {
+                state.overdue = (time, now)
+            }
+            return SenderStatus(run: run, overdueAt: state.overdue?.time, idleSince: state.idleSince)
+        }
     }
 
     private func originals() throws -> [VolumeIdentity?] {

@@ -14,7 +14,7 @@ public actor VolumeTransfers {
     private enum Duty: Hashable {
         case send, keepLocked, unlock
         case giveUp(isCopied: Bool)
-        case receive, promote, deleteCopy
+        case receive, promote, holdCopy, deleteCopy
 
         init(_ transfer: VolumeTransfer, on node: NodeID) {
             switch (transfer.phase, transfer.source == node) {
@@ -25,7 +25,7 @@ public actor VolumeTransfers {
             case (.takenOver, true): self = .giveUp(isCopied: false)
             case (.cancelled, true): self = .unlock
             case (.switched, false), (.finished, false), (.takenOver, false): self = .promote
-            case (.cancelled, false): self = .deleteCopy
+            case (.cancelled, false): self = transfer.keepsCopy ? .holdCopy : .deleteCopy
             }
         }
     }
@@ -47,6 +47,10 @@ public actor VolumeTransfers {
     /// Repeats a failed cleanup.
     private var tidying: Task<Void, Never>?
     private var isStopped = false
+    /// See ``SenderStatus/run``.
+    private let run = UInt64.random(in: 1 ... .max)
+    /// Keeps the senders' statuses up to date.
+    private var watching: Task<Void, Never>?
     private let images: StandbyImages
     private var keepingImages: Task<Void, Never>?
 
@@ -86,6 +90,30 @@ public actor VolumeTransfers {
         settling = settled
         tidying = Task { if await !settled.value { await retrying { try await self.tidy() } } }
         publishFaults()
+        watchSenders()
+    }
+
+    private func watchSenders() {
+        watching?.cancel()
+        publishSenders()
+        if sendings.isEmpty { return }
+        watching = Task {
+            while (try? await Task.sleep(for: VolumeLimits.probeInterval)) != nil { publishSenders() }
+        }
+    }
+
+    /// Reports one status for each volume. That of its standby copy takes precedence.
+    private func publishSenders() {
+        var statuses: [String: SenderStatus] = [:]
+        for sending in sendings.values {
+            let (transfer, status) = (sending.order.transfer, sending.status(run: run))
+            for name in transfer.volumes where statuses[name] == nil || transfer.phase == .standby {
+                statuses[name] = status
+            }
+        }
+        let changed = volumes.catalog.list.filter { $0.sender != statuses[$0.name] }
+        for volume in changed { volumes.catalog.change(volume.name) { $0.sender = statuses[volume.name] } }
+        if !changed.isEmpty { volumes.onChange() }
     }
 
     private func keepImages(for orders: [TransferOrder]) {
@@ -99,22 +127,48 @@ public actor VolumeTransfers {
     /// Ends all work, and returns when no file is written any more.
     public func stop() async {
         isStopped = true
+        watching?.cancel()
+        // The volumes outlive this run, which ends when the node changes its address or its cluster.
+        sendings = [:]
+        publishSenders()
         keepImages(for: [])
         let tasks = jobs.values.compactMap(\.task) + [tidying].compactMap { $0 }
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
     }
 
-    /// Refreshes all standby copies of this node's volumes now, and waits a limited time for that. After the tasks have
-    /// stopped, a takeover then loses nothing.
-    public func flush() async {
-        let start = Clock.now
-        let standbys = sendings.values.filter { $0.read { $0.order.transfer.phase == .standby || $0.lastRound != nil } }
-        for sending in standbys { sending.change { $0.flushRequest = start } }
-        while Clock.now < start + VolumeLimits.flushTimeout,
-            standbys.contains(where: { $0.read { $0.lastRound.map { $0 < start } ?? true } })
-        {
-            do { try await Task.sleep(for: VolumeLimits.handoverInterval) } catch { return }
+    /// The standby copies of this node's volumes, and the moves that began as such.
+    private var standbys: [Sending] {
+        sendings.sorted { $0.key < $1.key }.map(\.value).filter { sending in
+            sending.read { $0.order.transfer.phase == .standby || $0.copy?.dataTime != nil }
+        }
+    }
+
+    public var hasStandbys: Bool { !standbys.isEmpty }
+
+    /// Refreshes all standby copies for the last time in this run. No task may run or start any more.
+    ///
+    /// - Returns: a warning for each copy that lacks writes.
+    public func flush() async -> [String] {
+        let (start, standbys) = (Clock.now, standbys)
+        for sending in standbys { sending.change { ($0.flushRequest, $0.endingRun) = (Clock.now, run) } }
+        func isAwaited(_ state: Sending.State) -> Bool {
+            !state.isFlushed
+                && Clock.now < start + (state.fault.isEmpty ? VolumeLimits.flushCeiling : VolumeLimits.flushTimeout)
+        }
+        while !isStopped, !Task.isCancelled, standbys.contains(where: { isAwaited($0.read { $0 }) }) {
+            try? await Task.sleep(for: VolumeLimits.handoverInterval)
+        }
+        return standbys.map { $0.read { $0 } }.filter { !$0.isFlushed }.map { state in
+            let (names, peer) = (state.order.transfer.volumes, state.order.peerName)
+            let lack = state.copy?.dataTime.map { "what was written after \($0.rfc3339)" } ?? "the last writes"
+            let outlook =
+                state.order.transfer.sender == nil
+                ? "It may take over all the same, because not all nodes run \(StoredFeature.volumeIdentity.since)"
+                : "The data stays on this node, and its tasks wait; `swarmctl volume move --force \(names[0]) \(peer)` "
+                    + "on a manager continues without these writes"
+            return "the standby copy of \(names.joined(separator: ", ")) on node \(peer) lacks \(lack) "
+                + "(\(state.fault.isEmpty ? "its refresh has not ended in time" : state.fault)). \(outlook)"
         }
     }
 
@@ -175,9 +229,9 @@ public actor VolumeTransfers {
             switch duty {
             case .send, .keepLocked: break
             case .unlock: try await tidyLocks()
-            case .giveUp(let isCopied):
-                for name in transfer.volumes { try await volumes.giveUp(name, isCopied: isCopied) }
-            case .receive: try await journal.recover()
+            case .giveUp:
+                for name in transfer.volumes { try await volumes.giveUp(name, after: transfer) }
+            case .receive, .holdCopy: try await journal.recover()
             case .promote:
                 try await journal.recover()
                 try await volumes.endCopies(of: transfer.id, named: transfer.volumes, .promote)
@@ -239,11 +293,17 @@ public actor VolumeTransfers {
         while orders[id] == nil, Clock.now < end { try await Task.sleep(for: VolumeLimits.handoverInterval) }
         // The copies of earlier transfers must be at rest before this one takes them.
         _ = await settling?.value
+        // So must a volume that is becoming a copy, if it moves back at once.
+        for former in orders.values.map(\.transfer) where former.source == node && former.keptAs != nil {
+            if orders[id]?.transfer.volumes.contains(where: former.volumes.contains) == true {
+                await jobs[former.id]?.task?.value
+            }
+        }
         for name in orders[id]?.transfer.volumes ?? [] {
             guard let other = volumes.catalog.copy(of: name)?.transfer, other != id, let job = jobs[other] else {
                 continue
             }
-            guard job.duty == .deleteCopy else {
+            guard job.duty == .deleteCopy || job.duty == .holdCopy else {
                 throw Failure(.conflict, "it holds a copy of another node's volume \(name)")
             }
             await job.task?.value
