@@ -15,6 +15,16 @@ public struct ResticTimeouts: Hashable, Sendable {
 
 enum ResticLimits {
     static let lockAttempts = 5
+    /// restic takes a lock for expired after 30 minutes; the rest is a margin for the time until it looks.
+    static let doubtfulLockAge = Duration.seconds(25 * 60)
+    /// How long a lock must keep its id to count as dead: twice restic's refresh interval.
+    static let lockObservation = Duration.seconds(600)
+    static let hostnameBytes = 64
+    static let checkAttempts = 3
+    /// A scheduled check reads one of this many parts of the data.
+    static let checkParts: UInt64 = 30
+    /// A repository with at most this many packs, of about 16 MiB each, is read whole.
+    static let wholeCheckPacks = 64
     /// Maximum number of ids on one command line. The others are removed after the next backup.
     static let forgottenSnapshots = 1000
     /// The length of an id as restic abbreviates it.

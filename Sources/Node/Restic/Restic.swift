@@ -19,13 +19,15 @@ public struct Restic: Sendable {
     private let program: String
     private let cacheFolder: String
     private let runFolder: String
+    let lockHost: String?
 
     public static var installedProgram: String? {
         ResticAccess.searchPath.map { "\($0)/restic" }.first { access($0, X_OK) == 0 }
     }
 
+    /// - Parameter node: gives restic's locks a host name of their own, which needs root.
     public init(
-        _ repository: BackupRepository, stateFolder: String, runFolder: String,
+        _ repository: BackupRepository, node: NodeID? = nil, stateFolder: String, runFolder: String,
         program: String? = Restic.installedProgram
     ) throws(Failure) {
         guard let program else {
@@ -36,6 +38,7 @@ public struct Restic: Sendable {
         self.program = program
         cacheFolder = "\(stateFolder)/restic"
         self.runFolder = runFolder
+        lockHost = node.map { Self.lockHost(of: $0, stateFolder: stateFolder) }
     }
 
     /// Removes the key files of an earlier swarmd that was killed during a run.
@@ -102,7 +105,7 @@ public struct Restic: Sendable {
         public var tags: SnapshotTags
         /// The snapshot whose unchanged files are not read again.
         public var parent: String?
-        /// Set if the files are a copy, with new inodes, that shows this moment.
+        /// The moment that the files show, if that is not the start of the pass.
         public var copiedAt: Timestamp?
         /// Containers are frozen until the pass ends, so it runs at normal priority.
         public var isUrgent = false
@@ -202,11 +205,11 @@ public struct Restic: Sendable {
     ///
     /// - Parameter created: see ``SnapshotTags/created``. Snapshots with another value, or with none, stay too.
     public func keep(
-        _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp
+        _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp, identity: VolumeIdentity? = nil
     ) async throws {
         if rules.isEmpty { return }
         let listing = try await listing()
-        let retention = Retention(rules: rules, volume: volume, host: host, created: created)
+        let retention = Retention(rules: rules, volume: volume, host: host, created: created, identity: identity)
         let ids = retention.expired(in: listing, now: Clock.wallTime).prefix(ResticLimits.forgottenSnapshots)
         if !ids.isEmpty { try await run(["forget", "--prune", "--cleanup-cache", "--"] + ids) }
     }
@@ -236,14 +239,14 @@ public struct Restic: Sendable {
 
     /// Runs a command. If the repository is locked, removes stale locks and retries.
     @discardableResult
-    private func run(
+    func run(
         _ arguments: [String], accepting codes: Set<Int32> = [0], _ adjust: (inout ResticProcess) -> Void = { _ in }
     ) async throws -> ResticProcess.Outcome {
         let access = try ResticAccess(repository, cacheFolder: cacheFolder, runFolder: runFolder)
         defer { access.remove() }
         func process(_ arguments: [String]) -> ResticProcess {
             ResticProcess(
-                command: [program] + access.options + arguments, environment: access.environment, stall: timeouts.stall,
+                command: [program] + access.options + arguments, environment: access.environment, hostname: lockHost, stall: timeouts.stall,
                 exitTimeout: timeouts.exit)
         }
         var command = process(arguments)
@@ -253,9 +256,11 @@ public struct Restic: Sendable {
             let outcome = try await command.run()
             if codes.contains(outcome.exitCode) { return outcome }
             let failure = ResticFault.failure(outcome, of: repository)
-            guard failure.code == .conflict, attempt < ResticLimits.lockAttempts else { throw failure }
+            guard failure.code == .conflict, !arguments.contains("--no-lock"), attempt < ResticLimits.lockAttempts else { throw failure }
             if attempt == 1 {
-                _ = try await process(["unlock"]).run()
+                // A backup deletes nothing, and must not wait for the lock of a prune that died long ago.
+                let isDoubtful = arguments.first == "backup" ? false : try await hasDoubtfulLock()
+                if !isDoubtful { _ = try await process(["unlock"]).run() }
             } else {
                 try await Task.sleep(for: timeouts.lockRetry)
             }

@@ -1,4 +1,5 @@
 import ClusterModel
+import DockerSchema
 import Primitives
 
 /// Turns a failed run of restic into a message. Version 0.14 has one exit code for all errors, so their texts decide.
@@ -7,7 +8,7 @@ enum ResticFault {
     static let missingBucket = "The specified bucket does not exist"
 
     /// - Returns: `notFound` if the location has no repository, `unauthenticated` for a wrong password, `conflict` if
-    ///   the repository is locked.
+    ///   the repository is locked, `dataLoss` if it has corrupt data.
     static func failure(_ outcome: ResticProcess.Outcome, of repository: BackupRepository) -> Failure {
         let name = repository.name
         let text = outcome.errors.lowercased()
@@ -21,6 +22,13 @@ enum ResticFault {
         }
         if outcome.errors.contains(missingBucket) {
             return Failure(.notFound, "there is no repository at \(name): its bucket does not exist")
+        }
+        if let damage = ResticDamage(outcome.errors) {
+            return Failure(
+                damage.isCorruption ? .dataLoss : .unavailable,
+                "the repository \(name) has \(damage.isCorruption ? "damaged" : "missing") data "
+                    + "(\(masked(damage.line, of: repository))): `swarmctl volume repository check` examines it, and "
+                    + "other backups may be intact")
         }
         if let limit = outcome.stalledFor {
             return Failure(
@@ -65,20 +73,47 @@ enum ResticFault {
         return Failure(.internal, "restic failed on the repository \(name) with exit code \(outcome.exitCode)\(detail)")
     }
 
+    /// Begins a line about one of a volume's files.
+    static let filePrefix = "the file "
+
+    private struct Line: Decodable {
+        struct Cause: Decodable { var message: String? }
+        var error: Cause?
+        var message, item: String?
+    }
+
+    /// The error output in plain words. Newer versions write JSON.
+    static func lines(of errors: String) -> [String] {
+        errors.split(whereSeparator: \.isNewline).flatMap { text -> [String] in
+            guard text.hasPrefix("{"), let line = try? DockerJSON.decode(Line.self, answer: Array(text.utf8)) else {
+                return [String(text).replacing("ignoring error for /\(Restic.dataFolder)/", with: filePrefix)]
+            }
+            let message = line.message ?? line.error?.message ?? "cannot be read"
+            guard let item = line.item, !item.isEmpty else { return message.split(separator: "\n").map(String.init) }
+            let path = item.firstRange(of: Restic.dataFolder + "/").map { item[$0.upperBound...] } ?? item[...]
+            return ["\(filePrefix)\(path): \(message)"]
+        }
+    }
+
     /// The line that best explains the failure, without secrets and control characters.
     static func quote(_ errors: String, of repository: BackupRepository) -> String {
-        let lines = errors.split(whereSeparator: \.isNewline).filter {
+        let lines = lines(of: errors).filter {
             !$0.contains("context canceled") && !$0.contains("signal interrupt")
         }
         let marks = [
-            "subprocess ssh", "already locked", "Fatal", "retrying", "rror", "could not load", "env:", "setpriv:",
+            "subprocess ssh", "already locked", filePrefix, "Fatal", "retrying", "rror", "could not load", "env:", "setpriv:",
         ]
         let marked = marks.lazy.compactMap { mark in lines.last { $0.contains(mark) } }.first
-        var line = String(marked ?? "").replacing("Fatal: ", with: "")
+        return masked(marked ?? "", of: repository)
+    }
+
+    static func masked(_ text: String, of repository: BackupRepository) -> String {
+        var line = text.replacing("Fatal: ", with: "")
         line = line.replacing(repository.location, with: repository.name)
         for secret in secrets(of: repository) where secret.utf8.count >= ResticLimits.maskedBytes {
             line = line.replacing(secret, with: "***")
         }
+        line = line.replacing(/[0-9a-f]{64}/) { $0.output.prefix(ResticLimits.shortIDCharacters) }
         line.unicodeScalars.removeAll { $0.properties.generalCategory == .control }
         return line.cut(to: ResticLimits.quotedBytes)
     }

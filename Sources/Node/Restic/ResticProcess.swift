@@ -30,6 +30,9 @@ struct ResticProcess: Sendable {
     var folder: String?
     var input: SharedDescriptor?
     var isBackground = true
+    var keepsOutput = true
+    /// The host name that restic sees, and writes into its locks.
+    var hostname: String?
     var stall: Duration
     var exitTimeout: Duration
     var progress: @Sendable (ResticProgress) -> Void = { _ in }
@@ -91,6 +94,11 @@ struct ResticProcess: Sendable {
 
     private func start() throws -> (pid: Int32, pipes: [SharedDescriptor]) {
         do throws(Errno) {
+            if let hostname {
+                // This changes only the calling thread, which ends with the run.
+                try Namespaces.hostname.unshare()
+                try HostIdentity.setHostname(hostname)
+            }
             let output = try Pipe()
             let errors = try Pipe()
             let pipes = [
@@ -115,7 +123,7 @@ struct ResticProcess: Sendable {
             let ready = poll(&polled, nfds_t(polled.count), status == nil ? ResticLimits.pollMilliseconds : 0)
             for index in polled.indices where ready > 0 && polled[index].revents != 0 {
                 let bytes = (try? pipes[index].descriptor.read(upTo: ResticLimits.readBytes)) ?? []
-                if bytes.isEmpty { polled[index].fd = -1 } else { output.add(bytes, isError: index == 1) }
+                if bytes.isEmpty { polled[index].fd = -1 } else if keepsOutput || index == 1 { output.add(bytes, isError: index == 1) }
             }
             if status != nil {
                 if ready == 0 { break }

@@ -1,3 +1,4 @@
+public import ClusterModel
 import DockerSchema
 public import Primitives
 
@@ -8,6 +9,12 @@ public struct SnapshotTags: Hashable, Sendable {
     static let volumePrefix = "volume="
     private static let labelsPrefix = "labels="
     private static let createdPrefix = "created="
+    private static let identityPrefix = "identity="
+    private static let nodePrefix = "node="
+    private static let bytesPrefix = "bytes="
+    private static let sequencePrefix = "sequence="
+    private static let momentPrefix = "moment="
+    private static let companionPrefix = "with="
 
     public var volume: String
     /// Keep rules remove only such snapshots.
@@ -19,6 +26,17 @@ public struct SnapshotTags: Hashable, Sendable {
     /// The volume's creation time, which tells it from others of its name. It is only compared for equality, so a wrong
     /// clock does not matter.
     public var created: Timestamp?
+    /// This and the following are missing in snapshots from before version 0.5.0.
+    public var identity: VolumeIdentity?
+    public var node: NodeID?
+    /// The size of the files.
+    public var bytes: UInt64?
+    /// Greater than that of all earlier snapshots of the name, so that their order depends on no clock.
+    public var sequence: UInt64?
+    /// Shared by the snapshots that were made together.
+    public var moment: String?
+    /// The other volumes that were to be backed up at that moment.
+    public var companions: [String] = []
 
     public init(
         volume: String, isScheduled: Bool = false, isLive: Bool = false, labels: [String: String] = [:],
@@ -43,12 +61,26 @@ public struct SnapshotTags: Hashable, Sendable {
         self.init(
             volume: volume, isScheduled: tags.contains(Self.scheduled), isLive: tags.contains(Self.live),
             labels: labels ?? [:], created: value(Self.createdPrefix).flatMap { Timestamp(rfc3339: $0) })
+        identity = value(Self.identityPrefix).flatMap(DockerJSON.bytes(base64:)).flatMap {
+            try? VolumeIdentity(serialized: $0)
+        }
+        node = value(Self.nodePrefix).flatMap { NodeID($0) }
+        bytes = value(Self.bytesPrefix).flatMap { UInt64($0) }
+        sequence = value(Self.sequencePrefix).flatMap { UInt64($0) }
+        moment = value(Self.momentPrefix)
+        companions = tags.filter { $0.hasPrefix(Self.companionPrefix) }.map { String($0.dropFirst(Self.companionPrefix.count)) }
     }
 
     /// Labels are in base64, because restic splits tags at commas. Oversized ones must not prevent the data's backup.
     var texts: [String] {
         var texts = [Self.volumePrefix + volume] + (isScheduled ? [Self.scheduled] : []) + (isLive ? [Self.live] : [])
         if let created { texts.append(Self.createdPrefix + created.rfc3339) }
+        if let identity { texts.append(Self.identityPrefix + DockerJSON.base64(identity.serialized())) }
+        if let node { texts.append(Self.nodePrefix + node.description) }
+        if let bytes { texts.append(Self.bytesPrefix + String(bytes)) }
+        if let sequence { texts.append(Self.sequencePrefix + String(sequence)) }
+        if let moment { texts.append(Self.momentPrefix + moment) }
+        texts += companions.map { Self.companionPrefix + $0 }
         if !labels.isEmpty, let bytes = try? DockerJSON.encode(labels), bytes.count <= ResticLimits.labelBytes {
             texts.append(Self.labelsPrefix + DockerJSON.base64(bytes))
         }

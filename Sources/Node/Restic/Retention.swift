@@ -8,14 +8,21 @@ struct Retention {
     var volume: String
     var host: String
     var created: Timestamp
+    var identity: VolumeIdentity?
 
     /// - Returns: the ids to remove, with those of discarded snapshots and spent markers.
     func expired(in listing: SnapshotListing, now: Timestamp) -> [String] {
         func isOwn(_ snapshot: ResticSnapshot) -> Bool { snapshot.host == host && snapshot.tags.volume == volume }
-        let counted = listing.snapshots.filter {
-            isOwn($0) && $0.tags.isScheduled && $0.time <= now && $0.tags.created == created
+        let own = listing.snapshots.filter { isOwn($0) && $0.tags.created == created }
+        func isContinued(_ other: VolumeIdentity) -> Bool { identity?.continues(other) ?? false }
+        // Snapshots without an identity belong to the first lineage that has one.
+        let continuesUntagged = own.compactMap(\.tags.identity).allSatisfy { $0.lineage == identity?.lineage }
+        let counted = own.filter {
+            $0.tags.isScheduled && $0.time <= now && ($0.tags.identity.map(isContinued) ?? continuesUntagged)
         }
-        var kept: Set<String> = []
+        // The newest backup stays whatever the clock said, and so does the last one from before the volume was emptied.
+        let ordered = counted.sorted { ($0.tags.sequence ?? 0, $0.time) < ($1.tags.sequence ?? 0, $1.time) }
+        var kept = Set([ordered.last, ordered.last { $0.tags.bytes != 0 }].compactMap { $0?.id })
         for rule in rules {
             var periods: Set<String> = []
             for snapshot in counted.reversed() where periods.count < rule.count {

@@ -6,6 +6,8 @@ public import Primitives
 public struct TreeSurvey: Hashable, Sendable {
     /// Allocated bytes, with those of directories. Hard links count once.
     public private(set) var bytes: UInt64 = 0
+    /// The sum of the regular files' lengths. Hard links count once.
+    public private(set) var fileBytes: UInt64 = 0
     /// Entries other than directories and sockets. Hard links count once.
     public private(set) var files: UInt64 = 0
     /// The newest ctime. A write through a mapping may be as much later as the kernel delays writeback.
@@ -30,6 +32,7 @@ public struct TreeSurvey: Hashable, Sendable {
                 try add(directory: entry, &linked, &budget)
             } else if entry.status.st_nlink <= 1 || linked.insert(entry.status.identity).inserted {
                 files += 1
+                if entry.kind == .file { fileBytes &+= UInt64(clamping: entry.status.st_size) }
                 add(entry.status)
             }
         }

@@ -41,6 +41,7 @@ public struct BackupSchedule: Sendable {
         var prunes = Backoff(first: BackupScheduleLimits.firstRetry, ceiling: BackupScheduleLimits.longestRetry)
         var needsPrune = false
         var fault = ""
+        var keepFault = ""
     }
 
     private var entries: [String: Entry] = [:]
@@ -84,6 +85,24 @@ public struct BackupSchedule: Sendable {
         return jobs.min { $0.delay < $1.delay }
     }
 
+    /// The plans whose volumes are backed up at the same moment as this one, sorted by volume. Volumes that are never
+    /// frozen show no moment.
+    ///
+    /// - Parameter neighbors: the volumes that its running containers mount; nil if none runs. Only due backups join
+    ///   it then, because a user may be restoring one volume after the other.
+    public func companions(of plan: Plan, neighbors: Set<String>?, time: Timestamp) -> [Plan] {
+        entries.values.filter { entry in
+            let (order, policy) = (entry.plan.order, entry.plan.policy)
+            guard order.volume != plan.order.volume, policy.freeze != .zero, plan.policy.freeze != .zero else {
+                return false
+            }
+            let isDue = entry.dueAt.map { $0 <= time } ?? false
+            guard let neighbors else { return isDue && order.service == plan.order.service }
+            let hasSameTimes = policy.times == plan.policy.times && policy.timeZone == plan.policy.timeZone
+            return neighbors.contains(order.volume) && (isDue || hasSameTimes || entry.plan.lastRun == nil)
+        }.map(\.plan).sorted { $0.order.volume < $1.order.volume }
+    }
+
     /// After a backup, the caller passes the new ``Plan/lastRun`` to ``follow(_:time:)``.
     ///
     /// - Parameter warning: a defect of the backup, which is shown as its fault.
@@ -96,6 +115,7 @@ public struct BackupSchedule: Sendable {
         case .prune(let plan):
             entries[plan.order.volume]?.prunes.reset()
             entries[plan.order.volume]?.needsPrune = false
+            entries[plan.order.volume]?.keepFault = ""
         }
     }
 
@@ -104,13 +124,15 @@ public struct BackupSchedule: Sendable {
         case .backUp(let plan):
             entries[plan.order.volume]?.backups.onFailure(now: now)
             entries[plan.order.volume]?.fault = fault
-        case .prune(let plan): entries[plan.order.volume]?.prunes.onFailure(now: now)
+        case .prune(let plan):
+            entries[plan.order.volume]?.prunes.onFailure(now: now)
+            entries[plan.order.volume]?.keepFault = fault
         }
     }
 
     /// Nil for a volume with neither a plan nor a backup.
     public func status(of volume: String, savedAt: Timestamp?) -> BackupStatus? {
         guard let entry = entries[volume] else { return savedAt.map { BackupStatus(savedAt: $0) } }
-        return BackupStatus(savedAt: savedAt, dueAt: entry.dueAt, fault: entry.fault)
+        return BackupStatus(savedAt: savedAt, dueAt: entry.dueAt, fault: entry.fault, keepFault: entry.plan.policy.keep.isEmpty ? "" : entry.keepFault)
     }
 }

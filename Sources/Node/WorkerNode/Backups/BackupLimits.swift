@@ -2,6 +2,8 @@
 enum BackupLimits {
     /// The largest volume that is copied for a backup where the file system has no reflinks.
     static let copiedBytes: UInt64 = 10 << 30
+    /// The largest manual backup that is read back.
+    static let readBackBytes: UInt64 = 256 << 20
     /// Timeout of a policy's `before` command.
     static let beforeTimeout = Duration.seconds(3600)
     /// The longest sleep of the schedule, which therefore notices a changed wall clock and a replaced volume.

@@ -10,66 +10,100 @@ import Restic
 import Synchronization
 import TreeSync
 
-/// One backup of one volume. It does not claim the volume, because that would block a move.
+/// One backup of a volume and its companions, which shows them at one moment. It claims no volume, because that would
+/// block a move.
 struct BackupRun: Sendable {
     let tasks: ContainerTasks
-    let restic: Restic
+    let restic: @Sendable (BackupRepository) throws -> Restic
+    let node: NodeID
     let hostname: String
     let order: BackupOrder
-    let policy: BackupPolicy
+    /// Other volumes of the same task. Their failures do not prevent the backup of the ordered one.
+    let companions: [BackupOrder]
     let isScheduled: Bool
     let report: @Sendable (BackupProgress) -> Void
 
+    struct Outcome: Sendable {
+        /// The last progress message.
+        var result = BackupProgress()
+        /// Why companions were left out, by volume.
+        var faults: [String: String] = [:]
+    }
+
     private struct Saved: Sendable {
-        var id: String
-        /// The moment that the snapshot shows.
+        /// In the order of the sources.
+        var ids: [String]
+        /// The moment that the snapshots show.
         var time: Timestamp
         var isLive = false
         var warning = ""
     }
 
-    private var name: String { order.volume }
-    private var folders: VolumeFolders { tasks.volumes.folders }
-
-    /// - Returns: the last progress message.
-    func run() async throws -> BackupProgress {
-        let began = Clock.wallTime
-        guard let volume = try folders.find(name) else { throw Failure(.notFound, "\(hostname) has no volume \(name)") }
-        guard volume.definition.isFolder else {
-            throw Failure(
-                .failedPrecondition, "the volume \(name) is mounted from elsewhere: back it up where it is stored")
-        }
-        try tasks.volumes.checkUsable(name)
-        // While the directory is open, no other one can get its inode number.
-        let data = SharedDescriptor(try File.open(folders.data(name), O_RDONLY | O_DIRECTORY))
-        report(BackupProgress("opening the repository"))
-        let parent = try await lastSnapshot()
-        let skipped = try await runBefore()
-        let tags = SnapshotTags(
-            volume: name, isScheduled: isScheduled, labels: volume.definition.labels, created: volume.backupIdentity)
-        let saved = try await save(
-            Restic.Pass(folder: "\(folders.path)/\(name)", host: hostname, tags: tags, parent: parent?.id))
-        let present = try? FileIdentity(try File.open(folders.data(name), File.pathOnly))
-        guard present == (try FileIdentity(data.descriptor)) else {
-            await discard(saved.id)
-            throw Failure(.conflict, "the volume \(name) was removed or replaced during its backup")
-        }
-        var record = BackupRecord.read(of: name, in: folders)
-        record.saved = saved.time.nanoseconds
-        if isScheduled { (record.scheduled, record.repository) = (began.nanoseconds, order.repository.name) }
-        try record.write(of: name, in: folders)
-        var result = BackupProgress()
-        (result.snapshot, result.isLive, result.warning) = (saved.id, saved.isLive, skipped ?? saved.warning)
-        return result
+    private struct CompanionFailure: Error {
+        var volume: String
+        var text: String
     }
 
-    /// - Returns: a warning if the command was skipped, which only a user's backup of an unused volume allows.
-    private func runBefore() async throws -> String? {
+    private var folders: VolumeFolders { tasks.volumes.folders }
+
+    func run() async throws -> Outcome {
+        let began = Clock.wallTime
+        var outcome = Outcome()
+        var (sources, warnings) = ([BackupSource](), [String]())
+        let moment = String(UInt64.random(in: .min ... .max), radix: 36)
+        report(BackupProgress("opening the repository"))
+        for member in [order] + companions {
+            do {
+                var source = try await BackupSource(
+                    member, restic: try restic(member.repository), volumes: tasks.volumes, hostname: hostname)
+                if let warning = try await runBefore(source) { warnings.append(warning) }
+                (source.pass.tags.isScheduled, source.pass.tags.node) = (isScheduled, node)
+                source.pass.tags.moment = moment
+                source.pass.tags.companions = ([order] + companions).map(\.volume).filter { $0 != member.volume }
+                sources.append(await measured(source))
+            } catch where member != order { outcome.faults[member.volume] = "\(error)" }
+        }
+        let saved = try await save(&sources, faults: &outcome.faults)
+        if let replaced = try sources.first(where: { try $0.isReplaced(in: folders) }) {
+            await discard(saved.ids, of: sources)
+            throw Failure(.conflict, "the volume \(replaced.name) was removed or replaced during its backup")
+        }
+        for source in sources {
+            var record = BackupRecord.read(of: source.name, in: folders)
+            record.saved = saved.time.nanoseconds
+            if isScheduled { (record.scheduled, record.repository) = (began.nanoseconds, source.order.repository.name) }
+            try record.write(of: source.name, in: folders)
+        }
+        (outcome.result.snapshot, outcome.result.isLive) = (saved.ids[0], saved.isLive)
+        outcome.result.companions = sources.dropFirst().map(\.name)
+        if !isScheduled {
+            warnings += outcome.faults.map { "\($0.key) is not backed up with it: \($0.value)" }.sorted()
+            do { outcome.result.damage = try await readBack(saved.ids[0], of: sources[0]) ?? "" } catch {
+                warnings.append("the backup was not read back: \(error)")
+            }
+        }
+        outcome.result.warning = (warnings + [saved.warning]).filter { !$0.isEmpty }.joined(separator: "; ")
+        return outcome
+    }
+
+    /// Users back up by hand before a risky step, and restic does not notice damage in the data that it reuses.
+    private func readBack(_ snapshot: String, of source: BackupSource) async throws -> String? {
+        let tags = source.pass.tags
+        guard source.pass.parent != nil || tags.sequence != 1, (tags.bytes ?? .max) <= BackupLimits.readBackBytes else {
+            return nil
+        }
+        report(BackupProgress("reading the backup back"))
+        return try await source.restic.readBack(snapshot)
+    }
+
+    /// - Returns: a warning, also if the command was skipped, which only a user's backup of an unused volume allows.
+    private func runBefore(_ source: BackupSource) async throws -> String? {
+        let (name, policy) = (source.name, source.policy)
         if policy.before.isEmpty { return nil }
         let running = await tasks.freezer.runningContainers(of: [name])
         let chosen = running.first { user, _ in
             guard let task = tasks.record(ofContainer: user.id)?.task else { return false }
-            return policy.service.isEmpty ? task.serviceID == order.service : task.serviceName == policy.service
+            return policy.service.isEmpty ? task.serviceID == source.order.service : task.serviceName == policy.service
         }
         guard let (user, container) = chosen else {
             let service = policy.service.isEmpty ? "" : " of \(policy.service)"
@@ -78,93 +112,105 @@ struct BackupRun: Sendable {
             throw Failure(.failedPrecondition, text)
         }
         report(BackupProgress("running the command in \(user.name)"))
-        let result = try await container.exec(
-            ["/bin/sh", "-c", policy.before], timeout: BackupLimits.beforeTimeout,
-            outputBytesMax: WorkerLimits.programOutputBytes)
-        if let fault = result.fault(
-            of: "the command before the backup, in \(user.name)", within: BackupLimits.beforeTimeout)
-        {
-            throw Failure(.failedPrecondition, fault)
-        }
-        return nil
+        return try await BeforeCommand(text: policy.before, container: container, name: user.name).run()
     }
 
     // MARK: Consistency
 
-    private func isInUse() async -> Bool { await !tasks.freezer.runningContainers(of: [name]).isEmpty }
-
-    private func save(_ pass: Restic.Pass) async throws -> Saved {
-        guard await isInUse() else {
-            let saved = try await read(pass)
-            // A container may have started meanwhile.
-            guard await isInUse(), await hasChanged(since: saved.time) else { return saved }
-            await discard(saved.id)
-            return try await saveInUse(pass)
-        }
-        return try await saveInUse(pass)
+    private func isInUse(_ sources: [BackupSource]) async -> Bool {
+        await !tasks.freezer.runningContainers(of: sources.map(\.name)).isEmpty
     }
 
-    private func saveInUse(_ pass: Restic.Pass) async throws -> Saved {
-        if policy.freeze == .zero { return try await read(pass, isLive: true) }
-        if try await canCopy() {
-            do {
-                return try await saveCopy(pass)
-            } catch let excess as FreezeExcess {
-                var saved = try await read(pass, isLive: true)
-                saved.warning = excess.warning
-                return saved
+    /// Begins anew without each companion that fails.
+    private func save(_ sources: inout [BackupSource], faults: inout [String: String]) async throws -> Saved {
+        while true {
+            do { return try await save(sources) } catch let failure as CompanionFailure {
+                faults[failure.volume] = failure.text
+                sources.removeAll { $0.name == failure.volume }
             }
         }
-        return try await saveInPlace(pass)
     }
 
-    private func canCopy() async throws -> Bool {
-        try await OwnThread.run("backup") { [folders, name] in
+    private func save(_ sources: [BackupSource]) async throws -> Saved {
+        if await !isInUse(sources) {
+            let saved = try await read(sources)
+            // A container may have started meanwhile.
+            guard await isInUse(sources), await hasChanged(sources, since: saved.time) else { return saved }
+            await discard(saved.ids, of: sources)
+        }
+        if sources[0].policy.freeze == .zero { return try await read(sources, isLive: true) }
+        guard try await canCopy(sources) else { return try await saveInPlace(sources) }
+        do {
+            return try await saveCopies(sources)
+        } catch let excess as FreezeExcess {
+            var saved = try await read(sources, isLive: true)
+            saved.warning = excess.warning
+            return saved
+        }
+    }
+
+    private func canCopy(_ sources: [BackupSource]) async throws -> Bool {
+        try await OwnThread.run("backup") { [folders] in
             let usable = try DiskRoom(at: folders.path).usableBytes
             if usable > 0, TreeSnapshot.canClone(in: folders.path) { return true }
-            let bytes = try TreeSurvey(of: [folders.data(name)]).bytes
-            return bytes <= BackupLimits.copiedBytes && bytes * 2 < usable
+            let sizes = try sources.map { try TreeSurvey(of: [$0.files]).bytes }
+            return sizes.allSatisfy { $0 <= BackupLimits.copiedBytes } && sizes.reduce(0, +) * 2 < usable
         }
     }
 
-    /// Freezes the containers only while a local copy catches up, so that the repository's speed does not affect them.
-    private func saveCopy(_ pass: Restic.Pass) async throws -> Saved {
-        var pass = pass
-        pass.folder = try tasks.volumes.stagingFolder()
-        return try await removing(pass.folder) {
-            let copy = try TreeSnapshot(of: folders.data(name), at: "\(pass.folder)/\(Restic.dataFolder)")
+    /// Freezes the containers only while local copies catch up, so that the repository's speed does not affect them.
+    private func saveCopies(_ originals: [BackupSource]) async throws -> Saved {
+        let staging = try tasks.volumes.stagingFolder()
+        return try await removing(staging) {
+            var (sources, copies) = (originals, [TreeSnapshot]())
             report(BackupProgress("copying the files"))
-            try await refresh(copy)
-            let time = try await frozen {
-                try await refresh(copy, isFrozen: true)
+            for index in sources.indices {
+                sources[index].pass.folder = "\(staging)/\(sources[index].name)"
+                try File.createFolders(sources[index].pass.folder, mode: 0o700)
+                copies.append(try TreeSnapshot(of: originals[index].files, at: sources[index].files))
+                try await refresh(copies[index])
+            }
+            // Earlier copies have fallen behind while the later ones were made.
+            for copy in copies.dropLast() { try await refresh(copy) }
+            let time = try await frozen(sources) { [copies] in
+                for copy in copies { try await refresh(copy, isFrozen: true) }
                 return Clock.wallTime
             }
-            pass.copiedAt = time
-            return Saved(id: try await read(pass).id, time: time)
+            for index in sources.indices {
+                sources[index] = await measured(sources[index])
+                sources[index].pass.copiedAt = time
+            }
+            return Saved(ids: try await read(sources).ids, time: time)
         }
     }
 
     /// Reads the files while containers run, and then the changed ones while they are frozen.
-    private func saveInPlace(_ pass: Restic.Pass) async throws -> Saved {
-        var first = try await read(pass, isLive: true)
+    private func saveInPlace(_ sources: [BackupSource]) async throws -> Saved {
+        var first = try await read(sources, isLive: true)
         // Changing a tag needs an exclusive lock. If another node is writing, the second pass does without.
-        if await !hasChanged(since: first.time), (try? await restic.mark(first.id, isLive: false)) != nil {
-            let marked = try await lastSnapshot()
-            return Saved(id: marked?.id ?? first.id, time: first.time)
-        }
-        let secondBegan = Clock.wallTime
-        var second = pass
-        (second.parent, second.isUrgent) = (first.id, true)
-        do {
-            let saved = try await frozen { [second] in try await read(second) }
-            await discard(first.id)
-            return saved
-        } catch let excess as FreezeExcess {
-            // restic may have finished between the thaw and its cancellation.
-            let late = try await restic.snapshots(of: name).filter {
-                $0.host == hostname && $0.time >= secondBegan && $0.time <= Clock.wallTime
+        if await !hasChanged(sources, since: first.time) {
+            var marked = 0
+            for source in sources {
+                guard (try? await source.restic.mark(first.ids[marked], isLive: false)) != nil else { break }
+                if let id = try await source.snapshots().last?.id { first.ids[marked] = id }
+                marked += 1
             }
-            for snapshot in late where !snapshot.tags.isLive { await discard(snapshot.id) }
+            if marked == sources.count { return Saved(ids: first.ids, time: first.time) }
+        }
+        var second = sources
+        for index in second.indices { (second[index].pass.parent, second[index].pass.isUrgent) = (first.ids[index], true) }
+        do {
+            let saved = try await frozen(sources) { [second] in try await read(second) }
+            await discard(first.ids, of: sources)
+            return saved
+        } catch {
+            // restic may have finished some volumes, also between the thaw and its cancellation.
+            for (source, kept) in zip(sources, first.ids) {
+                for late in (try? await source.snapshots()) ?? [] where !late.id.hasPrefix(kept) {
+                    await discard([late.id], of: [source])
+                }
+            }
+            guard let excess = error as? FreezeExcess else { throw error }
             first.warning = excess.warning
             return first
         }
@@ -180,29 +226,45 @@ struct BackupRun: Sendable {
         }
     }
 
-    private func frozen<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async throws -> Value {
+    private func frozen<Value: Sendable>(
+        _ sources: [BackupSource], _ body: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
         report(BackupProgress("freezing the containers"))
+        let limit = sources.map(\.policy.freeze).max() ?? .zero
         do {
-            return try await tasks.freezer.frozen([name], limit: policy.freeze, body)
+            return try await tasks.freezer.frozen(sources.map(\.name), limit: limit, body)
         } catch let failure as Failure where failure.code == .deadlineExceeded {
-            throw FreezeExcess(limit: policy.freeze)
+            throw FreezeExcess(limit: limit)
         }
     }
 
     // MARK: Steps
 
-    private func lastSnapshot() async throws -> ResticSnapshot? {
-        try await restic.snapshots(of: name).last(of: hostname, until: Clock.wallTime)
+    /// restic records a snapshot's size only since version 0.17.
+    private func measured(_ source: BackupSource) async -> BackupSource {
+        var result = source
+        result.pass.tags.bytes = try? await OwnThread.run("backup") { try TreeSurvey(of: [source.files]).fileBytes }
+        return result
     }
 
-    private func read(_ pass: Restic.Pass, isLive: Bool = false) async throws -> Saved {
-        var pass = pass
-        pass.tags.isLive = isLive
-        let time = Clock.wallTime
-        let id = try await restic.backUp(pass) {
-            report(BackupProgress("saving", doneBytes: $0.doneBytes, totalBytes: $0.totalBytes))
+    private func read(_ sources: [BackupSource], isLive: Bool = false) async throws -> Saved {
+        var saved = Saved(ids: [], time: Clock.wallTime, isLive: isLive)
+        for source in sources {
+            var pass = source.pass
+            pass.tags.isLive = isLive
+            // With one time, `--at` and keep rules treat all of them alike.
+            if sources.count > 1 { pass.copiedAt = pass.copiedAt ?? saved.time }
+            do {
+                let id = try await source.restic.backUp(pass) {
+                    report(BackupProgress("saving", doneBytes: $0.doneBytes, totalBytes: $0.totalBytes))
+                }
+                saved.ids.append(id)
+            } catch let failure as Failure where source.order != order {
+                if !pass.isUrgent { await discard(saved.ids, of: sources) }
+                throw CompanionFailure(volume: source.name, text: "\(failure)")
+            }
         }
-        return Saved(id: id, time: time, isLive: isLive)
+        return saved
     }
 
     private final class Cancellation: Sendable {
@@ -223,17 +285,17 @@ struct BackupRun: Sendable {
     }
 
     /// True also if the files cannot be examined.
-    private func hasChanged(since time: Timestamp) async -> Bool {
-        let last = try? await OwnThread.run("backup") { [data = folders.data(name)] in
-            try TreeSurvey(of: [data]).lastChange
-        }
+    private func hasChanged(_ sources: [BackupSource], since time: Timestamp) async -> Bool {
+        let last = try? await OwnThread.run("backup") { try TreeSurvey(of: sources.map(\.files)).lastChange }
         return last.map { $0 + BackupLimits.changeTimeTolerance >= time } ?? true
     }
 
-    private func discard(_ snapshot: String) async {
-        do {
-            try await restic.forget(snapshot)
-        } catch { tasks.log.warning("the needless backup \(snapshot) of \(name) stays: \(error)") }
+    private func discard(_ snapshots: [String], of sources: [BackupSource]) async {
+        for (snapshot, source) in zip(snapshots, sources) {
+            do {
+                try await source.restic.forget(snapshot)
+            } catch { tasks.log.warning("the needless backup \(snapshot) of \(source.name) stays: \(error)") }
+        }
     }
 }
 

@@ -9,7 +9,7 @@ struct BackupService: RegistrableRPCService {
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
         router.stream(NodeCalls.backUpVolume) { order, response, _ in
-            try await relay(to: response) { try await backups.backUp(order, isScheduled: false, report: $0) }
+            try await relay(to: response) { try await backups.backUp(order, report: $0) }
         }
         router.stream(NodeCalls.restoreVolume) { order, response, _ in
             try await relay(to: response) { try await backups.restore(order, report: $0) }

@@ -82,7 +82,7 @@ public final class VolumeBackups: Sendable {
             let doubts = await doubts(about: plans)
             let next = schedule.next(time: Clock.wallTime, now: Clock.now, doubts: doubts)
             if let next, next.delay == .zero {
-                await execute(next.job, &schedule)
+                await execute(next.job, &schedule, doubts: doubts)
                 source.yield()
             } else if !orders.isEmpty {
                 let isComplete = doubts.isEmpty && plans.count == Set(orders.map(\.volume)).count
@@ -140,17 +140,35 @@ public final class VolumeBackups: Sendable {
         }
     }
 
-    private func execute(_ job: BackupSchedule.Job, _ schedule: inout BackupSchedule) async {
+    /// The volumes that the running containers of this one mount too; nil if none runs.
+    private func neighbors(of name: String) async -> Set<String>? {
+        let users = await tasks.freezer.runningContainers(of: [name]).map(\.user)
+        if users.isEmpty { return nil }
+        return Set(users.flatMap { volumes.claims[$0.id]?.claims ?? [] }.map(\.volume))
+    }
+
+    private func execute(
+        _ job: BackupSchedule.Job, _ schedule: inout BackupSchedule, doubts: [String: BackupSchedule.Doubt]
+    ) async {
         do {
             switch job {
             case .backUp(let plan):
-                let result = try await backUp(plan.order, isScheduled: true) { _ in }
-                schedule.onSuccess(job, warning: result.warning)
+                let neighbors = await neighbors(of: plan.order.volume)
+                let companions = schedule.companions(of: plan, neighbors: neighbors, time: Clock.wallTime)
+                    .filter { doubts[$0.order.volume] != .unused }
+                let outcome = try await backUp(plan.order, with: companions.map(\.order), isScheduled: true) { _ in }
+                for member in [plan] + companions {
+                    if let fault = outcome.faults[member.order.volume] {
+                        schedule.onFailure(.backUp(member), fault, now: Clock.now)
+                    } else {
+                        schedule.onSuccess(.backUp(member), warning: outcome.result.warning)
+                    }
+                }
             case .prune(let plan):
                 try await turns.take("") { [self] in
                     guard let volume = try volumes.folders.find(plan.order.volume) else { return }
                     try await restic(plan.order.repository).keep(
-                        plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity)
+                        plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity, identity: volumes.catalog.list.named(volume.name)?.data?.identity)
                 }
                 schedule.onSuccess(job)
             }
@@ -167,23 +185,36 @@ public final class VolumeBackups: Sendable {
     // MARK: Backups and restores
 
     private func restic(_ repository: BackupRepository) throws(Failure) -> Restic {
-        try Restic(repository, stateFolder: stateFolder, runFolder: runFolder)
+        try Restic(repository, node: transfers.node, stateFolder: stateFolder, runFolder: runFolder)
     }
 
-    func backUp(
-        _ order: BackupOrder, isScheduled: Bool, report: @escaping @Sendable (BackupProgress) -> Void
-    ) async throws -> BackupProgress {
-        guard let policy = try BackupPolicy(labels: order.labels) else {
-            throw Failure(.invalidArgument, "the order to back up \(order.volume) names no repository")
-        }
+    /// A user's backup. It includes the task's other volumes that are backed up to the same repository.
+    func backUp(_ order: BackupOrder, report: @escaping @Sendable (BackupProgress) -> Void) async throws
+        -> BackupProgress
+    {
+        let neighbors = await neighbors(of: order.volume) ?? []
+        let group = plans(for: state.withLock { $0.orders }).filter {
+            neighbors.contains($0.order.volume) && $0.policy.freeze != .zero
+                && $0.order.repository.name == order.repository.name
+        }.map(\.order).sorted { $0.volume < $1.volume }
+        let others = group.filter { $0.volume != order.volume }
+        let companions = others.count < group.count ? others : []
+        return try await backUp(order, with: companions, isScheduled: false, report: report).result
+    }
+
+    private func backUp(
+        _ order: BackupOrder, with companions: [BackupOrder], isScheduled: Bool,
+        report: @escaping @Sendable (BackupProgress) -> Void
+    ) async throws -> BackupRun.Outcome {
         let run = BackupRun(
-            tasks: tasks, restic: try restic(order.repository), hostname: hostname, order: order, policy: policy,
-            isScheduled: isScheduled, report: report)
+            tasks: tasks, restic: { [self] in try restic($0) }, node: transfers.node, hostname: hostname, order: order,
+            companions: companions, isScheduled: isScheduled, report: report)
         report(BackupProgress("queued on \(hostname)"))
-        let result = try await turns.take("") { try await run.run() }
-        log.info("the volume \(order.volume) is backed up to \(order.repository.name) as \(result.snapshot)")
+        let outcome = try await turns.take("") { try await run.run() }
+        let others = outcome.result.companions.map { ", with \($0)" }.joined()
+        log.info("the volume \(order.volume) is backed up to \(order.repository.name) as \(outcome.result.snapshot)\(others)")
         update { $0.known.insert(order.volume) }
-        return result
+        return outcome
     }
 
     /// The volume changes only once all files are downloaded.
@@ -193,14 +224,16 @@ public final class VolumeBackups: Sendable {
         let name = order.volume
         try VolumeName.check(name)
         let existing = try volumes.folders.find(name)
-        if let existing { try checkReplaceable(existing) }
+        if let existing, !order.replacesCopy || volumes.catalog.copy(of: name) == nil { try checkReplaceable(existing) }
         let restic = try restic(order.repository)
         let room = RestoreRoom(bytes: order.bytes, hostname: hostname) { [path = volumes.folders.path] in
             try DiskRoom(at: path).usableBytes
         }
         try room.check(restoresHoles: try await restic.restoresHoles())
         report(BackupProgress("opening the repository"))
-        try await restic.open()
+        guard let snapshot = try await restic.snapshots().first(where: { $0.id.hasPrefix(order.snapshot) }) else {
+            throw Failure(.notFound, "\(order.repository.name) has no backup \(order.snapshot) on \(hostname)")
+        }
         let staging = try volumes.stagingFolder()
         var result = BackupProgress()
         result.snapshot = order.snapshot
@@ -243,11 +276,11 @@ public final class VolumeBackups: Sendable {
         do throws(Errno) {
             _ = try File.open("\(staging)/\(Restic.dataFolder)", O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
         } catch {
-            throw Failure(.dataLoss, "the backup \(order.snapshot) is not a volume's: \(Restic.dataFolder): \(error)")
+            throw Failure(.failedPrecondition, "the backup \(order.snapshot) is not a volume's: \(Restic.dataFolder): \(error)")
         }
         guard (try? File.names(in: staging)) == [Restic.dataFolder] else {
             throw Failure(
-                .dataLoss, "the backup \(order.snapshot) is not a volume's: it has more than \(Restic.dataFolder)")
+                .failedPrecondition, "the backup \(order.snapshot) is not a volume's: it has more than \(Restic.dataFolder)")
         }
     }
 }

@@ -1,0 +1,49 @@
+import ClusterModel
+import DockerSchema
+import Glibc
+import LinuxSystem
+import Primitives
+import Synchronization
+
+/// `restic unlock` removes the locks that are 30 minutes old by this machine's clock, and those with its own host name
+/// whose process it does not find. Both may be live locks of other machines.
+extension Restic {
+    private struct Lock: Decodable {
+        var time: String
+        var hostname: String?
+    }
+
+    /// When this process first saw each lock, by repository and id.
+    private static let sightings = Mutex<[String: [String: Instant]]>([:])
+
+    /// A host name that only this node's restic has. It keeps the domain, which the resolver searches. The inode
+    /// number tells a manager from one that was restored from its backup.
+    static func lockHost(of node: NodeID, stateFolder: String) -> String {
+        var status = stat()
+        _ = stat(stateFolder, &status)
+        let own = ((try? File.readText("/proc/sys/kernel/hostname")) ?? "").prefix { !$0.isWhitespace }
+        let name = "\(node.description.prefix(ResticLimits.shortIDCharacters))\(String(status.st_ino, radix: 36))-\(own)"
+        return String(decoding: name.utf8.prefix(ResticLimits.hostnameBytes), as: UTF8.self)
+    }
+
+    /// Whether another machine's lock looks expired, but may only stem from a wrong clock. A running restic replaces
+    /// its lock every 5 minutes, so one that keeps its id for longer is dead.
+    func hasDoubtfulLock() async throws -> Bool {
+        let ids = try await run(["list", "locks", "--no-lock"]).lines.map { String(decoding: $0, as: UTF8.self) }
+            .filter { !$0.isEmpty && $0.allSatisfy(\.isHexDigit) }
+        let (now, name) = (Clock.now, repository.name)
+        let recent = Self.sightings.withLock { all in
+            let seen = Dictionary(ids.map { ($0, all[name]?[$0] ?? now) }) { first, _ in first }
+            all[name] = seen
+            return seen.filter { now - $0.value < ResticLimits.lockObservation }.map(\.key)
+        }
+        for id in recent {
+            let outcome = try await run(["cat", "lock", "--no-lock", "--", id], accepting: [0, 1])
+            guard let lock = try? DockerJSON.decode(Lock.self, answer: Array(outcome.lines.joined())),
+                let time = Timestamp(rfc3339: lock.time)
+            else { return true }
+            if lock.hostname != lockHost, Clock.wallTime - time > ResticLimits.doubtfulLockAge { return true }
+        }
+        return false
+    }
+}

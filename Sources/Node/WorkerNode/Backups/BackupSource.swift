@@ -1,0 +1,50 @@
+import ClusterModel
+import ContainerRuntime
+import Glibc
+import LinuxSystem
+import Primitives
+import Restic
+
+/// One volume of a ``BackupRun``, with its repository opened.
+struct BackupSource: Sendable {
+    let order: BackupOrder
+    let policy: BackupPolicy
+    let restic: Restic
+    var pass: Restic.Pass
+    /// While the directory is open, no other one can get its inode number.
+    private let data: SharedDescriptor
+
+    var name: String { order.volume }
+    /// The directory that restic reads.
+    var files: String { "\(pass.folder)/\(Restic.dataFolder)" }
+
+    init(_ order: BackupOrder, restic: Restic, volumes: NodeVolumes, hostname: String) async throws {
+        let (name, folders) = (order.volume, volumes.folders)
+        guard let policy = try BackupPolicy(labels: order.labels) else {
+            throw Failure(.invalidArgument, "the order to back up \(name) names no repository")
+        }
+        guard let volume = try folders.find(name) else { throw Failure(.notFound, "\(hostname) has no volume \(name)") }
+        guard volume.definition.isFolder else {
+            throw Failure(
+                .failedPrecondition, "the volume \(name) is mounted from elsewhere: back it up where it is stored")
+        }
+        try volumes.checkUsable(name)
+        data = SharedDescriptor(try File.open(folders.data(name), O_RDONLY | O_DIRECTORY))
+        var tags = SnapshotTags(volume: name, labels: volume.definition.labels, created: volume.backupIdentity)
+        tags.identity = volumes.catalog.list.named(name)?.data?.identity
+        let earlier = try await restic.snapshots(of: name)
+        tags.sequence = (earlier.compactMap(\.tags.sequence).max() ?? 0) &+ 1
+        let parent = earlier.last(of: hostname, until: Clock.wallTime)
+        pass = Restic.Pass(folder: "\(folders.path)/\(name)", host: hostname, tags: tags, parent: parent?.id)
+        (self.order, self.policy, self.restic) = (order, policy, restic)
+    }
+
+    func isReplaced(in folders: VolumeFolders) throws -> Bool {
+        (try? FileIdentity(try File.open(folders.data(name), File.pathOnly))) != (try FileIdentity(data.descriptor))
+    }
+
+    /// The snapshots that this run has made.
+    func snapshots() async throws -> [ResticSnapshot] {
+        try await restic.snapshots(of: name).filter { $0.tags.moment == pass.tags.moment }
+    }
+}

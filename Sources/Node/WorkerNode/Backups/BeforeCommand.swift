@@ -1,0 +1,46 @@
+import ContainerRuntime
+import Glibc
+import Primitives
+
+/// Runs a policy's `before`. A pipeline fails if any of its commands does, so that `dump | gzip` cannot pass for a dump.
+struct BeforeCommand {
+    let text: String
+    let container: Container
+    /// The container's name.
+    let name: String
+
+    private static let plainShell = ["/bin/sh"]
+    /// Debian 12's `sh` lacks pipefail. The options make bash's `echo` behave like that shell's.
+    private static let strictShells = [["/bin/sh"], ["bash", "--posix", "-O", "xpg_echo"]].map {
+        $0 + ["-o", "pipefail"]
+    }
+
+    /// - Returns: a warning if no shell of the container can notice a failing pipeline.
+    func run() async throws -> String? {
+        let hasPipeline = text.replacing("||", with: "").contains("|")
+        let strict = hasPipeline ? await strictShell() : nil
+        var result = try await run(text, with: strict ?? Self.plainShell)
+        // A writer whose reader has had enough, as in `ls | head`, has not failed.
+        if strict != nil, result.exitCode == 128 + SIGPIPE { result = try await run(text, with: Self.plainShell) }
+        let subject = "the command before the backup, in \(name)"
+        if let fault = result.fault(of: subject, within: BackupLimits.beforeTimeout) {
+            let hint = strict == nil ? "" : " (each command of a pipeline counts, unless `set +o pipefail;` comes first)"
+            throw Failure(.failedPrecondition, fault + hint)
+        }
+        guard hasPipeline, strict == nil else { return nil }
+        return "\(subject), has a pipeline whose failure its shell cannot notice: join the commands with && instead"
+    }
+
+    private func strictShell() async -> [String]? {
+        for shell in Self.strictShells {
+            if let result = try? await run(":", with: shell), result.exitCode == 0 { return shell }
+        }
+        return nil
+    }
+
+    private func run(_ command: String, with shell: [String]) async throws -> ExecResult {
+        try await container.exec(
+            shell + ["-c", command], timeout: BackupLimits.beforeTimeout,
+            outputBytesMax: WorkerLimits.programOutputBytes)
+    }
+}
