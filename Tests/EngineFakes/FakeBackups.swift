@@ -21,6 +21,12 @@ public struct FakeBackups: BackupPort {
         return found.bytes
     }
 
+    /// Only the repository `/damaged` is damaged.
+    public func check(_ repository: BackupRepository, round: UInt64?) throws -> String? {
+        guard stored != nil else { throw failure }
+        return repository.name == "/damaged" ? "pack 9ac31ea8: does not exist" : nil
+    }
+
     public func open(_ repository: BackupRepository, usesMachineRole: Bool) throws { throw failure }
     public func create(_ repository: BackupRepository) throws { throw failure }
     public func store(clusterBackup: UploadBody, in repository: BackupRepository) throws -> String { throw failure }

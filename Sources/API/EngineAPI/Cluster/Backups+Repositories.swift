@@ -10,8 +10,10 @@ extension BackupRequests {
     func repositories() throws -> Response {
         try Reply.json(
             (tables.cluster?.repositories ?? []).map {
-                Docker.Repository(
+                var entry = Docker.Repository(
                     Name: $0.name, AddedAt: $0.addedAt.rfc3339, Services: Self.users(of: $0.name, in: tables))
+                (entry.CheckedAt, entry.Problem) = ($0.check?.time.rfc3339, $0.problem?.text)
+                return entry
             })
     }
 
@@ -83,6 +85,8 @@ extension BackupRequests {
             throw Failure(
                 .resourceExhausted, "the cluster has \(ModelLimits.repositories) repositories, which is the limit")
         }
+        var repository = repository
+        repository.check = stored.repository(at: repository.name)?.check
         stored.repositories = (others + [repository]).sorted { $0.name < $1.name }
         return stored
     }

@@ -11,34 +11,45 @@ extension BackupRequests {
         let volume = try VolumeReference(query.required("volume"), in: tables)
         let name = query["as"] ?? volume.name
         try VolumeName.check(name)
-        let (backup, earlier) = try await chooseBackup(of: volume)
+        let all = try await readBackups(for: volume)
+        let (choice, earlier) = try chooseBackup(of: volume, among: all)
+        let backup = choice.backup
         let repository = try repository(at: backup.repository)
         let bytes = try await port.bytes(of: backup.id, in: repository)
-        let doubts = try await compare(backup, bytes: bytes, with: earlier)
-        try checkUncontested(backup, after: earlier, of: volume)
+        var warnings = choice.warnings + (try await compare(backup, bytes: bytes, with: earlier))
+        if backup.identity == nil { try checkUncontested(backup, after: earlier, of: volume) }
         let lost = name == volume.name ? try lostHolder(of: volume) : nil
-        let node = try chooseNode(for: volume, named: name, backupHost: backup.host)
+        let node = try chooseNode(for: volume, named: name, backup: backup)
         try checkUnused(name, on: node)
         let restore = VolumeRestore(
             backup: backup, repository: repository, bytes: bytes,
-            node: node, name: name, labels: name == volume.name ? labels(of: backup) : [:])
+            node: node, name: name, labels: name == volume.name ? labels(of: backup) : [:],
+            replacesCopy: lost != nil || tables.holders(ofVolume: name).isEmpty)
         if query.flag("dry-run") {
-            return try Reply.json(
-                Docker.RestorePlan(
-                    Backup: Docker.VolumeBackup(backup), Size: restore.bytes, Volume: name, Node: node.hostname,
-                    Warnings: doubts + liveNotes(backup, earlier) + consequences(of: restore, lost: lost)))
+            warnings += liveNotes(backup, earlier) + momentNotes(backup, earlier, all)
+            warnings += consequences(of: restore, lost: lost) + copyNotes(of: restore)
+            if let problem = repository.problem { warnings.append(problem.text) }
+            var plan = Docker.RestorePlan(
+                Backup: Docker.VolumeBackup(backup), Size: bytes, Volume: name, Node: node.hostname, Warnings: warnings)
+            plan.Companions = companions(of: backup, in: all).map(Docker.VolumeBackup.init)
+            return try Reply.json(plan)
         }
         return stream(of: repository) { progress in
-            let result = try await port.restore(restore, progress: progress)
-            if let lost { try await replace(volumeOf: lost, by: restore) }
+            let result: Docker.BackupLine
+            do {
+                result = try await port.restore(restore, progress: progress)
+            } catch let failure as Failure where failure.code == .dataLoss {
+                try? await api.record(.damaged("the backup \(backup.shortID) cannot be restored"), of: repository)
+                throw failure
+            }
+            // The tasks continue once the last of their volumes is restored.
+            if let lost, !query.flag("more") { try await replace(volumeOf: lost, by: restore) }
             return result
         }
     }
 
-    /// The newest backup that the request allows, even if it is live: an older one would lack data.
-    ///
-    /// - Returns: also the older ones that it allows, oldest first.
-    private func chooseBackup(of volume: VolumeReference) async throws -> (StoredBackup, earlier: [StoredBackup]) {
+    /// The backups of all volumes in the repositories that the request allows.
+    private func readBackups(for volume: VolumeReference) async throws -> [StoredBackup] {
         let policy = volume.holder.flatMap { tables.backupPolicy(of: volume.name, on: $0) }
         let repositories = try query["repository"].map { [try repository(at: $0)] } ?? allRepositories()
         let (all, faults) = await backups(in: repositories)
@@ -48,6 +59,27 @@ extension BackupRequests {
             throw Failure(
                 .unavailable, fault + (repositories.count > 1 ? "; or name a repository with --from\(usual)" : ""))
         }
+        return all
+    }
+
+    /// The identity of the data that the volume's tasks have run on, or else that of the volume.
+    private func identity(of volume: VolumeReference) -> VolumeIdentity? {
+        let data = volume.presentHolder.flatMap { tables.ownVolumes(of: $0).named(volume.name)?.data }
+        // A binding without a node only stands for the backups themselves.
+        let bindings = tables.services.sorted.flatMap(\.volumeBindings)
+        let bound = Set(bindings.filter { $0.volume == volume.name && $0.node.value != 0 }.map(\.identity))
+        guard bound.count == 1, let identity = bound.first, volume.holders.count <= 1 else { return data?.identity }
+        guard let data, data.origin == .restore || data.identity.continues(identity) else { return identity }
+        return data.identity
+    }
+
+    /// The newest backup that the request allows, even if it is live: an older one would lack data.
+    ///
+    /// - Returns: also the older ones that it allows, oldest first.
+    private func chooseBackup(
+        of volume: VolumeReference, among all: [StoredBackup]
+    ) throws -> (BackupChoice, earlier: [StoredBackup]) {
+        let present = query["snapshot"] == nil ? identity(of: volume) : nil
         var found = all.filter { $0.volume == volume.name }
         var wanted = ""
         if let id = query["snapshot"] {
@@ -58,18 +90,25 @@ extension BackupRequests {
             }
         } else if volume.holders.count > 1, let holder = volume.holder {
             // Volumes of one name on several nodes have different data.
-            found = found.filter { $0.host == holder.hostname }
+            found = found.filter { $0.host == holder.hostname || present != nil && $0.identity?.lineage == present?.lineage }
             wanted = " of \(holder.hostname)"
         }
         if let until = try query.time("until") {
             found = found.filter { $0.time <= until }
             wanted += " from before \(until.rfc3339)"
         }
-        guard let backup = found.popLast() else {
+        guard let choice = try BackupChoice(among: found, replacing: present) else {
             throw Failure(
                 .notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
         }
-        return (backup, found)
+        let chosen = choice.backup
+        let earlier = found.filter { other in
+            guard let own = chosen.sequence, let theirs = other.sequence, other.repository == chosen.repository else {
+                return other != chosen && other.time <= chosen.time
+            }
+            return theirs < own
+        }
+        return (choice, earlier)
     }
 
     /// Looks for signs that the backup shows a new, empty volume, such as a task gets after its node was removed.
@@ -77,32 +116,44 @@ extension BackupRequests {
     /// - Returns: warnings.
     /// - Throws: if the backup is far smaller than an earlier one, and the user has not chosen it.
     private func compare(_ backup: StoredBackup, bytes: UInt64, with earlier: [StoredBackup]) async throws -> [String] {
-        // A node that has joined since a backup shares only the host name with the node that made it.
-        func maker(of backup: StoredBackup) -> NodeID? {
-            tables.nodes.sorted.first { $0.hostname == backup.host && $0.meta.createdAt <= backup.time }?.id
+        let node = tables.maker(of: backup)
+        let foreign = earlier.last {
+            ($0.identity == nil || backup.identity == nil) && ($0.host != backup.host || tables.maker(of: $0) != node)
         }
-        let node = maker(of: backup)
-        let foreign = earlier.last { $0.host != backup.host || maker(of: $0) != node }
-        // restic reads a backup's whole tree for its size, so only these two are measured.
-        for other in [earlier.last, foreign == earlier.last ? nil : foreign].compactMap({ $0 }) {
-            let otherBytes: UInt64
-            do { otherBytes = try await port.bytes(of: other.id, in: repository(at: other.repository)) } catch {
-                return ["this backup cannot be compared with \(other.summary): \(error)"]
-            }
+        // The last backup of each earlier volume of the name.
+        var formers: [StoredBackup] = []
+        for other in earlier.reversed() where formers.count < BackupRequestLimits.comparedVolumes {
+            if (formers + [backup]).allSatisfy(other.isUnrelated) { formers.append(other) }
+        }
+        // restic reads a backup's whole tree for its size, so only these are measured.
+        var measured: Set<String> = []
+        for other in [earlier.last, foreign].compactMap({ $0 }) + formers where measured.insert(other.id).inserted {
+            var otherBytes = other.bytes ?? 0
+            do {
+                if other.bytes == nil { otherBytes = try await port.bytes(of: other.id, in: repository(at: other.repository)) }
+            } catch { return ["this backup cannot be compared with \(other.summary): \(error)"] }
+            let origin = formers.contains(other) ? ", which is of an earlier volume of this name" : ""
             guard bytes < otherBytes / BackupRequestLimits.suspiciousShrinkFactor else { continue }
             let text =
                 "the backup \(backup.summary) has \(UInt128(bytes) * 100 / UInt128(otherBytes))% of the size of "
-                + "\(other.summary), so it may show a new, empty volume"
+                + "\(other.summary)\(origin), so it may show a new, empty volume"
             guard query["until"] == nil else { return [text] }
             throw Failure(
                 .failedPrecondition,
                 "\(text): choose the earlier one with --at \(other.shortID), or the newest with --at \(backup.shortID)")
         }
-        guard let foreign, maker(of: foreign) == nil else { return [] }
+        if let former = formers.first {
+            return [
+                "this backup is of a new volume named \(backup.volume); \(former.summary) is the last backup of the "
+                    + "earlier one: --at \(former.shortID) restores that one"
+            ]
+        }
+        guard let foreign, tables.maker(of: foreign) == nil else { return [] }
         return ["\(foreign.summary) is the last backup of a former node: --at \(foreign.shortID) restores that one"]
     }
 
-    /// Refuses to guess if a node may have gone on backing up a volume that another one had taken over.
+    /// Refuses to guess if a node may have gone on backing up a volume that another one had taken over. Backups without
+    /// an identity show that only by their hosts.
     private func checkUncontested(
         _ backup: StoredBackup, after earlier: [StoredBackup], of volume: VolumeReference
     ) throws(Failure) {
@@ -113,7 +164,7 @@ extension BackupRequests {
             earlier.contains { $0.host == backup.host && $0.time <= other.time } ? other : nil
         }
         // At a time in the past, the volume may have been on another node.
-        let owners = (query["until"] == nil ? earlier : recent.map { [$0] } ?? []).last { $0.host == owner }
+        let owners = query["until"] == nil ? earlier.last { $0.host == owner } : nil
         guard let rival = owners ?? overlapping else { return }
         let place = owner.map { ", and \($0) has it now" } ?? ""
         throw Failure(
@@ -127,6 +178,35 @@ extension BackupRequests {
         guard backup.isLive else { return [] }
         let other = earlier.last { !$0.isLive }.map { "; the last one that shows a single moment is \($0.shortID)" }
         return ["this backup is live: its files may have changed while they were read\(other ?? "")"]
+    }
+
+    private func companions(of backup: StoredBackup, in all: [StoredBackup]) -> [StoredBackup] {
+        backup.companions.compactMap { name in
+            all.last { $0.volume == name && $0.moment == backup.moment && $0.isLive == backup.isLive }
+        }
+    }
+
+    private func momentNotes(_ backup: StoredBackup, _ earlier: [StoredBackup], _ all: [StoredBackup]) -> [String] {
+        let found = companions(of: backup, in: all).map(\.volume)
+        let missing = backup.companions.filter { !found.contains($0) }.joined(separator: ", ")
+        if missing.isEmpty { return [] }
+        let whole = earlier.last { companions(of: $0, in: all).count == backup.companions.count }
+        let advice = whole.map { ": --at \($0.shortID) is the last moment with all of them" } ?? ""
+        return ["its task also uses \(missing), of which no backup of this moment is found\(advice)"]
+    }
+
+    /// Names the complete copies of a lost volume, which are usually newer than any backup.
+    private func copyNotes(of restore: VolumeRestore) -> [String] {
+        guard restore.replacesCopy else { return [] }
+        return tables.nodes.sorted.compactMap { node in
+            guard let copy = node.description?.volumes?.named(restore.name)?.copy, copy.stage >= .consistent,
+                let time = copy.dataTime
+            else { return nil }
+            let age = time > restore.backup.time ? ", which is newer than this backup" : ""
+            let move = "; `swarmctl volume move --force \(restore.name) \(node.hostname)` continues with it instead"
+            return "\(node.hostname) has a standby copy from \(time.rfc3339)\(age): it is kept under another name"
+                + (tables.holders(ofVolume: restore.name).isEmpty ? "" : move)
+        }
     }
 
     /// The node that is down and whose volume the restored one replaces.
@@ -151,7 +231,7 @@ extension BackupRequests {
         return nil
     }
 
-    private func chooseNode(for volume: VolumeReference, named name: String, backupHost: String) throws -> Node {
+    private func chooseNode(for volume: VolumeReference, named name: String, backup: StoredBackup) throws -> Node {
         if let node = volume.node ?? volume.holder, node.status.state == .ready { return node }
         if let node = volume.node, volume.holder == nil {
             throw Failure(.unavailable, "the node \(node.hostname) is \(node.status.state): name another one")
@@ -164,7 +244,15 @@ extension BackupRequests {
             throw Failure(.unavailable, "no ready, active node is without a volume \(name): write NODE/\(volume.name)")
         }
         let fit = free.filter { tables.services(naming: name, barredFrom: $0).isEmpty }
-        guard let node = fit.first(where: { $0.hostname == backupHost }) ?? fit.first else {
+        // A task needs all its volumes on one node. A standby copy stays untouched if another node will do.
+        func rank(_ node: Node) -> (Int, Int, Int) {
+            let own = tables.ownVolumes(of: node)
+            return (
+                backup.companions.contains { own.named($0) != nil } ? 0 : 1,
+                node.description?.volumes?.named(name) == nil ? 0 : 1, node.hostname == backup.host ? 0 : 1
+            )
+        }
+        guard let node = fit.min(by: { rank($0) < rank($1) }) else {
             let services = tables.services(naming: name, barredFrom: first).joined(separator: ", ")
             throw Failure(
                 .failedPrecondition,
@@ -252,9 +340,4 @@ extension BackupRequests {
 extension VolumeReference {
     /// The node that has the volume, also if the text names another one as the place for the restore.
     fileprivate var presentHolder: Node? { holder ?? (holders.count == 1 ? holders[0] : nil) }
-}
-
-extension StoredBackup {
-    fileprivate var shortID: Substring { id.prefix(BackupRequestLimits.shortIDCharacters) }
-    fileprivate var summary: String { "\(shortID) (\(host), \(time.rfc3339))" }
 }

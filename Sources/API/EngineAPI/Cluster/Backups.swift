@@ -9,7 +9,7 @@ import Primitives
 
 /// Repositories, and the backups of volumes in them. An extension of Docker's API.
 enum BackupRoute: SubjectRoute {
-    case repositories, addRepository, removeRepository
+    case repositories, addRepository, removeRepository, checkRepository
     case list, backUp, restore, storeCluster
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
@@ -17,6 +17,7 @@ enum BackupRoute: SubjectRoute {
         case (.get, ["repositories"]): self = .repositories
         case (.post, ["repositories"]): self = .addRepository
         case (.delete, ["repositories"]): self = .removeRepository
+        case (.post, ["repositories", "check"]): self = .checkRepository
         case (.get, ["backups"]): self = .list
         case (.post, ["backups"]): self = .backUp
         case (.post, ["backups", "restore"]): self = .restore
@@ -33,6 +34,7 @@ enum BackupRoute: SubjectRoute {
         case .repositories: return try requests.repositories()
         case .addRepository: return try await requests.add(try await exchange.body(Docker.RepositoryCreate.self).value)
         case .removeRepository: return try await requests.removeRepository()
+        case .checkRepository: return try requests.check()
         case .list: return try await requests.list()
         case .backUp: return try requests.backUp()
         case .restore: return try await requests.restore()
@@ -50,6 +52,17 @@ enum BackupRequestLimits {
     static let suspiciousShrinkFactor: UInt64 = 2
     /// How many backups before the chosen one show whether two nodes take turns. On one schedule, either may be first.
     static let overlapBackups = 2
+    /// How many earlier volumes of a name a restore compares its backup with.
+    static let comparedVolumes = 3
+    /// How many backups without a recorded size one listing measures. restic takes about a second for each.
+    static let measuredBackups = 5
+    static let checkInterval = Duration.seconds(86_400)
+    /// Delay of a repository's first check, and of the one after a failure.
+    static let checkRetry = Duration.seconds(3600)
+    static let checkPollInterval = Duration.seconds(60)
+    /// How long a new service waits for the list of a repository's backups, and how many of its slots are looked up.
+    static let searchTimeout = Duration.seconds(20)
+    static let searchedSlots: UInt64 = 1000
 }
 
 /// The handlers of ``BackupRoute``, for one request.
@@ -64,8 +77,13 @@ struct BackupRequests: Sendable {
         let named = try filters["repository"].map(repository(at:))
         let (backups, faults) = await backups(in: named.isEmpty ? tables.cluster?.repositories ?? [] : named)
         let isNamed = filters.pattern("name")
-        let shown = backups.filter {
+        var shown = backups.filter {
             isNamed($0.volume) && (filters["node"].isEmpty || filters["node"].contains($0.host))
+        }
+        let unmeasured = query.flag("size") ? shown.indices.filter { shown[$0].bytes == nil } : []
+        for index in unmeasured.suffix(BackupRequestLimits.measuredBackups) {
+            let backup = shown[index]
+            shown[index].bytes = try? await port.bytes(of: backup.id, in: repository(at: backup.repository))
         }
         return try Reply.json(Docker.VolumeBackupList(Backups: shown.map(Docker.VolumeBackup.init), Warnings: faults))
     }
@@ -92,7 +110,16 @@ struct BackupRequests: Sendable {
         let order = BackupOrder(
             volume: volume.name, service: policy?.service ?? ServiceID(value: 0),
             labels: policy?.labels ?? [label: repository.name], repository: repository)
-        return stream(of: repository) { try await port.backUp(order, on: node, progress: $0) }
+        return stream(of: repository) { progress in
+            var result = try await port.backUp(order, on: node, progress: progress)
+            var warning = repository.problem?.text
+            if let damage = result.Damage {
+                try? await api.record(.damaged(damage), of: repository)
+                warning = "this backup cannot be restored, as " + repository.text(ofDamage: damage)
+            }
+            if let warning { result.Warning = (result.Warning.map { "\($0); " } ?? "") + warning }
+            return result
+        }
     }
 
     func store(clusterBackup body: UploadBody) async throws -> Response {
@@ -128,6 +155,12 @@ struct BackupRequests: Sendable {
 }
 
 extension ClusterTables {
+    /// The node of this cluster that made the backup. One that has joined since shares only the host name with it.
+    func maker(of backup: StoredBackup) -> NodeID? {
+        if let id = backup.node { return nodes[id]?.id }
+        return nodes.sorted.first { $0.hostname == backup.host && $0.meta.createdAt <= backup.time }?.id
+    }
+
     /// The backup labels that a service gives the volume. Those with a command are preferred, as in the node's schedule.
     func backupPolicy(of name: String, on node: Node) -> (service: ServiceID, labels: [String: String])? {
         guard let volume = ownVolumes(of: node).named(name) else { return nil }
@@ -149,5 +182,6 @@ extension Docker.VolumeBackup {
         self.init(
             ID: backup.id, Volume: backup.volume, Node: backup.host, Repository: backup.repository,
             Time: backup.time.rfc3339, Scheduled: backup.isScheduled, Live: backup.isLive)
+        (Size, Lineage) = (backup.bytes, backup.identity?.lineage.description)
     }
 }

@@ -15,6 +15,9 @@ public protocol BackupPort: Sendable {
     func backups(in repository: BackupRepository) async throws -> [StoredBackup]
     /// The size of a backup's files.
     func bytes(of snapshot: String, in repository: BackupRepository) async throws -> UInt64
+    /// - Parameter round: selects the part that is read of a large repository; nil reads all data.
+    /// - Returns: the damage; nil if there is none.
+    func check(_ repository: BackupRepository, round: UInt64?) async throws -> String?
 
     /// - Returns: the last line of the answer.
     func backUp(
@@ -75,4 +78,6 @@ public struct VolumeRestore: Sendable {
     public var node: Node
     public var name: String
     public var labels: [String: String]
+    /// The volume's node is lost, so a copy on the chosen node is kept aside.
+    public var replacesCopy: Bool
 }

@@ -35,6 +35,7 @@ struct VolumeBackupCommand: EngineCommand {
         let live = result.Live == true ? " (live: files may have changed while they were read)" : ""
         Console.line(
             "Saved \(volume) in \(result.Repository ?? "") as \(BackupAnswer.short(result.Snapshot ?? ""))\(live)")
+        for name in result.Companions ?? [] { Console.error("Also saved \(BackupAnswer.printable(name)), which its task uses too") }
     }
 }
 
@@ -54,38 +55,80 @@ struct VolumeRestoreCommand: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Volume to restore: NAME or NODE/NAME") var volume: String
     @Option(
-        help: "Last backup up to yesterday, 'DATE [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)")
+        help: "Last backup up to today, yesterday, '[DATE] [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)")
     var at: String?
     @Option(name: .customLong("as"), help: "Restore under this name") var newName: String?
     @Option(help: "Repository (default: all of the cluster's)") var from: String?
     @Flag(help: "Only show which backup would be restored, and where") var dryRun = false
+    @Flag(help: "Also restore the task's other volumes, from the same moment") var together = false
+
+    private static let path = ["swarm", "backups", "restore"]
 
     func run(_ engine: EngineClient) async throws {
-        let path = ["swarm", "backups", "restore"]
-        let moment = try at.map { try BackupMoment($0, now: Clock.wallTime, offset: BackupAnswer.offset(at:)) }
-        let renamed = newName.map { [("as", $0)] } ?? []
-        let wanted = [("volume", volume), ("dry-run", "1")] + renamed + BackupAnswer.query(repository: from)
-        let plan: Docker.RestorePlan
+        if together, newName != nil { throw CommandFailure("--as names one volume, so it cannot go with --together") }
+        let first = try await firstPlan(engine)
+        var steps = [(volume: volume, plan: first)]
+        for other in together ? first.Companions ?? [] : [] {
+            let name = "\(first.Node)/\(other.Volume)"
+            let next = try await plan(of: name, [("snapshot", other.ID), ("repository", other.Repository)], engine)
+            steps.append((name, next))
+        }
+        for step in steps { show(step.plan) }
+        if together, steps.count == 1 { Console.error("WARNING: no other volume has a backup of this moment") }
+        for other in together || newName != nil ? [] : first.Companions ?? [] {
+            let name = BackupAnswer.printable(other.Volume)
+            Console.error(
+                "WARNING: its task also uses \(name), which should show the same moment: add --together, or run "
+                    + "`swarmctl volume restore \(name) --at \(BackupAnswer.short(other.ID))`")
+        }
+        if dryRun { return }
+        for (index, step) in steps.enumerated() {
+            try await restore(step.volume, step.plan, isLast: index == steps.count - 1, engine)
+        }
+    }
+
+    private var renamed: [(String, String)] { newName.map { [("as", $0)] } ?? [] }
+
+    private func firstPlan(_ engine: EngineClient) async throws -> Docker.RestorePlan {
+        let repository = BackupAnswer.query(repository: from)
+        guard let at, !BackupMoment.isNewest(at) else { return try await plan(of: volume, repository, engine) }
+        let moment = try BackupMoment(at, now: Clock.wallTime, offset: BackupAnswer.offset(at:))
+        // An ID may look like the date 20260301.
+        if case .until = moment, at.allSatisfy(\.isNumber),
+            let found = try? await plan(of: volume, repository + [("snapshot", at)], engine)
+        {
+            return found
+        }
+        return try await plan(of: volume, repository + [moment.query], engine)
+    }
+
+    private func plan(of volume: String, _ query: [(String, String)], _ engine: EngineClient) async throws -> Docker.RestorePlan {
         do {
-            plan = try await engine.post(path, wanted + (moment.map { [$0.query] } ?? []))
+            return try await engine.post(Self.path, [("volume", volume), ("dry-run", "1")] + renamed + query)
         } catch var failure as CommandFailure {
             failure.message = BackupAnswer.withLocalTimes(failure.message)
             throw failure
         }
+    }
+
+    private func show(_ plan: Docker.RestorePlan) {
         let backup = plan.Backup
         Console.line(
             "\(dryRun ? "Would restore" : "Restoring") \(plan.Volume) on \(plan.Node) from the backup "
                 + "\(BackupAnswer.short(backup.ID)) of \(BackupAnswer.localTime(backup.Time)), made on "
                 + "\(BackupAnswer.printable(backup.Node)): \(Humanize.size(Int64(clamping: plan.Size)))")
         for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
-        if dryRun { return }
-        let chosen = [("volume", volume), ("snapshot", backup.ID), ("repository", backup.Repository)] + renamed
+    }
+
+    private func restore(_ volume: String, _ plan: Docker.RestorePlan, isLast: Bool, _ engine: EngineClient) async throws {
+        var chosen = [("volume", volume), ("snapshot", plan.Backup.ID), ("repository", plan.Backup.Repository)] + renamed
+        if !isLast { chosen.append(("more", "1")) }
         let interruption = await CommandInterruption {
             "interrupted, but \(plan.Node) may still complete the restore. \(plan.Volume) is either restored whole or "
                 + "unchanged: run the command again to be sure"
         }
         defer { interruption.end() }
-        let result = try await BackupAnswer.follow(try await engine.stream("POST", path, chosen), of: plan.Volume)
+        let result = try await BackupAnswer.follow(try await engine.stream("POST", Self.path, chosen), of: plan.Volume)
         Console.line("Restored \(plan.Volume) on \(plan.Node)")
         if let kept = result.KeptAs.map(BackupAnswer.printable) {
             Console.line("The former volume is now \(kept): `swarmctl volume rm \(kept)` on \(plan.Node) removes it")
@@ -98,17 +141,19 @@ enum BackupListing {
     /// - Throws: after printing the others, if a repository cannot be read.
     static func print(filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
         let list = try await engine.get(
-            ["swarm", "backups"], try EngineClient.filters(parsing: filter), as: Docker.VolumeBackupList.self)
+            ["swarm", "backups"], try EngineClient.filters(parsing: filter) + [("size", "1")], as: Docker.VolumeBackupList.self)
         let rows = list.Backups.map { backup in
             [
                 "ID": output.isWhole ? backup.ID : BackupAnswer.short(backup.ID), "Name": backup.Volume,
                 "Node": backup.Node, "Time": BackupAnswer.localTime(backup.Time), "Repository": backup.Repository,
                 "Kind": (backup.Scheduled ? "scheduled" : "manual") + (backup.Live ? ", live" : ""),
+                "Size": backup.Size.map { Humanize.size(Int64(clamping: $0)) } ?? "N/A",
+                "Lineage": BackupAnswer.short(backup.Lineage ?? ""),
             ].mapValues(BackupAnswer.printable)
         }
         let columns = [
             ("BACKUP", "ID"), ("VOLUME", "Name"), ("NODE", "Node"), ("TIME", "Time"), ("KIND", "Kind"),
-            ("REPOSITORY", "Repository"),
+            ("REPOSITORY", "Repository"), ("SIZE", "Size"), ("LINEAGE", "Lineage"),
         ]
         try Listing(columns: columns, rows: rows, needsID: true).print(output)
         if !list.Warnings.isEmpty { throw CommandFailure(list.Warnings.joined(separator: "\n")) }
@@ -161,7 +206,7 @@ enum BackupAnswer {
                 }
                 if let error = line.Error { throw CommandFailure(printable(error)) }
                 if let warning = line.Warning { Console.error("WARNING: \(printable(warning))") }
-                if line.Snapshot != nil { return line }
+                if line.Snapshot != nil || line.Intact == true { return line }
             }
         }
         throw CommandFailure("the daemon's answer ended before the result for \(volume)")

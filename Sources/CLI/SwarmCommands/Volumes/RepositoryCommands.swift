@@ -8,7 +8,7 @@ import Primitives
 struct RepositoryCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "repository", abstract: "Manage the repositories that hold backups",
-        subcommands: [RepositoryAdd.self, RepositoryList.self, RepositoryRemove.self])
+        subcommands: [RepositoryAdd.self, RepositoryCheckCommand.self, RepositoryList.self, RepositoryRemove.self])
 }
 
 struct RepositoryAdd: EngineCommand {
@@ -71,9 +71,11 @@ struct RepositoryList: EngineCommand {
             [
                 "Name": $0.Name, "Added": Humanize.ago($0.AddedAt, now: Clock.wallTime),
                 "Services": $0.Services.joined(separator: ", "),
+                "Checked": $0.CheckedAt.map { Humanize.ago($0, now: Clock.wallTime) } ?? "",
+                "Problem": BackupAnswer.printable($0.Problem ?? ""),
             ]
         }
-        let columns = [("REPOSITORY", "Name"), ("ADDED", "Added"), ("SERVICES", "Services")]
+        let columns = [("REPOSITORY", "Name"), ("ADDED", "Added"), ("SERVICES", "Services"), ("CHECKED", "Checked"), ("PROBLEM", "Problem")]
         try Listing(columns: columns, rows: rows, key: "Name").print(output)
     }
 }

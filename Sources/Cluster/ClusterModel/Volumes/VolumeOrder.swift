@@ -75,6 +75,8 @@ public struct BackupOrder: Hashable, Sendable {
         self.service = service
         self.labels = labels
         self.repository = repository
+        // A check is no reason to send the order again.
+        self.repository.check = nil
     }
 }
 

@@ -8,6 +8,7 @@ import LinuxSystem
 import NIOCore
 import Primitives
 import Restic
+import Synchronization
 import WorkerNode
 
 /// Runs restic on this manager for repositories, and calls the volumes' nodes for their data.
@@ -16,9 +17,12 @@ struct BackupAdapter: BackupPort {
 
     /// Maximum size of a cluster's backup, which is held in memory until it is complete.
     private static let clusterBackupBytes = 1 << 30
+    /// The measured sizes of snapshots, by id.
+    private static let sizes = Mutex<[String: UInt64]>([:])
+    private static let cachedSizes = 10_000
 
     private func restic(_ repository: BackupRepository) throws -> Restic {
-        try Restic(repository, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
+        try Restic(repository, node: try runtime().credentials.current.identity.node, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
     }
 
     func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws {
@@ -35,12 +39,26 @@ struct BackupAdapter: BackupPort {
                 id: snapshot.id, repository: repository.name, volume: tags.volume, host: snapshot.host,
                 time: snapshot.time)
             (backup.isScheduled, backup.isLive, backup.labels) = (tags.isScheduled, tags.isLive, tags.labels)
+            (backup.created, backup.identity, backup.node) = (tags.created, tags.identity, tags.node)
+            (backup.sequence, backup.moment, backup.companions) = (tags.sequence, tags.moment, tags.companions)
+            backup.bytes = tags.bytes ?? Self.sizes.withLock { $0[snapshot.id] }
             return backup
         }
     }
 
     func bytes(of snapshot: String, in repository: BackupRepository) async throws -> UInt64 {
-        try await restic(repository).bytes(of: snapshot)
+        let bytes = try await restic(repository).bytes(of: snapshot)
+        Self.sizes.withLock {
+            if $0.count >= Self.cachedSizes { $0 = [:] }
+            $0[snapshot] = bytes
+        }
+        return bytes
+    }
+
+    func check(_ repository: BackupRepository, round: UInt64?) async throws -> String? {
+        let restic = try restic(repository)
+        try await restic.open()
+        return try await restic.check(round: round)
     }
 
     func store(clusterBackup: UploadBody, in repository: BackupRepository) async throws -> String {
@@ -71,9 +89,10 @@ struct BackupAdapter: BackupPort {
     func restore(
         _ restore: VolumeRestore, progress: @escaping @Sendable (Docker.BackupLine) -> Void
     ) async throws -> Docker.BackupLine {
-        let order = RestoreOrder(
+        var order = RestoreOrder(
             volume: restore.name, repository: restore.repository, snapshot: restore.backup.id, bytes: restore.bytes,
             labels: restore.labels)
+        order.replacesCopy = restore.replacesCopy
         return try await ask(NodeCalls.restoreVolume, order, of: restore.node, progress)
     }
 
@@ -117,6 +136,8 @@ extension Docker.BackupLine {
             (Snapshot, Live) = (message.snapshot, message.isLive)
             KeptAs = message.keptAs.isEmpty ? nil : message.keptAs
             Warning = message.warning.isEmpty ? nil : message.warning
+            Companions = message.companions.isEmpty ? nil : message.companions
+            Damage = message.damage.isEmpty ? nil : message.damage
         }
     }
 }

@@ -29,9 +29,10 @@ struct BackupSource: Sendable {
                 .failedPrecondition, "the volume \(name) is mounted from elsewhere: back it up where it is stored")
         }
         try volumes.checkUsable(name)
+        try volumes.checkData(of: name)
         data = SharedDescriptor(try File.open(folders.data(name), O_RDONLY | O_DIRECTORY))
         var tags = SnapshotTags(volume: name, labels: volume.definition.labels, created: volume.backupIdentity)
-        tags.identity = volumes.catalog.list.named(name)?.data?.identity
+        tags.identity = volumes.data(of: name)?.identity
         let earlier = try await restic.snapshots(of: name)
         tags.sequence = (earlier.compactMap(\.tags.sequence).max() ?? 0) &+ 1
         let parent = earlier.last(of: hostname, until: Clock.wallTime)

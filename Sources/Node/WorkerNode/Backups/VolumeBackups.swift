@@ -168,7 +168,7 @@ public final class VolumeBackups: Sendable {
                 try await turns.take("") { [self] in
                     guard let volume = try volumes.folders.find(plan.order.volume) else { return }
                     try await restic(plan.order.repository).keep(
-                        plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity, identity: volumes.catalog.list.named(volume.name)?.data?.identity)
+                        plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity, identity: volumes.data(of: volume.name)?.identity)
                 }
                 schedule.onSuccess(job)
             }
@@ -246,7 +246,14 @@ public final class VolumeBackups: Sendable {
             }
             try checkDownload(staging, order)
             try Task.checkCancellation()
-            return try await volumes.install(staging, as: name, labels: existing?.definition.labels ?? order.labels)
+            if order.replacesCopy, let copy = volumes.catalog.copy(of: name) {
+                try await CopyJournal(of: copy.transfer, in: volumes).recover()
+                try await volumes.endCopies(of: copy.transfer, named: [name], .abandon)
+            }
+            var random = SystemRandomNumberGenerator()
+            let identity = snapshot.tags.identity?.after(HandoverID(using: &random))
+            let labels = existing?.definition.labels ?? order.labels
+            return try await volumes.install(staging, as: name, labels: labels, identity: identity)
                 ?? ""
         }
         await transfers.restartSending(of: name)
