@@ -84,6 +84,24 @@ struct VolumeBackupTests {
         try lab.on("n1", "service", "rm", "safe")
     }
 
+    @Test func aTasksVolumesAreBackedUpAndRestoredAtOneMoment() throws {
+        let label = "volume-label=swarm.backup=\(repository)"
+        try lab.on(
+            "n1", "service", "create", "--quiet", "--no-resolve-image", "--init", "--name", "two", "--constraint",
+            "node.hostname==n2", "--mount", "source=log,target=/log,\(label)", "--mount",
+            "source=tables,target=/tables,\(label)", "--mount",
+            "source=dump,target=/dump,\(label),volume-label=swarm.backup.before=false | cat", "box:1", "sh", "-c",
+            "while :; do echo >>/log/f; echo >>/tables/f; sleep 0.05; done")
+        for name in ["log", "tables", "dump"] { try lab.awaitVolumeList(with: name) }
+        #expect(try lab.refusal("n1", "swarmctl volume backup dump").contains("exit code 1"))
+        try lab.on("n1", "volume", "backup", "log")
+        try lab.on("n1", "service", "rm", "two")
+        try lab.waitUntil("the task has exited") { try lab.on("n2", "ps", "--quiet").isEmpty }
+        #expect(try lab.on("n1", "volume", "restore", "--together", "tables").contains("Restored log"))
+        let rows = try ["log", "tables"].compactMap { Int(try lab.script("n2", "wc -l <\(Lab.data($0))/f")) }
+        #expect(rows.count == 2 && (0...1).contains(rows[0] - rows[1]), "\(rows)")
+    }
+
     @Test func aNewClusterNeedsOnlyThePassword() throws {
         try lab.on("n1", "backup", "--key-file", "\(lab.folder)/key", "--to", repository)
         try lab.on("n1", "leave", "--force")
@@ -91,7 +109,16 @@ struct VolumeBackupTests {
         let add = "swarmctl volume repository add \(repository)"
         #expect(try lab.refusal("n1", add).contains("give its password"))
         #expect(try lab.refusal("n1", "RESTIC_PASSWORD=other \(add)").contains("wrong password"))
-        try lab.script("n1", "\(add) --password-file \(passwordFile); swarmctl volume restore shop_data")
+        try lab.script("n1", "\(add) --password-file \(passwordFile)")
+        try lab.on(
+            "n1", "service", "create", "--detach", "--no-resolve-image", "--init", "--name", "again", "--mount",
+            "source=shop_data,target=/data,volume-label=swarm.backup=\(repository)", "box:1", "sleep", "1000")
+        func tasks() throws -> String {
+            try lab.on("n1", "service", "ps", "--no-trunc", "--format", "{{.CurrentState}} {{.Error}}", "again")
+        }
+        try lab.waitUntil("the task waits for its data") { try tasks().contains(/^Pending.*shop_data/) }
+        try lab.on("n1", "volume", "restore", "shop_data")
+        try lab.waitUntil("the task runs") { try tasks().hasPrefix("Running") }
         #expect(try lab.script("n1", "cat \(Lab.data("shop_data"))/mark") == "first")
         let file = "\(lab.folder)/cluster.backup"
         try lab.script("n1", "\(reader) dump --tag cluster latest cluster.backup >\(file); swarmctl leave --force")

@@ -43,6 +43,9 @@ final class ResticTests {
         let stranger = try self.restic(password: "wrong-one")
         #expect(await failure { try await stranger.open() }?.code == .unauthenticated)
         var pass = pass(SnapshotTags(volume: "data", isLive: true, labels: ["a,b": "c d=\"e\""]))
+        pass.tags.identity = VolumeIdentity(lineage: LineageID(value: 7)).after(HandoverID(value: 8))
+        (pass.tags.node, pass.tags.bytes, pass.tags.sequence) = (NodeID(value: 9), 4, 2)
+        (pass.tags.moment, pass.tags.companions) = ("m", ["log"])
         pass.copiedAt = Timestamp(rfc3339: "2026-01-02T03:04:05Z")
         try await restic.mark(try await restic.backUp(pass), isLive: false)
         pass.tags.isLive = false
@@ -69,6 +72,55 @@ final class ResticTests {
         let policy = try BackupPolicy(labels: ["swarm.backup": "/x", "swarm.backup.keep": "1"])
         try await restic.keep(try #require(policy).keep, of: "data", host: "n1", created: created)
         #expect(try await restic.snapshots().map { String($0.id.prefix(8)) } == Array(ids.dropFirst()))
+    }
+
+    @Test func damageIsFoundAndAFailedRestoreNamesTheFile() async throws {
+        let restic = try restic()
+        try await restic.create()
+        try File.replace("\(folder)/volume/_data/file", with: (0..<100_000).map { _ in UInt8.random(in: 0...255) })
+        let id = try await restic.backUp(pass(SnapshotTags(volume: "data")))
+        #expect(try await restic.check(round: nil) == nil)
+        for name in try FileManager.default.subpathsOfDirectory(atPath: "\(folder)/repository/data") {
+            let path = "\(folder)/repository/data/\(name)"
+            guard var bytes = try? File.read(path, maximumBytes: 1 << 20), bytes.count > 50_000 else { continue }
+            bytes[50_000] ^= 1
+            try File.replace(path, with: bytes)
+        }
+        #expect(try await restic.check(round: 7) != nil)
+        #expect(try await restic.readBack(id) != nil)
+        let failure = try #require(await failure { try await restic.restore(id, into: "\(folder)/restored") })
+        #expect(failure.code == .dataLoss && failure.message.contains("the file file: "), "\(failure)")
+    }
+
+    @Test func errorsInJSONAreReadable() async throws {
+        let line = #"{"message_type":"error","error":{"message":"ciphertext verification failed"},"item":"/_data/f"}"#
+        let restic = try restic(script: "echo '\(line)' >&2; exit 1")
+        let failure = await failure { try await restic.open() }
+        #expect(failure?.message.contains("(the file f: ciphertext verification failed)") == true)
+    }
+
+    @Test(arguments: [true, false]) func aPackThatAPruneRemovesUnderACheckIsNoDamage(isPruned: Bool) async throws {
+        let once = isPruned ? "mkdir \(folder)/ran || exit 0; " : ""
+        let restic = try restic(script: once + "echo 'pack 9ac31ea8: does not exist' >&2; exit 1")
+        #expect(try await restic.check(round: nil) == (isPruned ? nil : "pack 9ac31ea8: does not exist"))
+    }
+
+    @Test(arguments: [60, 3600]) func aLockThatOnlyAClockCallsExpiredIsDoubtful(age: Int) async throws {
+        let lock = #"{"time":"\#((Clock.wallTime - .seconds(age)).rfc3339)","hostname":"other"}"#
+        let restic = try restic(script: "case $1 in list) echo abcd1234;; cat) echo '\(lock)';; esac")
+        #expect(try await restic.hasDoubtfulLock() == (age == 3600))
+    }
+
+    @Test(.enabled(if: geteuid() == 0, "needs root")) func eachNodesResticHasAHostNameOfItsOwn() async throws {
+        _ = try restic(script: #"echo "{\"snapshot_id\":\"$(uname -n)\"}""#)
+        var names: Set<String> = []
+        for node in [nil, NodeID(value: 1), NodeID(value: .max), NodeID(value: 1)] {
+            let restic = try Restic(
+                BackupRepository(location: "/b", password: "p"), node: node, stateFolder: folder, runFolder: folder,
+                program: "\(folder)/program")
+            names.insert(try await restic.backUp(pass(SnapshotTags(volume: "data"))))
+        }
+        #expect(names.count == 3)
     }
 
     /// A shell script in the place of restic.

@@ -48,6 +48,26 @@ import Testing
         #expect(try expired("7d", [entry("2026-03-02T03"), former, entry("2026-03-02T11")]) == ["2026-03-02T03"])
     }
 
+    /// The identity, size and sequence number of three backups, and those that `keep: 1` removes.
+    @Test(
+        arguments: [
+            ([0, 1, 1], [9, 9, 9], [1, 2, 3], [0, 1]), ([2, 1, 1], [9, 9, 9], [1, 2, 3], [1]),
+            ([0, 2, 1], [9, 9, 9], [1, 2, 3], []), ([1, 1, 1], [9, 0, 0], [1, 2, 3], [1]),
+            ([1, 1, 1], [9, 9, 9], [3, 1, 2], [1]),
+        ] as [([UInt64], [UInt64], [UInt64], [Int])])
+    func otherLineagesAndTheLastDataStay(lineages: [UInt64], bytes: [UInt64], order: [UInt64], removed: [Int]) throws {
+        func identity(_ id: UInt64) -> VolumeIdentity? { id == 0 ? nil : .init(lineage: LineageID(value: UInt128(id))) }
+        var listing = try SnapshotListing([])
+        listing.snapshots = lineages.indices.map { index in
+            var tags = SnapshotTags(volume: "data", isScheduled: true, created: .zero)
+            (tags.identity, tags.bytes, tags.sequence) = (identity(lineages[index]), bytes[index], order[index])
+            return ResticSnapshot(id: "\(index)", time: .zero + .seconds(index), host: "n1", tags: tags)
+        }
+        let policy = try #require(try BackupPolicy(labels: ["swarm.backup": "/x", "swarm.backup.keep": "1"]))
+        let retention = Retention(rules: policy.keep, volume: "data", host: "n1", created: .zero, identity: identity(1))
+        #expect(retention.expired(in: listing, now: .zero + .seconds(9)) == removed.map { "\($0)" })
+    }
+
     @Test func aBackupFromTheFutureIsNotTheLastOne() throws {
         let entries = ["2026-03-02T03", "2036-01-01T03"].map { entry($0) }
         let listing = try SnapshotListing([Array("[\(entries.joined(separator: ","))]".utf8)])

@@ -13,12 +13,16 @@ import Testing
     private typealias Saved = (host: String, second: Int, bytes: UInt64)
 
     /// Serves a cluster of `n1`, `n2` and `n3`. The backups of `data` have the ids `aaaaaaa0`, `aaaaaaa1` and so on.
-    private func serve(_ saved: [Saved], _ body: @Sendable (FakeEngine) async throws -> Void) async throws {
+    private func serve(
+        _ saved: [Saved], adjust: (Int, inout StoredBackup) -> Void = { _, _ in },
+        _ body: @Sendable (FakeEngine) async throws -> Void
+    ) async throws {
         let start = Timestamp(nanoseconds: 1_790_000_000_000_000_000)
         let stored = saved.enumerated().map { index, saved in
-            let backup = StoredBackup(
+            var backup = StoredBackup(
                 id: "aaaaaaa\(index)", repository: "/b", volume: "data", host: saved.host,
                 time: start + .seconds(saved.second))
+            adjust(index, &backup)
             return (backup: backup, bytes: saved.bytes)
         }
         try await FakeEngine.serve(backups: FakeBackups(stored)) { engine in
@@ -107,6 +111,36 @@ import Testing
             try await engine.cluster.addWorker(4, volumes: [NodeVolume(name: "data", usedAt: .zero)])
             let output = try await plan("data", on: engine)
             #expect(output.stdout.hasPrefix("Would restore data on n4 from the backup aaaaaaa2"), "\(output)")
+        }
+    }
+
+    @Test(arguments: [10, 900] as [UInt64]) func anEarlierVolumeOfTheNameIsNamed(bytes: UInt64) async throws {
+        func create(_ index: Int, _ backup: inout StoredBackup) { backup.created = .zero + .seconds(min(index, 1)) }
+        try await serve([("n2", 10, 1000), ("n2", 20, bytes), ("n2", 30, bytes)], adjust: create) { engine in
+            let output = try await plan("data", "--at", "latest", on: engine)
+            #expect((output.status == 1) == (bytes == 10) && output.stderr.contains("--at aaaaaaa0"), "\(output)")
+            let list = try await CommandLineTool.swarmctl.run(
+                ["volume", "ls", "--backups", "--format", "{{.Size}}"], on: engine)
+            #expect(list.stdout.hasSuffix("\n\(bytes)B\n"), "\(list)")
+        }
+    }
+
+    @Test func aTimeChoosesAFormerNodesBackupAfterAMoveBack() async throws {
+        try await serve([("n4", 10, 1000), ("n2", 20, 1000)]) { engine in
+            try await engine.cluster.addWorker(4, volumes: [NodeVolume(name: "data", usedAt: .zero)])
+            let output = try await plan("data", "--at", "20991231", on: engine)
+            #expect(output.stdout.contains("from the backup aaaaaaa1"), "\(output)")
+        }
+    }
+
+    @Test func aDamagedRepositoryFailsItsCheck() async throws {
+        try await serve([]) { engine in
+            try await engine.cluster.changeCluster {
+                $0.repositories.append(BackupRepository(location: "/damaged", password: "p"))
+            }
+            let output = try await CommandLineTool.swarmctl.run(["volume", "repository", "check"], on: engine)
+            #expect(output.status == 1 && output.stdout == "No damage in /b\n", "\(output)")
+            #expect(output.stderr.contains("/damaged is damaged (pack 9ac31ea8"), "\(output)")
         }
     }
 

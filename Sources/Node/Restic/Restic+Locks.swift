@@ -22,7 +22,8 @@ extension Restic {
         var status = stat()
         _ = stat(stateFolder, &status)
         let own = ((try? File.readText("/proc/sys/kernel/hostname")) ?? "").prefix { !$0.isWhitespace }
-        let name = "\(node.description.prefix(ResticLimits.shortIDCharacters))\(String(status.st_ino, radix: 36))-\(own)"
+        let name =
+            "\(node.description.prefix(ResticLimits.shortIDCharacters))\(String(status.st_ino, radix: 36))-\(own)"
         return String(decoding: name.utf8.prefix(ResticLimits.hostnameBytes), as: UTF8.self)
     }
 

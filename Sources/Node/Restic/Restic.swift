@@ -205,7 +205,8 @@ public struct Restic: Sendable {
     ///
     /// - Parameter created: see ``SnapshotTags/created``. Snapshots with another value, or with none, stay too.
     public func keep(
-        _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp, identity: VolumeIdentity? = nil
+        _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp,
+        identity: VolumeIdentity? = nil
     ) async throws {
         if rules.isEmpty { return }
         let listing = try await listing()
@@ -246,7 +247,8 @@ public struct Restic: Sendable {
         defer { access.remove() }
         func process(_ arguments: [String]) -> ResticProcess {
             ResticProcess(
-                command: [program] + access.options + arguments, environment: access.environment, hostname: lockHost, stall: timeouts.stall,
+                command: [program] + access.options + arguments, environment: access.environment, hostname: lockHost,
+                stall: timeouts.stall,
                 exitTimeout: timeouts.exit)
         }
         var command = process(arguments)
@@ -256,7 +258,8 @@ public struct Restic: Sendable {
             let outcome = try await command.run()
             if codes.contains(outcome.exitCode) { return outcome }
             let failure = ResticFault.failure(outcome, of: repository)
-            guard failure.code == .conflict, !arguments.contains("--no-lock"), attempt < ResticLimits.lockAttempts else { throw failure }
+            guard failure.code == .conflict, !arguments.contains("--no-lock"), attempt < ResticLimits.lockAttempts
+            else { throw failure }
             if attempt == 1 {
                 // A backup deletes nothing, and must not wait for the lock of a prune that died long ago.
                 let isDoubtful = arguments.first == "backup" ? false : try await hasDoubtfulLock()

@@ -101,7 +101,8 @@ enum ResticFault {
             !$0.contains("context canceled") && !$0.contains("signal interrupt")
         }
         let marks = [
-            "subprocess ssh", "already locked", filePrefix, "Fatal", "retrying", "rror", "could not load", "env:", "setpriv:",
+            "subprocess ssh", "already locked", filePrefix, "Fatal", "retrying", "rror", "could not load", "env:",
+            "setpriv:",
         ]
         let marked = marks.lazy.compactMap { mark in lines.last { $0.contains(mark) } }.first
         return masked(marked ?? "", of: repository)

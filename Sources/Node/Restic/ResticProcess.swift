@@ -123,7 +123,11 @@ struct ResticProcess: Sendable {
             let ready = poll(&polled, nfds_t(polled.count), status == nil ? ResticLimits.pollMilliseconds : 0)
             for index in polled.indices where ready > 0 && polled[index].revents != 0 {
                 let bytes = (try? pipes[index].descriptor.read(upTo: ResticLimits.readBytes)) ?? []
-                if bytes.isEmpty { polled[index].fd = -1 } else if keepsOutput || index == 1 { output.add(bytes, isError: index == 1) }
+                if bytes.isEmpty {
+                    polled[index].fd = -1
+                } else if keepsOutput || index == 1 {
+                    output.add(bytes, isError: index == 1)
+                }
             }
             if status != nil {
                 if ready == 0 { break }

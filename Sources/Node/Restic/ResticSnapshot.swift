@@ -68,7 +68,9 @@ public struct SnapshotTags: Hashable, Sendable {
         bytes = value(Self.bytesPrefix).flatMap { UInt64($0) }
         sequence = value(Self.sequencePrefix).flatMap { UInt64($0) }
         moment = value(Self.momentPrefix)
-        companions = tags.filter { $0.hasPrefix(Self.companionPrefix) }.map { String($0.dropFirst(Self.companionPrefix.count)) }
+        companions = tags.filter { $0.hasPrefix(Self.companionPrefix) }.map {
+            String($0.dropFirst(Self.companionPrefix.count))
+        }
     }
 
     /// Labels are in base64, because restic splits tags at commas. Oversized ones must not prevent the data's backup.

@@ -90,7 +90,9 @@ extension BackupRequests {
             }
         } else if volume.holders.count > 1, let holder = volume.holder {
             // Volumes of one name on several nodes have different data.
-            found = found.filter { $0.host == holder.hostname || present != nil && $0.identity?.lineage == present?.lineage }
+            found = found.filter {
+                $0.host == holder.hostname || present != nil && $0.identity?.lineage == present?.lineage
+            }
             wanted = " of \(holder.hostname)"
         }
         if let until = try query.time("until") {
@@ -130,7 +132,9 @@ extension BackupRequests {
         for other in [earlier.last, foreign].compactMap({ $0 }) + formers where measured.insert(other.id).inserted {
             var otherBytes = other.bytes ?? 0
             do {
-                if other.bytes == nil { otherBytes = try await port.bytes(of: other.id, in: repository(at: other.repository)) }
+                if other.bytes == nil {
+                    otherBytes = try await port.bytes(of: other.id, in: repository(at: other.repository))
+                }
             } catch { return ["this backup cannot be compared with \(other.summary): \(error)"] }
             let origin = formers.contains(other) ? ", which is of an earlier volume of this name" : ""
             guard bytes < otherBytes / BackupRequestLimits.suspiciousShrinkFactor else { continue }

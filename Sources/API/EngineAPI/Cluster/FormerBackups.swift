@@ -43,7 +43,8 @@ struct FormerBackups {
                     canWait
                     ? "its task waits for \(restore), or for `swarmctl volume use \(spec.name) --empty`"
                     : "it starts empty; stop its tasks and run \(restore) to continue with the backup"
-                let text = "no node has the volume \(mount.volume), but \(repository.name) has its backup \(last.summary): \(advice)"
+                let text =
+                    "no node has the volume \(mount.volume), but \(repository.name) has its backup \(last.summary): \(advice)"
                 if !warnings.contains(text) { warnings.append(text) }
                 guard canWait else { continue }
                 let identity = last.identity ?? VolumeIdentity(lineage: LineageID(value: api.cluster.freshID()))
@@ -67,13 +68,18 @@ struct FormerBackups {
     /// The backed-up volumes of all slots; those of the first one for a service without replicas.
     private static func volumes(of spec: ServiceSpec) -> [Wanted] {
         var slots: UInt64 = 1
-        if case .replicated(let replicas) = spec.mode { slots = max(1, min(replicas, BackupRequestLimits.searchedSlots)) }
-        return spec.taskWithLabels.container.mounts.flatMap { mount -> [Wanted] in
+        if case .replicated(let replicas) = spec.mode {
+            slots = max(1, min(replicas, BackupRequestLimits.searchedSlots))
+        }
+        let template = spec.taskWithLabels.value
+        return template.container.mounts.flatMap { mount -> [Wanted] in
             guard case .volume(let name, _, let definition) = mount.source,
                 let location = definition.labels[BackupPolicy.Label.repository.rawValue]
             else { return [] }
             return (1...slots).map { slot in
-                let task = TASK
+                let task = ClusterTask(
+                    id: TaskID(value: 0), serviceID: ServiceID(value: 0), slot: slot, name: "", serviceName: spec.name,
+                    serviceVersion: 0, spec: template)
                 return Wanted(
                     slot: slot, target: mount.target, volume: task.expanded(name, on: NodeNames(NodeID(value: 0), nil)),
                     repository: BackupRepository.name(of: location))
@@ -81,7 +87,8 @@ struct FormerBackups {
         }
     }
 
-    private static func backups(in repository: BackupRepository, _ port: any BackupPort) async throws -> [StoredBackup] {
+    private static func backups(in repository: BackupRepository, _ port: any BackupPort) async throws -> [StoredBackup]
+    {
         try await withThrowingTaskGroup(of: [StoredBackup].self) { group in
             group.addTask { try await port.backups(in: repository) }
             group.addTask {

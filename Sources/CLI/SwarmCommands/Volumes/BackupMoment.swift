@@ -73,7 +73,9 @@ enum BackupMoment: Hashable {
             let number = rest.prefix(while: \.isNumber)
             let word = String(rest.dropFirst(number.count).prefix(while: \.isLetter))
             let name = word.count > 2 && word.hasSuffix("s") ? String(word.dropLast()) : word
-            guard let count = UInt16(number), let unit = units.first(where: { $0.names.contains(name) }) else { return nil }
+            guard let count = UInt16(number), let unit = units.first(where: { $0.names.contains(name) }) else {
+                return nil
+            }
             age += unit.length * Int(count)
             rest = rest.dropFirst(number.count + word.count)
         } while !rest.isEmpty

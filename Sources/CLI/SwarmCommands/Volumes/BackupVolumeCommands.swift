@@ -35,7 +35,9 @@ struct VolumeBackupCommand: EngineCommand {
         let live = result.Live == true ? " (live: files may have changed while they were read)" : ""
         Console.line(
             "Saved \(volume) in \(result.Repository ?? "") as \(BackupAnswer.short(result.Snapshot ?? ""))\(live)")
-        for name in result.Companions ?? [] { Console.error("Also saved \(BackupAnswer.printable(name)), which its task uses too") }
+        for name in result.Companions ?? [] {
+            Console.error("Also saved \(BackupAnswer.printable(name)), which its task uses too")
+        }
     }
 }
 
@@ -55,7 +57,9 @@ struct VolumeRestoreCommand: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Volume to restore: NAME or NODE/NAME") var volume: String
     @Option(
-        help: "Last backup up to today, yesterday, '[DATE] [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)")
+        help:
+            "Last backup up to today, yesterday, '[DATE] [TIME]' or 'DURATION ago', or a backup's ID (default: the newest)"
+    )
     var at: String?
     @Option(name: .customLong("as"), help: "Restore under this name") var newName: String?
     @Option(help: "Repository (default: all of the cluster's)") var from: String?
@@ -102,7 +106,9 @@ struct VolumeRestoreCommand: EngineCommand {
         return try await plan(of: volume, repository + [moment.query], engine)
     }
 
-    private func plan(of volume: String, _ query: [(String, String)], _ engine: EngineClient) async throws -> Docker.RestorePlan {
+    private func plan(of volume: String, _ query: [(String, String)], _ engine: EngineClient) async throws
+        -> Docker.RestorePlan
+    {
         do {
             return try await engine.post(Self.path, [("volume", volume), ("dry-run", "1")] + renamed + query)
         } catch var failure as CommandFailure {
@@ -120,8 +126,11 @@ struct VolumeRestoreCommand: EngineCommand {
         for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
     }
 
-    private func restore(_ volume: String, _ plan: Docker.RestorePlan, isLast: Bool, _ engine: EngineClient) async throws {
-        var chosen = [("volume", volume), ("snapshot", plan.Backup.ID), ("repository", plan.Backup.Repository)] + renamed
+    private func restore(_ volume: String, _ plan: Docker.RestorePlan, isLast: Bool, _ engine: EngineClient)
+        async throws
+    {
+        var chosen =
+            [("volume", volume), ("snapshot", plan.Backup.ID), ("repository", plan.Backup.Repository)] + renamed
         if !isLast { chosen.append(("more", "1")) }
         let interruption = await CommandInterruption {
             "interrupted, but \(plan.Node) may still complete the restore. \(plan.Volume) is either restored whole or "
@@ -141,7 +150,8 @@ enum BackupListing {
     /// - Throws: after printing the others, if a repository cannot be read.
     static func print(filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
         let list = try await engine.get(
-            ["swarm", "backups"], try EngineClient.filters(parsing: filter) + [("size", "1")], as: Docker.VolumeBackupList.self)
+            ["swarm", "backups"], try EngineClient.filters(parsing: filter) + [("size", "1")],
+            as: Docker.VolumeBackupList.self)
         let rows = list.Backups.map { backup in
             [
                 "ID": output.isWhole ? backup.ID : BackupAnswer.short(backup.ID), "Name": backup.Volume,

@@ -75,7 +75,10 @@ struct RepositoryList: EngineCommand {
                 "Problem": BackupAnswer.printable($0.Problem ?? ""),
             ]
         }
-        let columns = [("REPOSITORY", "Name"), ("ADDED", "Added"), ("SERVICES", "Services"), ("CHECKED", "Checked"), ("PROBLEM", "Problem")]
+        let columns = [
+            ("REPOSITORY", "Name"), ("ADDED", "Added"), ("SERVICES", "Services"), ("CHECKED", "Checked"),
+            ("PROBLEM", "Problem"),
+        ]
         try Listing(columns: columns, rows: rows, key: "Name").print(output)
     }
 }

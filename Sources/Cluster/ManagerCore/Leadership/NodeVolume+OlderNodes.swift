@@ -6,6 +6,7 @@ extension NodeVolume {
         NodeVolume(
             name: name, usedAt: usedAt, usedBy: usedBy, isMounted: isMounted, service: service,
             copy: copy.map { VolumeCopy(transfer: $0.transfer, stage: $0.stage, dataTime: $0.dataTime) },
-            transferFault: transferFault, backup: backup.map { BackupStatus(savedAt: $0.savedAt, dueAt: $0.dueAt, fault: $0.fault) })
+            transferFault: transferFault,
+            backup: backup.map { BackupStatus(savedAt: $0.savedAt, dueAt: $0.dueAt, fault: $0.fault) })
     }
 }

@@ -22,7 +22,7 @@ struct BackupAdapter: BackupPort {
     private static let cachedSizes = 10_000
 
     private func restic(_ repository: BackupRepository) throws -> Restic {
-        try Restic(repository, node: try runtime().credentials.current.identity.node, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
+        try Restic(repository, node: try runtime().id, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
     }
 
     func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws {

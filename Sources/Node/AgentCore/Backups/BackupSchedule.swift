@@ -133,6 +133,8 @@ public struct BackupSchedule: Sendable {
     /// Nil for a volume with neither a plan nor a backup.
     public func status(of volume: String, savedAt: Timestamp?) -> BackupStatus? {
         guard let entry = entries[volume] else { return savedAt.map { BackupStatus(savedAt: $0) } }
-        return BackupStatus(savedAt: savedAt, dueAt: entry.dueAt, fault: entry.fault, keepFault: entry.plan.policy.keep.isEmpty ? "" : entry.keepFault)
+        return BackupStatus(
+            savedAt: savedAt, dueAt: entry.dueAt, fault: entry.fault,
+            keepFault: entry.plan.policy.keep.isEmpty ? "" : entry.keepFault)
     }
 }

@@ -61,7 +61,7 @@ struct BackupRun: Sendable {
                 source.pass.tags.moment = moment
                 source.pass.tags.companions = ([order] + companions).map(\.volume).filter { $0 != member.volume }
                 sources.append(await measured(source))
-            } catch where member != order { outcome.faults[member.volume] = "\(error)" }
+            } catch  where member != order { outcome.faults[member.volume] = "\(error)" }
         }
         let saved = try await save(&sources, faults: &outcome.faults)
         if let replaced = try sources.first(where: { try $0.isReplaced(in: folders) }) {
@@ -198,7 +198,9 @@ struct BackupRun: Sendable {
             if marked == sources.count { return Saved(ids: first.ids, time: first.time) }
         }
         var second = sources
-        for index in second.indices { (second[index].pass.parent, second[index].pass.isUrgent) = (first.ids[index], true) }
+        for index in second.indices {
+            (second[index].pass.parent, second[index].pass.isUrgent) = (first.ids[index], true)
+        }
         do {
             let saved = try await frozen(sources) { [second] in try await read(second) }
             await discard(first.ids, of: sources)

@@ -24,7 +24,8 @@ struct BeforeCommand {
         if strict != nil, result.exitCode == 128 + SIGPIPE { result = try await run(text, with: Self.plainShell) }
         let subject = "the command before the backup, in \(name)"
         if let fault = result.fault(of: subject, within: BackupLimits.beforeTimeout) {
-            let hint = strict == nil ? "" : " (each command of a pipeline counts, unless `set +o pipefail;` comes first)"
+            let hint =
+                strict == nil ? "" : " (each command of a pipeline counts, unless `set +o pipefail;` comes first)"
             throw Failure(.failedPrecondition, fault + hint)
         }
         guard hasPipeline, strict == nil else { return nil }

@@ -168,7 +168,8 @@ public final class VolumeBackups: Sendable {
                 try await turns.take("") { [self] in
                     guard let volume = try volumes.folders.find(plan.order.volume) else { return }
                     try await restic(plan.order.repository).keep(
-                        plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity, identity: volumes.data(of: volume.name)?.identity)
+                        plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity,
+                        identity: volumes.data(of: volume.name)?.identity)
                 }
                 schedule.onSuccess(job)
             }
@@ -212,7 +213,9 @@ public final class VolumeBackups: Sendable {
         report(BackupProgress("queued on \(hostname)"))
         let outcome = try await turns.take("") { try await run.run() }
         let others = outcome.result.companions.map { ", with \($0)" }.joined()
-        log.info("the volume \(order.volume) is backed up to \(order.repository.name) as \(outcome.result.snapshot)\(others)")
+        log.info(
+            "the volume \(order.volume) is backed up to \(order.repository.name) as \(outcome.result.snapshot)\(others)"
+        )
         update { $0.known.insert(order.volume) }
         return outcome
     }
@@ -283,11 +286,13 @@ public final class VolumeBackups: Sendable {
         do throws(Errno) {
             _ = try File.open("\(staging)/\(Restic.dataFolder)", O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
         } catch {
-            throw Failure(.failedPrecondition, "the backup \(order.snapshot) is not a volume's: \(Restic.dataFolder): \(error)")
+            throw Failure(
+                .failedPrecondition, "the backup \(order.snapshot) is not a volume's: \(Restic.dataFolder): \(error)")
         }
         guard (try? File.names(in: staging)) == [Restic.dataFolder] else {
             throw Failure(
-                .failedPrecondition, "the backup \(order.snapshot) is not a volume's: it has more than \(Restic.dataFolder)")
+                .failedPrecondition,
+                "the backup \(order.snapshot) is not a volume's: it has more than \(Restic.dataFolder)")
         }
     }
 }

@@ -81,6 +81,7 @@ struct VolumeEntry {
             let last = backup.savedAt.map { "the last one is from \($0.rfc3339)" } ?? "this node has made none yet"
             if isBackupOverdue { note(.backupOverdue, "its backup is overdue: \(last)") }
             if !backup.fault.isEmpty { note(.backupFailing, "its backup fails: \(backup.fault)") }
+            problems += tables.repositoryProblems(of: volume, on: node)
         }
         if let transfer, transfer.phase == .standby {
             noteStandby(transfer, tables, now)
