@@ -56,7 +56,18 @@ import Testing
         #expect(schedule.next(time: midnight, now: start)?.delay == .zero)
     }
 
-    @Test func aFailedPruneIsRetriedWithoutAFault() throws {
+    @Test func aRunningTasksVolumesJoinABackupAndUnusedOnesOnlyWhenDue() throws {
+        var schedule = BackupSchedule()
+        let last = midnight - .seconds(86_400)
+        let (data, log, due) = (
+            try plan(lastRun: last), try plan("log", lastRun: midnight), try plan("due", lastRun: last)
+        )
+        schedule.follow([data, log, due], time: midnight)
+        #expect(schedule.companions(of: data, neighbors: ["data", "log"], time: midnight) == [log])
+        #expect(schedule.companions(of: data, neighbors: nil, time: midnight) == [due])
+    }
+
+    @Test func aFailedPruneIsRetriedWithAFaultOfItsOwn() throws {
         var schedule = BackupSchedule()
         let saved = try plan(lastRun: midnight, keep: "7d")
         schedule.follow([saved], time: midnight)
@@ -65,7 +76,9 @@ import Testing
         let next = try #require(schedule.next(time: midnight, now: start))
         #expect(next.job == .prune(saved) && next.delay == .seconds(15))
         #expect(schedule.status(of: "data", savedAt: nil)?.fault == "")
+        #expect(schedule.status(of: "data", savedAt: nil)?.keepFault == "locked")
         schedule.onSuccess(next.job)
+        #expect(schedule.status(of: "data", savedAt: nil)?.keepFault == "")
         #expect(schedule.next(time: midnight, now: start)?.job == .backUp(saved))
     }
 
