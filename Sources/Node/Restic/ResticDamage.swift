@@ -22,7 +22,7 @@ struct ResticDamage {
         }
         guard let first = lines.first else { return nil }
         line = lines.first { $0.hasPrefix(ResticFault.filePrefix) } ?? first
-        let ids = lines.flatMap { $0.split { !$0.isLetter && !$0.isNumber } }
+        let ids: [Substring] = lines.flatMap { $0.split { !$0.isLetter && !$0.isNumber } }
             .filter { $0.count >= ResticLimits.shortIDCharacters && $0.allSatisfy(\.isHexDigit) }
         objects = Set(ids.map { $0.prefix(ResticLimits.shortIDCharacters) })
         isCorruption = lines.contains { has($0, Self.corruptions) }

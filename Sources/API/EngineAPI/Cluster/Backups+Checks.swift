@@ -28,8 +28,8 @@ extension BackupRepository {
         case .intact(let isWhole):
             next.passes &+= 1
             if isWhole { next.damage = "" }
-        case .damaged(let text): next.damage = text.cut(to: ModelLimits.volumeFaultBytes)
-        case .failed(let text): next.fault = text.cut(to: ModelLimits.volumeFaultBytes)
+        case .damaged(let text): next.damage = text.cut(to: BackupRequestLimits.findingBytes)
+        case .failed(let text): next.fault = text.cut(to: BackupRequestLimits.findingBytes)
         }
         check = next
     }

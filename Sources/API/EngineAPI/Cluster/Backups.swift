@@ -60,6 +60,7 @@ enum BackupRequestLimits {
     /// Delay of a repository's first check, and of the one after a failure.
     static let checkRetry = Duration.seconds(3600)
     static let checkPollInterval = Duration.seconds(60)
+    static let findingBytes = 400
     /// How long a new service waits for the list of a repository's backups, and how many of its slots are looked up.
     static let searchTimeout = Duration.seconds(20)
     static let searchedSlots: UInt64 = 1000

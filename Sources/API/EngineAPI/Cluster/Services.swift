@@ -127,13 +127,16 @@ extension Service: UpdatableKind {
             warnings += await api.shareImages(of: spec)
         }
         warnings += exchange.volumeWarnings(for: wanted, in: tables, now: now)
+        let former = await FormerBackups(of: spec, replacing: current, in: tables, api: api)
+        warnings += former.warnings
         await api.recordOutcome(of: current, in: tables, isReplaced: !spec.isSameVersion(as: current.spec))
         let written = try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
             try EngineAPI.checkVersion(version, service.meta, "service \(service.spec.name)")
             // The autoscaler may have changed the count in the meantime.
             if keepsReplicas { spec.mode = service.spec.mode }
-            guard let updated = try ServiceChanges.updated(service, to: spec, in: tables, now: now) else { return [] }
+            guard var updated = try ServiceChanges.updated(service, to: spec, in: tables, now: now) else { return [] }
+            former.bind(&updated)
             return try release.updates(for: spec, in: tables, now: now).flatMap {
                 api.changes(from: $0.former, to: $0.service, in: tables, now: now)
             }
@@ -205,6 +208,9 @@ extension EngineAPI {
         }
         let delays = ServiceChanges.delayOfVirtualIPs(of: service, in: tables)
         warnings += await shareImages(of: spec)
+        let former = await FormerBackups(of: spec, replacing: nil, in: tables, api: self)
+        former.bind(&service)
+        warnings += former.warnings
         warnings += exchange.volumeWarnings(for: service, in: tables, now: now)
         let written = try await write(picksName: picksName) { tables in
             if picksName { service.spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }

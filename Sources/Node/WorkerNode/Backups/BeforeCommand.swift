@@ -1,5 +1,6 @@
 import ContainerRuntime
 import Glibc
+import LaunchProtocol
 import Primitives
 
 /// Runs a policy's `before`. A pipeline fails if any of its commands does, so that `dump | gzip` cannot pass for a dump.
