@@ -319,6 +319,12 @@ extension BackupRequests {
             notes.append(
                 "\(lost.hostname) is down: its tasks continue on \(restore.node.hostname) with this backup, and its own "
                     + "volume is kept under another name if it returns")
+            let fence = tables.fence(of: lost.id, slots: [], volumes: [restore.name])
+            if case .unreachable(let grantor) = fence, let obstacle = fence.obstacle(in: tables) {
+                notes.append(
+                    "\(obstacle): the tasks start only when one of them is back, or after "
+                        + "`swarmctl node rm --force \(tables.nodes[grantor]?.hostname ?? grantor.description)`")
+            }
         }
         return notes
     }

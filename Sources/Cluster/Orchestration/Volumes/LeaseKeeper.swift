@@ -110,7 +110,11 @@ public struct LeaseKeeper: Sendable {
         if now >= note.renewedAt + LeaseLimits.silence { return true }
         // The machine is alive. Its tasks are killed only for a copy that can take over, and not while they shut down.
         let hasCopy = transfers.contains { transfer in
-            tables.nodes[transfer.target].map { $0.isAvailable && $0.copy(for: transfer)?.dataTime != nil } ?? false
+            guard let target = tables.nodes[transfer.target], target.copy(for: transfer)?.dataTime != nil else {
+                return false
+            }
+            return target.isAvailable && tables.shortfall(of: transfer) == nil
+                && target.imageObstacle(to: transfer) == nil
         }
         return hasCopy && node.status.isUnheard && (lease.grantor == nil || now >= since + LeaseLimits.restartTime)
     }
