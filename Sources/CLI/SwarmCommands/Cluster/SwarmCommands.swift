@@ -172,7 +172,7 @@ struct LeaveCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         let notice = await RemovalNotice.ofLeaving(engine)
         let bytes = try await withNotice(
-            "Waiting for the managers. The node leaves after at most 20 seconds, even if you interrupt this command."
+            "Waiting for the managers (at most 20 seconds) and any standby copies. The node leaves even if you interrupt this command."
         ) { try await engine.send("POST", ["swarm", "leave"], force ? [("force", "true")] : []) }
         Console.line("Node left the swarm.")
         if let notice { Console.error(notice) }

@@ -57,6 +57,8 @@ enum ClusterVolumeListing {
         case .takenOver:
             let time = transfer.DataTime.map { ", with the data of " + LocalTime.text($0, now: now) }
             return "taken over from \(transfer.Source)" + (time ?? "")
+        case .cancelled where transfer.Fault == nil && transfer.DataTime != nil:
+            return "an earlier copy stays on \(transfer.Target)"
         case .cancelled: return "copy to \(transfer.Target) cancelled" + (transfer.Fault.map { ": " + $0 } ?? "")
         }
     }

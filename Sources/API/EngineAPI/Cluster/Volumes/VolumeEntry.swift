@@ -102,8 +102,13 @@ struct VolumeEntry {
     }
 
     private mutating func noteStandby(_ transfer: VolumeTransfer, _ tables: ClusterTables, _ now: Timestamp) {
-        // The copy's time is from the source's clock, which may be ahead.
-        standbyAge = tables.dataTime(of: transfer).map { max(.zero, now - $0) }
+        // The copy's time is from the source's clock, which may be wrong. A source that is up says when it is overdue.
+        let sender = node.status.state == .ready ? transfer.sender : nil
+        standbyAge = tables.dataTime(of: transfer).map { time -> Duration in
+            let age: Duration = max(.zero, (sender?.overdueAt ?? now) - time)
+            let isOnTime = sender != nil && sender?.overdueAt == nil
+            return isOnTime ? min(age, transfer.interval + EngineLimits.standbyGrace) : age
+        }
         let copy = "its standby copy on \(tables.shownName(of: transfer.target))"
         if let target = tables.nodes[transfer.target], let obstacle = target.imageObstacle(to: transfer),
             target.missingImage(for: transfer)?.fault != "" || now - transfer.since > EngineLimits.standbyGrace
