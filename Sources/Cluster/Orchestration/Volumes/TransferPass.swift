@@ -266,6 +266,11 @@ struct TransferPass {
                 since: now, slots: group.slots, interval: interval)
             let related = transfers.filter { $0.overlaps(standby) && $0.phase != .cancelled }
             if related.contains(where: { $0.phase != .standby }) { continue }
+            // The source has lost some of the volumes, and their copy is to take over with the others.
+            let isRescuing = related.contains { other in
+                tables.nodes[other.target].map { !orphans(of: other, from: node, on: $0).isEmpty } ?? false
+            }
+            if isRescuing { continue }
             let present = related.first
             var target = present.flatMap { tables.nodes[$0.target] }.flatMap { isOfUse($0, for: group) ? $0.id : nil }
             if target != nil, present?.volumes == group.volumes { continue }
