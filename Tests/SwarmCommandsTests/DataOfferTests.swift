@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import EngineFakes
 import Primitives
 import Testing
 
@@ -34,6 +35,20 @@ import Testing
     @Test func aRemovalNamesWhatIsLeft() throws {
         let text = try #require(RemovalNotice.text("n3", id: "id3", [], [], mounts: [mount()]))
         #expect(text.contains("db.1 waits") && text.contains("`swarmctl volume use db.1 n2/old`"))
+    }
+
+    @Test func aMissingExternalVolumeWarnsAndIsRefusedWithStrict() async throws {
+        let file = "services: {db: {image: \"web:1\", volumes: [\"v:/d\"]}}\nvolumes: {v: {external: true}}"
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            let strict = try await folder.stack("deploy", file, "--strict", on: engine)
+            #expect(strict.status == 1 && strict.stderr.contains("volume v is external"), "\(strict)")
+            let plain = try await folder.stack("deploy", file, on: engine)
+            #expect(plain.status == 0 && plain.stderr.contains("volume v is external"), "\(plain)")
+            try await engine.cluster.addWorker(2, volumes: [NodeVolume(name: "v", usedAt: .zero)])
+            let found = try await folder.stack("deploy", file, "--strict", on: engine)
+            #expect(found.status == 0, "\(found)")
+        }
     }
 
     @Test func renamingsAreToldApart() {

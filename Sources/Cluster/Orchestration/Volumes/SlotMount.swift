@@ -82,8 +82,13 @@ public struct SlotMount: Sendable {
     public func isRenamed(in tables: ClusterTables) -> Bool {
         guard let binding, binding.choice == nil else { return false }
         if binding.kind == .proposed { return true }
-        guard binding.kind != .inherited, let (node, volume) = present(in: tables) else { return false }
-        return volume.data?.isWritten == true && tables.holders(ofVolume: name(on: node)).isEmpty
+        guard let node = tables.nodes[binding.node], case let name = name(on: node), name != binding.volume else {
+            return false
+        }
+        if let data = present(in: tables)?.volume.data, !data.isWritten || !data.target.isEmpty { return false }
+        return tables.holders(ofVolume: name).compactMap { $0.volumes.named(name)?.data }.allSatisfy {
+            !$0.isWritten && $0.origin == .task
+        }
     }
 
     /// The volumes and complete copies that have the mount's lineage or name, newest first.

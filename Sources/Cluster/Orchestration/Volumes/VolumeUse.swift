@@ -215,7 +215,9 @@ public struct VolumeUse {
         let shared = tables.services.sorted.filter { other in !slots.contains { $0.service == other.id } }.flatMap(
             \.volumeBindings
         ).first {
-            $0.volume == name && $0.node == node.id && ($0.choice?.source ?? name) == (source?.volume.name ?? "")
+            $0.volume == name && $0.node == node.id
+                && ($0.choice?.source ?? (source == nil && mount.isRenamed(in: tables) ? "" : name))
+                    == (source?.volume.name ?? "")
         }
         for name in names.sorted() where shared == nil { try checkUnused(name, on: node, besides: slots) }
         let identity =
@@ -253,7 +255,7 @@ public struct VolumeUse {
             }
             if cluster != tables.cluster { outcome.changes.append(.update(.cluster(cluster), bySpec: false)) }
         }
-        if source?.volume.name != name, node.volumes.named(name) != nil {
+        if shared == nil, source?.volume.name != name, node.volumes.named(name) != nil {
             outcome.notes.append("the present \(node.hostname)/\(name) is kept aside")
         }
         if let (holder, volume) = mount.present(in: tables), holder.id != node.id || !names.contains(volume.name) {
