@@ -4,6 +4,7 @@ import ClusterState
 import DurableLog
 import Foundation
 import ManagerCore
+import Orchestration
 import Primitives
 import Testing
 

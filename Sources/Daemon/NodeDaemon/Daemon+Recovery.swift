@@ -6,6 +6,7 @@ import EngineAPI
 import LinuxSystem
 import Logging
 import ManagerNode
+import Orchestration
 import Primitives
 
 /// The surviving manager: its addresses after the recovery, and everything it needs to continue alone.

@@ -3,6 +3,7 @@ import ClusterState
 import ClusterWire
 import LinuxSystem
 import ManagerNode
+import Orchestration
 import Primitives
 import X509
 

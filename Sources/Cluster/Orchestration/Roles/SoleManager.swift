@@ -1,6 +1,5 @@
 public import ClusterModel
 public import ClusterState
-import Orchestration
 public import Primitives
 
 /// Restarts a cluster with a single manager, from the state of a surviving manager or a backup.
