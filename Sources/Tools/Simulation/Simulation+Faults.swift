@@ -154,6 +154,14 @@ extension Simulation {
             trace("agent \(agent.description.hostname) is cut off for long")
             agent.cutOff(until: now + chance.pick(45_000_000...90_000_000))
         }
+        if isDue(options.shutdowns) { agent.shutDown(for: chance.pick(5_000_000...90_000_000)) }
+        if isDue(options.dataDiskLosses), agent.daemon != nil, !agent.volumes.folders.isEmpty {
+            coverage.note(.dataDiskLost)
+            trace("agent \(agent.description.hostname) loses its data disk")
+            badDay.hasBegun = true
+            crash(agent, isReboot: true)
+            agent.loseVolumes()
+        }
         if isDue(options.agentCutOffs) {
             coverage.note(.agentCutOff)
             trace("agent \(agent.description.hostname) is cut off")

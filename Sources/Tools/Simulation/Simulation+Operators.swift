@@ -15,7 +15,10 @@ extension Simulation {
 
     func planOperations() {
         scheduler.after(Self.interval) { [self] in
-            if let process = leader, process.duties != nil { operate(process) }
+            if let process = leader, process.duties != nil {
+                operate(process)
+                try operateOnBadDay(through: process)
+            }
             planOperations()
         }
     }
@@ -46,6 +49,8 @@ extension Simulation {
     /// - Parameter interest: the coverage case to count once the changes are applied.
     func propose(_ changes: [Change], through process: ManagerProcess, as interest: Interest? = nil) {
         if changes.isEmpty { return }
+        let changes = VolumeRivals(process.tables, now: wallClock(of: process.id)).marking(changes)
+        noteProposal(changes, in: process.tables)
         let transaction = Transaction(changes, time: wallClock(of: process.id)).checked(in: process.tables)
         process.propose(transaction) { [self] outcome in
             if case .success = outcome, let interest { coverage.note(interest) }
@@ -53,7 +58,7 @@ extension Simulation {
     }
 
     /// Force-removes a node without its machine knowing. The machine is later wiped and joins again.
-    private func remove(_ agent: SimulatedAgent, through process: ManagerProcess) {
+    func remove(_ agent: SimulatedAgent, through process: ManagerProcess) {
         let removal = Transaction([.delete(.node(agent.id), version: nil)], time: wallClock(of: process.id))
         process.propose(removal)
     }
@@ -62,7 +67,9 @@ extension Simulation {
         for agent in agents where tables.roster.isRevoked(agent.id) && !agent.isLeaving {
             trace("node \(agent.description.hostname) is removed")
             agent.isLeaving = true
-            scheduler.after(chance.pick(100_000...4_000_000)) { [self] in replaceAgent(agent.id) }
+            scheduler.after(chance.pick(100_000...(options.isBadDay && !isCalm ? 60_000_000 : 4_000_000))) { [self] in
+                replaceAgent(agent.id)
+            }
         }
     }
 
@@ -212,9 +219,12 @@ extension Simulation {
             // The network was removed while the service's creation was in flight.
             let isCutOff = service.spec.task.networks.contains { tables.networks[$0.network]?.isRemoved ?? true }
             let image = service.spec.mode.isJob ? Self.jobImage : "good"
-            if service.spec.task.container.image != image || isStuck || isCutOff {
+            // Only a start shows which data a database has.
+            let isIdle = service.spec.task.database != nil && service.spec.mode == .replicated(0)
+            if service.spec.task.container.image != image || isStuck || isCutOff || isIdle {
                 changes += update(service) {
                     $0.task.container.image = image
+                    if isIdle { $0.mode = .replicated(1) }
                     if isCutOff { $0.task.networks = [NetworkAttachmentSpec(network: Self.network)] }
                 }
             }
@@ -225,6 +235,7 @@ extension Simulation {
     /// Describes a difference between the desired and the actual state; nil if there is none.
     var servicesProblem: String? {
         if agents.isEmpty { return nil }
+        if badDay.vacating != nil { return "a node is being removed" }
         guard let tables = leader?.tables, tables.cluster != nil else { return "there is no cluster yet" }
         for node in workers(tables) where node.status.state != .ready || node.spec.availability != .active {
             return "node \(node.hostname) is \(node.status.state), \(node.spec.availability)"
@@ -237,6 +248,7 @@ extension Simulation {
             return "the removed network \(network.spec.name) is still there"
         }
         for agent in agents {
+            if agent.isEnding { return "\(agent.description.hostname) is shutting down" }
             guard tables.nodes[agent.id] != nil else { return "\(agent.description.hostname) is not a node yet" }
             for (id, container) in agent.containers.sorted(by: { $0.key < $1.key }) {
                 guard let task = tables.tasks[id] else { return "a container of task \(id) is left, an orphan" }

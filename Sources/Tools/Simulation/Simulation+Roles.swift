@@ -25,7 +25,7 @@ extension Simulation {
         guard options.replacements > 0 else { return }
         let others = [SimulatedManager?](repeating: nil, count: options.spareMachines)
         machines = (managers.map(Optional.some) + others).enumerated().map { number, manager in
-            ManagerMachine(Self.nodeID(Self.firstMachine + number), manager: manager)
+            ManagerMachine(Self.machineID(number), manager: manager)
         }
         lookAtRoles()
     }
@@ -48,17 +48,18 @@ extension Simulation {
         let missing = machines.filter { leader.tables.nodes[$0.node] == nil }
         if missing.isEmpty { return true }
         propose(
-            missing.map { machine in
-                let role: NodeRole = machine.manager == nil ? .worker : .manager
-                return .create(
-                    .node(
-                        Node(
-                            id: machine.node, spec: NodeSpec(role: role, availability: .drain),
-                            description: NodeDescription(
-                                hostname: "", resources: Resources(), engineVersion: EngineVersion.current.description),
-                            status: NodeStatus(state: .down), manager: machine.manager.map { Self.status(of: $0.id) })))
-            }, through: leader)
+            missing.map { .create(.node(Self.machineNode($0.node, member: $0.manager?.id))) }, through: leader)
         return false
+    }
+
+    static func machineID(_ number: Int) -> NodeID { nodeID(firstMachine + number) }
+
+    static func machineNode(_ id: NodeID, member: RaftID?) -> Node {
+        Node(
+            id: id, spec: NodeSpec(role: member == nil ? .worker : .manager, availability: .drain),
+            description: NodeDescription(
+                hostname: "", resources: Resources(), engineVersion: EngineVersion.current.description),
+            status: NodeStatus(state: .down), manager: member.map(status))
     }
 
     private static func status(of member: RaftID) -> ManagerStatus {

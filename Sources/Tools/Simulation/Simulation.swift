@@ -35,6 +35,8 @@ public final class Simulation {
     var clusterChecker = ClusterChecker()
     var withdrawalChecker = WithdrawalChecker()
     var dataChecker = DataChecker()
+    var facts = DataFacts()
+    var badDay = BadDay()
     /// Registers with a write of unknown outcome that is about to be retried.
     var doubted: Set<Int> = []
     var history: History
@@ -106,7 +108,7 @@ public final class Simulation {
         trace("options: \(options)")
         let founders = (1...UInt64(options.managers)).map { $0 }
         for id in founders { _ = try addManager(id, founders: founders) }
-        clients = (1...options.clients).map { SimulatedClient($0, in: self) }
+        clients = (0..<options.clients).map { SimulatedClient($0 + 1, in: self) }
         for client in clients { client.start() }
         agents = (0..<options.workers).map { number in
             SimulatedAgent(Self.nodeID(number), name: "worker-\(number)", in: self)
@@ -145,6 +147,7 @@ public final class Simulation {
     func fail(_ violation: Violation) { self.violation = self.violation ?? violation }
 
     var now: Microseconds { scheduler.now }
+    var isTraced: Bool { story != nil }
 
     func trace(_ text: @autoclosure () -> String) {
         guard let story else { return }
@@ -170,13 +173,14 @@ public final class Simulation {
         return lastManagerID
     }
 
-    func addManager(_ id: RaftID, founders: [RaftID]) throws -> SimulatedManager {
+    func addManager(_ id: RaftID, founders: [RaftID], state: ClusterTables? = nil) throws -> SimulatedManager {
         let drift = chance.pick(-options.driftPerMille...options.driftPerMille)
         if drift != 0 { coverage.note(.clockDrift) }
         let manager = SimulatedManager(
             id: id, founders: founders,
             disk: SimulatedDisk(syncMicroseconds: options.syncMicroseconds, chance: chance, coverage: coverage),
             secrets: SeededRandom(seed: options.seed ^ id << 32), clockPerMille: 1000 + drift)
+        if let state { try manager.install(state) }
         managers.append(manager)
         lastManagerID = max(lastManagerID, id)
         try start(manager)
@@ -195,6 +199,22 @@ public final class Simulation {
         retired.append(manager)
         managers.removeAll { $0 === manager }
     }
+
+    /// Ends all managers, and restores the backup on a new machine. Only the data's history continues.
+    func replaceManagers(by backup: ClusterTables) throws {
+        for manager in managers { retire(manager) }
+        let id = newManagerID()
+        let state = try SoleManager(backup).successor(
+            staying: Self.machineNode(Self.machineID(Int(id)), member: id), at: time)
+        checker = RaftChecker(after: state.index)
+        memberships = MembershipChecker(founding: Membership(voters: [id]))
+        clusterChecker = ClusterChecker()
+        withdrawalChecker.noteRestore(of: state, at: now)
+        leaseTrap = nil
+        _ = try addManager(id, founders: [], state: state)
+    }
+
+    func agent(_ id: NodeID) -> SimulatedAgent? { agents.first { $0.id == id } }
 
     /// Rejoins a removed worker's machine as a new node.
     func replaceAgent(_ id: NodeID) {

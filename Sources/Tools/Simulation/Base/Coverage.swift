@@ -10,6 +10,7 @@ public enum Fault: Int, CaseIterable, Sendable {
     case clockDrift, wallClockJump, machineSuspended
     case agentKilled, agentRebooted, agentCutOff, agentSessionBroken, containerFailed, agentRecordLost
     case agentPartedFromManager, agentSessionHalfOpen, agentWithdrawalLate, agentOutage
+    case agentShutDown, dataDiskLost, agentClockWrong, stopSignalIgnored
 }
 
 /// The kinds of directive that a member gives its shell.
@@ -41,6 +42,11 @@ public enum Interest: Int, CaseIterable, Sendable {
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
         volumeFoundAgain, deafVersionStopped
     case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
+    case startedOnOlderCopy, startedOnRestoredData, startedEmptyOnRequest, startedEmptyAfterRemoval,
+        startedBeforeFirstReport
+    case waitingTaskAnswered, choiceCarriedOut, agentRefusedOtherData, copyOutlivedBySuccessor
+    case serviceRenamed, volumeRenamed, anonymousVolumeNamed, volumeRemoved, restoredForLostNode, clusterRestored
+    case nodeLeft, nodeVacated, lastRefreshFailed, tookOverAfterOrderlyEnd
     case clusterConverged, servicesConverged
 }
 

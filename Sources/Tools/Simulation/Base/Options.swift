@@ -94,6 +94,22 @@ public struct SimulationOptions: Sendable {
     public let limitsReplicas: Bool
     /// Updates to a version that never listens, or back from it, per minute.
     public let listenerOperations: Int
+    /// Whether the following events may occur. Such runs have no registers and no changes of the managers, whose histories
+    /// a restore of the cluster would undo.
+    public let isBadDay: Bool
+    // Rates per minute.
+    public let shutdowns: Int
+    public let dataDiskLosses: Int
+    /// `leave`, and `node rm` of a node that may be up.
+    public let departures: Int
+    public let renames: Int
+    public let volumeRestores: Int
+    public let volumeRemovals: Int
+    public let clusterRestores: Int
+    /// The maximum error of each worker's wall clock, in either direction.
+    public let agentClockErrorSeconds: Int
+    /// The percentage of databases that write until the end of a long grace period.
+    public let stubbornPercent: Int
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -101,21 +117,23 @@ public struct SimulationOptions: Sendable {
         self.seed = seed
         // Runs about volumes need several workers, and minutes for a takeover. They are chosen by the seed itself, so
         // that all other runs draw the same options.
-        let isOfVolumes = seed % 12 == 10
+        let isBadDay = seed % 12 == 4
+        self.isBadDay = isBadDay
+        let isOfVolumes = seed % 12 == 10 || isBadDay
         limitsReplicas = seed % 12 == 5
         let isOfListeners = seed % 24 == 23
         managers = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5][chance.pick(0...9)]
-        let changesMembership = chance.percent(50)
+        let changesMembership = chance.percent(50) && !isBadDay
         joiners = changesMembership ? chance.pick(1...3) : 0
         promotesLearners = chance.percent(60)
-        clients = chance.pick(2...6)
+        clients = isBadDay ? 0 : chance.pick(2...6)
         keys = chance.pick(1...4)
         faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isOfListeners ? 2 : 1)
         workers =
             isOfVolumes || limitsReplicas || isOfListeners
             ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3)
-        operations = chance.pick(5...(isOfListeners ? 15 : 60))
+        operations = chance.pick(5...(isOfListeners || isBadDay ? 15 : 60))
         heartbeatSeconds = chance.pick(1...4)
         taskFailuresPerMille = rate(60)
         agentKills = rate(10)
@@ -155,8 +173,8 @@ public struct SimulationOptions: Sendable {
         transfers = rate(8)
         driftPerMille = rate(80)
         agentPartitions = rate(12)
-        nodeRemovals = rate(4)
-        replacements = changesMembership || chance.percent(40) ? 0 : chance.pick(2...20)
+        nodeRemovals = isBadDay ? 0 : rate(4)
+        replacements = changesMembership || isBadDay || chance.percent(40) ? 0 : chance.pick(2...20)
         quickRestartPercent = rate(60)
         restartsUnderLease = usesLeases ? rate(40) : 0
         spareMachines = replacements > 0 ? chance.pick(0...2) : 0
@@ -168,6 +186,16 @@ public struct SimulationOptions: Sendable {
         volumeOperations = isOfVolumes ? chance.pick(6...40) : 0
         agentOutages = isOfVolumes ? rate(2) : 0
         listenerOperations = isOfListeners ? chance.pick(6...20) : 0
+        func badDayRate(_ most: Int) -> Int { isBadDay ? rate(most) : 0 }
+        shutdowns = badDayRate(3)
+        dataDiskLosses = badDayRate(2)
+        departures = badDayRate(2)
+        renames = badDayRate(6)
+        volumeRestores = badDayRate(30)
+        volumeRemovals = badDayRate(10)
+        clusterRestores = badDayRate(1)
+        agentClockErrorSeconds = badDayRate(1_200)
+        stubbornPercent = badDayRate(100)
     }
 }
 

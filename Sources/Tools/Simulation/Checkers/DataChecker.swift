@@ -1,165 +1,206 @@
 import ClusterModel
-import ClusterState
 import Primitives
 
-/// Follows the content of volumes through moves and takeovers: which node has the data that counts, and what it is.
+/// Checks the four rules of volumes against its own record of writes:
+///
+/// 1. A database starts only on all that it has written, unless an operator or a takeover has offered other data.
+/// 2. It has one writer.
+/// 3. Nothing removes its newest copy, or the last but one.
+/// 4. An orderly end of its node loses nothing without saying so.
+///
+/// A database is what operators regard as one set of data, whatever its services and volumes are called.
 struct DataChecker {
-    private struct Record {
-        var owner: NodeID
-        /// The writes that the owner must have.
-        var writes: [VolumeWrite] = []
-        /// The raft index at which the managers learned of the volume.
-        var knownSince: UInt64?
-        /// The last handover, with the raft index at which it was stored.
-        var handover: (transfer: VolumeTransfer, index: UInt64)?
-        /// The nodes that have had the volume or a copy.
-        var nodes: Set<NodeID>
-        /// Nodes that lost the volume while their tasks could be running.
-        var unfenced: Set<NodeID> = []
+    /// A running container and its volume.
+    struct Writer {
+        var task: TaskID
+        var database: String
+        /// Other programs may work on the volume next to the server.
+        var isServer: Bool
+        var node: NodeID
+        var content: WriteHistory
     }
 
-    private var records: [String: Record] = [:]
-    /// Volumes without one true content: created twice before the managers knew of either, or removed with their node.
-    private var forked: Set<String> = []
-    private var removed: Set<NodeID> = []
-    /// The raft index at which each task with a volume got its node.
-    private var assignments: [TaskID: UInt64] = [:]
-    /// The tasks that were assigned when the managers had long known of their volume.
-    private var informed: Set<TaskID> = []
-    /// Takeovers that operators asked for, which do not wait for the source's tasks to stop.
-    var forced: Set<TransferID> = []
+    /// Data that a database may continue with, although it lacks some of its writes.
+    enum Offer: Equatable {
+        /// A standby copy that has taken over, or the choice of `volume use`. A copy may still grow.
+        case copy(WriteHistory)
+        case restored(WriteHistory)
+        case empty
 
-    /// The node whose data counts; nil if there is no such node.
-    func owner(of name: String) -> NodeID? { record(of: name)?.owner }
-
-    private func record(of name: String) -> Record? {
-        forked.contains(name) ? nil : records[name].flatMap { removed.contains($0.owner) ? nil : $0 }
-    }
-
-    // MARK: The replicated state
-
-    mutating func note(_ change: StateChange, _ tables: ClusterTables) {
-        switch (change.before, change.after) {
-        case (.node(let node), nil): removed.insert(node.id)
-        case (_, .node(let node)):
-            for volume in node.description?.volumes ?? [] {
-                records[volume.name]?.nodes.insert(node.id)
-                guard let record = records[volume.name], record.owner == node.id else { continue }
-                records[volume.name]?.knownSince = record.knownSince ?? tables.index
+        var content: WriteHistory? {
+            switch self {
+            case .copy(let content), .restored(let content): content
+            case .empty: nil
             }
-        case (.task(let old), .task(let new)) where old.nodeID == nil && new.nodeID != nil:
-            guard let name = new.spec.container.mounts.first?.folderName else { return }
-            assignments[new.id] = tables.index
-            if let known = records[name]?.knownSince, NodeHistory.isLongAgo(known, tables) { informed.insert(new.id) }
-        default: break
         }
     }
 
-    /// Checks that a move loses no write, and a takeover none up to the time that it names.
+    enum Handover {
+        case move
+        case takeover(dataTime: Microseconds)
+        /// A takeover from a node that has told the managers of its shutdown, its leaving, or the end of its drain.
+        case afterOrderlyEnd(at: Microseconds)
+        /// A takeover that an operator has asked for.
+        case requested
+    }
+
+    /// The state in which the leader gave a task its node.
+    struct Placement {
+        var time: Microseconds
+        /// The origins of all data that nodes had ever reported.
+        var reported: Set<WriteHistory.Write>
+        /// The origins of data of which nothing was left after `node rm` or `service rm`.
+        var removed: Set<WriteHistory.Write> = []
+    }
+
+    private struct Database {
+        /// The node of the last task that has started.
+        var node: NodeID
+        var placedAt: Microseconds
+        /// The data that its tasks last had on each node.
+        var contents: [NodeID: WriteHistory] = [:]
+    }
+
+    private var databases: [String: Database] = [:]
+    private var offers: [String: [(offer: Offer, time: Microseconds)]] = [:]
+    private var placements: [TaskID: Placement] = [:]
+    /// For each database: when an operator last went on without a node, and so vouched that its tasks have ended.
+    private var overruled: [String: [NodeID: Microseconds]] = [:]
+
+    /// The data that counts; nil before the database's first start.
+    func content(of database: String) -> WriteHistory? { databases[database].flatMap { $0.contents[$0.node] } }
+
+    mutating func note(_ placement: Placement, of task: TaskID) { placements[task] = placement }
+
+    mutating func note(_ offer: Offer, to database: String, at time: Microseconds) {
+        offers[database, default: []].append((offer, time))
+    }
+
+    mutating func noteOverruling(of node: NodeID, for database: String, at time: Microseconds) {
+        overruled[database, default: [:]][node] = time
+    }
+
+    mutating func noteWrite(of writer: Writer) { databases[writer.database]?.contents[writer.node] = writer.content }
+
+    // MARK: Rule 1
+
+    mutating func checkStart(of writer: Writer, _ coverage: CoverageCounter) throws(Violation) {
+        let placement = try placement(of: writer)
+        var database = databases[writer.database] ?? Database(node: writer.node, placedAt: placement.time)
+        // A node that has not heard of a task's successor starts the task on what it has. Rule 2 judges that.
+        let isUninformed = content(of: writer.database).map { !placement.reported.contains($0.origin) } ?? false
+        let isSuperseded = placement.time < database.placedAt && (isUninformed || isOverruled(writer, placement))
+        if let due = database.contents[isSuperseded ? writer.node : database.node], !due.writes.isEmpty {
+            if !writer.content.contains(due) {
+                coverage.note(try reason(of: writer, toLack: due, placement))
+            } else if !isSuperseded, writer.node != database.node {
+                coverage.note(.startedOnHandedOverData)
+                // A copy that lacks nothing uses up its offer too.
+                offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
+            }
+        }
+        if !isSuperseded { (database.node, database.placedAt) = (writer.node, placement.time) }
+        database.contents[writer.node] = writer.content
+        databases[writer.database] = database
+    }
+
+    /// Uses up the offer that the task takes.
+    private mutating func reason(
+        of writer: Writer, toLack due: WriteHistory, _ placement: Placement
+    ) throws(Violation) -> Interest {
+        let index = offers[writer.database]?.lastIndex { offer, time in
+            switch offer {
+            case .copy(let content): writer.content.contains(content)
+            case .restored(let content): writer.content == content
+            case .empty: writer.content.writes.isEmpty && writer.content.origin.time >= time
+            }
+        }
+        switch index.flatMap({ offers[writer.database]?.remove(at: $0).offer }) {
+        case .copy: return .startedOnOlderCopy
+        case .restored: return .startedOnRestoredData
+        case .empty: return .startedEmptyOnRequest
+        case nil: break
+        }
+        if placement.removed.contains(due.origin) { return .startedEmptyAfterRemoval }
+        if !placement.reported.contains(due.origin) { return .startedBeforeFirstReport }
+        throw .safety(
+            "\(writer.database) had \(due), and starts unasked on \(writer.content): task \(writer.task) on node \(writer.node)"
+        )
+    }
+
+    // MARK: Handovers, and rule 4
+
+    /// Checks that a move and an orderly end lose no write, and a takeover none up to the time that it names.
+    mutating func check(
+        _ handover: Handover, of database: String, to copy: WriteHistory, at now: Microseconds,
+        _ coverage: CoverageCounter
+    ) throws(Violation) {
+        let (time, interest): (Microseconds, Interest)
+        switch handover {
+        case .move: (time, interest) = (now, .volumeMoved)
+        case .takeover(let dataTime): (time, interest) = (dataTime, .standbyTookOver)
+        case .afterOrderlyEnd(let end): (time, interest) = (end, .tookOverAfterOrderlyEnd)
+        case .requested: return note(.copy(copy), to: database, at: now)
+        }
+        // Other data than the database's may change nodes, but no task may start on it.
+        let offered = (offers[database] ?? []).compactMap(\.offer.content)
+        let originals = ([content(of: database)].compactMap { $0 } + offered).filter { $0.contains(copy) }
+        guard let original = originals.first else { return }
+        guard originals.contains(where: { copy.contains($0.at(time)) }) else {
+            throw .safety("\(database) loses writes (\(handover)): the copy has \(copy) of \(original)")
+        }
+        coverage.note(interest)
+        if interest != .volumeMoved { note(.copy(copy), to: database, at: now) }
+    }
+
+    // MARK: Rule 2
+
+    /// Only the start of a container adds a writer, so a check at each start covers all events.
+    func checkAlone(_ writer: Writer, among running: [Writer], _ coverage: CoverageCounter) throws(Violation) {
+        for other in running where other.database == writer.database && other.task != writer.task {
+            if other.node == writer.node, !(other.isServer && writer.isServer) { continue }
+            if other.node != writer.node {
+                // Unrelated data is no copy. Rule 1 judges how the database came by it.
+                if other.content.origin != writer.content.origin { continue }
+                let (own, others) = (try placement(of: writer), try placement(of: other))
+                if isOverruled(writer, own) || isOverruled(other, others) { continue }
+            }
+            throw .safety(
+                "\(writer.database) has two writers: task \(writer.task) starts on node \(writer.node), and "
+                    + "\(other.task) runs on node \(other.node)")
+        }
+        if let last = databases[writer.database], last.node != writer.node { coverage.note(.fencingChecked) }
+    }
+
+    private func isOverruled(_ writer: Writer, _ placement: Placement) -> Bool {
+        overruled[writer.database]?[writer.node].map { placement.time <= $0 } ?? false
+    }
+
+    private func placement(of writer: Writer) throws(Violation) -> Placement {
+        guard let placement = placements[writer.task] else { throw .safety("no leader has placed task \(writer.task)") }
+        return placement
+    }
+
+    // MARK: Rule 3
+
+    /// Checks the deletion or overwriting of complete data.
     ///
     /// - Parameters:
-    ///   - original: the source's writes; nil if its machine is gone.
-    ///   - copy: the target's writes.
-    ///   - isFenced: whether the source's tasks had the time to stop by themselves.
-    mutating func checkHandover(
-        of name: String, by transfer: VolumeTransfer, original: [VolumeWrite]?, copy: [VolumeWrite], isFenced: Bool,
-        at index: UInt64, _ coverage: CoverageCounter
+    ///   - others: the complete data that each node has afterwards, under whatever name.
+    ///   - needsCopy: whether a service asks for a standby copy of it.
+    func checkRemoval(
+        of content: WriteHistory, at place: String, others: [[WriteHistory]], needsCopy: Bool,
+        _ coverage: CoverageCounter
     ) throws(Violation) {
-        guard !forked.contains(name), var record = records[name] else { return }
-        guard record.owner == transfer.source, !removed.contains(transfer.target) else {
-            if removed.isDisjoint(with: [record.owner, transfer.target]) {
-                throw .safety("\(name) is handed over by node \(transfer.source), and is on node \(record.owner)")
-            }
-            forked.insert(name)
-            return
+        guard others.joined().contains(where: { $0.contains(content) }) else {
+            throw .safety("the newest copy is removed: \(place), \(content)")
         }
-        let writes = original ?? record.writes
-        let due = transfer.dataTime.map { time in writes.prefix { $0.time <= time } } ?? writes[...]
-        guard copy.starts(with: due) else {
-            throw .safety(
-                "\(name) is \(transfer.phase) to node \(transfer.target) with \(copy.count) of \(due.count) writes")
-        }
-        coverage.note(transfer.phase == .takenOver ? .standbyTookOver : .volumeMoved)
-        if transfer.phase == .takenOver, !isFenced || forced.contains(transfer.id) {
-            record.unfenced.insert(transfer.source)
-        }
-        (record.owner, record.writes, record.handover) = (transfer.target, copy, (transfer, index))
-        records[name] = record
-    }
-
-    /// Checks that a takeover waits until the source's tasks have stopped by themselves.
-    ///
-    /// - Parameter writers: the nodes on which a task runs with the volume, although their daemons could have stopped it.
-    func checkFencing(of name: String, by transfer: VolumeTransfer, writers: [NodeID]) throws(Violation) {
-        guard let record = record(of: name), !record.unfenced.contains(transfer.source),
-            !removed.contains(transfer.source), writers.contains(transfer.source)
-        else { return }
-        throw .safety("\(name) is \(transfer.phase) while a task on node \(transfer.source) writes to it")
-    }
-
-    // MARK: The nodes
-
-    mutating func noteCreation(of name: String, on node: NodeID, by task: TaskID) {
-        guard let record = records[name] else {
-            records[name] = Record(owner: node, nodes: [node])
-            return
-        }
-        if removed.contains(record.owner) || !informed.contains(task) { forked.insert(name) }
-    }
-
-    /// Checks that no task starts on an empty or older volume.
-    mutating func checkStart(
-        of task: TaskID, with name: String, _ writes: [VolumeWrite], on node: NodeID, _ coverage: CoverageCounter
-    ) throws(Violation) {
-        guard let record = record(of: name) else {
-            if !removed.contains(node) { forked.insert(name) }
-            return
-        }
-        if node != record.owner, let (transfer, index) = record.handover, transfer.phase == .takenOver,
-            assignments[task] ?? 0 < index, !writes.isEmpty || record.writes.isEmpty
-        {
-            // The node has not heard of the takeover yet.
-            records[name]?.unfenced.insert(node)
-            return
-        }
-        guard node == record.owner, writes.starts(with: record.writes) else {
-            throw .safety(
-                "task \(task) starts on node \(node) with \(writes.count) writes in \(name), "
-                    + "and node \(record.owner) should have \(record.writes.count)")
-        }
-        if record.handover != nil { coverage.note(.startedOnHandedOverData) }
-    }
-
-    /// Checks that two nodes never write to a volume at the same time, and that a source does not write after a move.
-    ///
-    /// - Parameters:
-    ///   - writes: the volume's content after the write.
-    ///   - rivals: other nodes on which a task runs with the volume, although their daemons could have stopped it.
-    mutating func checkWrite(
-        to name: String, _ writes: [VolumeWrite], on node: NodeID, rivals: [NodeID], _ coverage: CoverageCounter
-    ) throws(Violation) {
-        guard let record = record(of: name) else { return }
-        let transfer = record.handover?.transfer
-        guard node == record.owner else {
-            if transfer?.source != node || transfer?.phase == .takenOver { return }
-            throw .safety("node \(node) writes to \(name), which has moved to node \(record.owner)")
-        }
-        records[name]?.writes = writes
-        if let rival = rivals.first(where: { !record.unfenced.contains($0) && !removed.contains($0) }) {
-            throw .safety("tasks on the nodes \(node) and \(rival) write to \(name) at the same time")
-        }
-        if let transfer, transfer.phase == .takenOver, !record.unfenced.contains(transfer.source) {
-            coverage.note(.fencingChecked)
-        }
-    }
-
-    /// Checks that complete data is deleted only while all of it exists elsewhere. This includes the writes that a
-    /// takeover has left behind.
-    func checkDeletion(
-        of name: String, on node: NodeID, isElsewhere: Bool, _ coverage: CoverageCounter
-    ) throws(Violation) {
-        guard let record = records[name], record.nodes.isDisjoint(with: removed), !forked.contains(name) else { return }
-        guard isElsewhere else { throw .safety("node \(node) deletes writes to \(name) that no other node has") }
         coverage.note(.completeDataDeleted)
+        guard needsCopy else { return }
+        guard others.count(where: { $0.contains { $0.origin == content.origin } }) >= 2 else {
+            throw .safety("the last copy but one is removed: \(place), \(content)")
+        }
+        coverage.note(.copyOutlivedBySuccessor)
     }
+
 }

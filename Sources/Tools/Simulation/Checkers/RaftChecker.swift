@@ -17,7 +17,12 @@ struct RaftChecker {
         let term: Term
     }
 
-    var lastApplied: LogIndex { LogIndex(history.count) }
+    /// The index of the backup from which the cluster was restored, or 0.
+    private let base: LogIndex
+
+    init(after base: LogIndex = 0) { self.base = base }
+
+    var lastApplied: LogIndex { base + LogIndex(history.count) }
 
     /// Election safety and leader completeness.
     mutating func observeLeader(_ node: RaftNode, _ coverage: CoverageCounter) throws(Violation) {
@@ -69,10 +74,10 @@ struct RaftChecker {
             return true
         }
         coverage.note(.sameEntryAppliedElsewhere)
-        guard history[Int(entry.index) - 1] == entry else {
+        guard history[Int(entry.index - base) - 1] == entry else {
             throw .safety(
                 "manager \(id) applied at \(entry.index) an entry of term \(entry.term), another one that of term "
-                    + "\(history[Int(entry.index) - 1].term)")
+                    + "\(history[Int(entry.index - base) - 1].term)")
         }
         return false
     }

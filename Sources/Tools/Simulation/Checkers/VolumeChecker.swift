@@ -13,7 +13,7 @@ struct VolumeChecker {
     }
 
     private var places: [String: Place] = [:]
-    /// Volumes that have been part of a move or a standby copy. ``DataChecker`` follows those.
+    /// Volumes that have been part of a transfer or a choice, or have left their node. ``DataChecker`` follows those.
     private var transferred: Set<String> = []
 
     mutating func check(
@@ -23,6 +23,12 @@ struct VolumeChecker {
             places = places.filter { $0.value.node != removed.id }
         }
         if case .cluster(let cluster) = change.after { transferred.formUnion(cluster.transfers.flatMap(\.volumes)) }
+        if case .service(let service) = change.after {
+            transferred.formUnion(service.volumeBindings.filter { $0.choice != nil }.map(\.volume))
+        }
+        if case .node(let node) = change.after, let volumes = node.description?.volumes {
+            transferred.formUnion(places.filter { $0.value.node == node.id && volumes.named($0.key) == nil }.keys)
+        }
         guard case .task(let task) = change.after, let node = task.nodeID,
             let volume = task.spec.container.mounts.first?.folderName, tables.nodes[node] != nil,
             !transferred.contains(volume)

@@ -49,6 +49,14 @@ struct WithdrawalChecker {
         }
     }
 
+    /// Starts again from a backup. Nodes may still follow the former managers' orders.
+    mutating func noteRestore(of tables: ClusterTables, at now: Microseconds) {
+        (lost, lastIdle, servers, leaving) = ([], [:], [:], [:])
+        note(tables.objects.map { StateChange(before: nil, after: $0) }, at: now)
+        lost = Set(tables.nodes.sorted.filter { $0.status.state == .down }.map(\.id))
+        for node in tables.nodes.sorted { lastLost[node.id] = now }
+    }
+
     private mutating func forget(_ task: ClusterTask) {
         servers[task.serviceID]?[task.id] = nil
         leaving[task.serviceID]?.remove(task.id)

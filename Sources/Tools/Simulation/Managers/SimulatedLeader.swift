@@ -95,6 +95,7 @@ final class SimulatedLeader {
         var open = work.transactions.count
         var refused = 0
         for transaction in work.transactions {
+            world.noteProposal(transaction.changes, in: tables)
             process.propose(transaction) { [self] outcome in
                 open -= 1
                 if case .failure = outcome { refused += 1 }
@@ -125,8 +126,16 @@ final class SimulatedLeader {
         if !isOver { duties.onHeartbeat(id, [], now: now) }
     }
 
-    func volumes(_ id: SessionID, _ volumes: [NodeVolume]) {
-        if !isOver { perform(duties.onVolumes(id, volumes, tables)) }
+    func volumes(_ id: SessionID, _ volumes: [NodeVolume], removed: [VolumeIdentity]) {
+        if !isOver { perform(duties.onVolumes(id, volumes, removed: removed, tables)) }
+    }
+
+    func shutdown(_ id: SessionID) {
+        if !isOver { perform(duties.onShutdown(id, tables, wallClock: wallClock)) }
+    }
+
+    func leave(_ node: NodeID) {
+        if !isOver { perform(duties.onLeave(node, tables, wallClock: wallClock)) }
     }
 
     func answer(_ id: SessionID, sequence: UInt64) {

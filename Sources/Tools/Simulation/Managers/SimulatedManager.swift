@@ -1,5 +1,7 @@
+import ClusterState
 import Consensus
 import DurableLog
+import ManagerCore
 import Primitives
 
 /// One manager's machine: the state that survives process restarts.
@@ -29,6 +31,15 @@ final class SimulatedManager {
         salts = secrets
         key = LogKey(using: &salts)
         self.clockPerMille = clockPerMille
+    }
+
+    /// Writes a restored state to the empty disk, with this manager as the only voter.
+    func install(_ state: ClusterTables) throws {
+        var storage = try SegmentedStorage.open(
+            disk, founders: [], sealing: sealing(), sizes: LogSizes(segmentBytes: 4 << 10, snapshotChunkBytes: 512)
+        ).storage
+        let metadata = SnapshotMetadata(index: state.index, term: 1, membership: Membership(voters: [id]))
+        try storage.replaceLog(with: metadata, Snapshot.pieces(state, metadata))
     }
 
     func retire() { isRetired = true }

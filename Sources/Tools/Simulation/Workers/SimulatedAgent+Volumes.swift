@@ -2,195 +2,178 @@ import AgentCore
 import ClusterModel
 import Primitives
 
-/// A node's part in moves and standby copies, and its tasks' use of volumes.
+/// The tasks' use of volumes: the shell of ``VolumeAdmission``, as `NodeVolumes` is on real machines.
 extension SimulatedAgent {
     private static let pollInterval: Microseconds = 200_000
-    /// How long a task waits for the order that lets it use a copy.
-    private static let orderTimeout: Microseconds = 10_000_000
+    /// How long a task waits for a transfer or another task to release its volume.
+    private static let claimTimeout: Microseconds = 10_000_000
 
-    /// Nil until the daemon has its assignments.
-    private var transfers: [VolumeTransfer]? {
-        daemon?.volumeOrders?.sorted { $0.key < $1.key }.compactMap {
-            if case .transfer(let order) = $0.value { order.transfer } else { nil }
-        }
+    private enum Obstacle: Error {
+        /// It may pass within `claimTimeout`.
+        case busy(String, TaskCause)
+        case refused(String, TaskCause)
+        /// The volume is a copy that is about to be promoted.
+        case arriving
     }
 
-    private func phase(of copy: VolumeCopy) -> VolumeTransfer.Phase? {
-        transfers?.first { $0.id == copy.transfer }?.phase
+    /// The running containers that have a volume, sorted by task.
+    var writers: [DataChecker.Writer] {
+        volumes.claims.keys.filter { containers[$0]?.state == .running }.sorted().compactMap(writer)
     }
 
-    /// The tasks whose containers run with the volume, sorted.
-    func writers(of name: String) -> [TaskID] {
-        volumes.claims.filter { $0.value == name && containers[$0.key]?.state == .running }.keys.sorted()
+    func writer(_ task: TaskID) -> DataChecker.Writer? {
+        guard let claim = volumes.claims[task], let database = claim.task.spec.database,
+            let content = volumes.folders[claim.name]?.content
+        else { return nil }
+        return .init(task: task, database: database, isServer: claim.task.spec.isServer, node: id, content: content)
     }
 
-    private func isUsed(_ name: String) -> Bool {
-        volumes.claims.contains { task, claimed in
-            guard claimed == name, let container = containers[task] else { return false }
+    func isUsed(_ name: String, besides own: TaskID? = nil) -> Bool {
+        volumes.claims.contains { task, claim in
+            guard claim.name == name, task != own, let container = containers[task] else { return false }
             return container.state == .running || container.state == .created && daemon?[task]?.phase != .ended
-        }
-    }
-
-    private func poll(_ body: @escaping () -> Void) {
-        let life = life
-        world.scheduler.after(Self.pollInterval) { [self] in if life == self.life { body() } }
-    }
-
-    // MARK: Tasks
-
-    /// Finishes the task's preparation, once its volume allows that.
-    func claimVolume(of task: ClusterTask, waited: Microseconds = 0) {
-        guard let name = task.spec.container.mounts.first?.folderName else { return createContainer(of: task) }
-        func reject(_ text: String) {
-            let failure = Failure(.failedPrecondition, "the volume \(name) \(text)")
-            act { $0.onPrepared(task.id, .failure(failure), now: now, wallClock: wallClock) }
-        }
-        let orders = (transfers ?? []).filter { $0.volumes.contains(name) }
-        if let copy = volumes.folders[name]?.volume.copy {
-            guard let phase = phase(of: copy), phase == .switching || phase.isHandedOver else {
-                if waited >= Self.orderTimeout { return reject("is a copy") }
-                return poll { [self] in claimVolume(of: task, waited: waited + Self.pollInterval) }
-            }
-        } else if volumes.folders[name]?.isLocked == true {
-            return reject("is being handed over")
-        } else if orders.contains(where: { $0.source == id && $0.phase.isHandedOver }) {
-            return reject("was handed over")
-        } else if volumes.folders[name] == nil {
-            if orders.contains(where: { $0.target == id && !$0.phase.isHandedOver }) {
-                return reject("has not arrived")
-            }
-            volumes.folders[name] = .init(volume: NodeVolume(name: name, usedAt: wallClock))
-            world.dataChecker.noteCreation(of: name, on: id, by: task.id)
-        }
-        volumes.folders[name]?.volume.usedAt = wallClock
-        volumes.folders[name]?.volume.usedBy = "\(task.serviceName).\(task.slot)"
-        volumes.claims[task.id] = name
-        describeVolumes()
-        createContainer(of: task)
-    }
-
-    func startOnceVolumeIsOwn(_ task: TaskID) {
-        guard let name = volumes.claims[task], let copy = volumes.folders[name]?.volume.copy else {
-            return started(task)
-        }
-        if let phase = phase(of: copy), phase == .switching || phase.isHandedOver {
-            return poll { [self] in startOnceVolumeIsOwn(task) }
-        }
-        let failure = Failure(.failedPrecondition, "the move of the volume \(name) was cancelled")
-        containers[task]?.state = .exited(128)
-        act { $0.onStarted(task, .failure(failure), now: now, wallClock: wallClock) }
-    }
-
-    func checkData(atStartOf task: TaskID) {
-        guard let name = volumes.claims[task] else { return }
-        world.trace("task \(task) starts on \(description.hostname) with \(name)")
-        let writes = volumes.folders[name]?.writes ?? []
-        world.checkData { checker throws(Violation) in
-            try checker.checkStart(of: task, with: name, writes, on: id, world.coverage)
         }
     }
 
     /// Lets each running container write once, whether or not the daemon is running.
     func writeToVolumes() {
         volumes.claims = volumes.claims.filter { containers[$0.key] != nil }
-        for name in Set(volumes.claims.values).sorted() {
-            for task in writers(of: name) {
-                volumes.folders[name]?.writes.append(VolumeWrite(task: task, time: wallClock))
-                world.checkWrite(to: name, on: self)
+        for task in writers.map(\.task) {
+            guard let name = volumes.claims[task]?.name else { continue }
+            volumes.folders[name]?.content.writes.append(world.nextWrite())
+            volumes.folders[name]?.volume.data?.isWritten = true
+            if let writer = writer(task) { world.dataChecker.noteWrite(of: writer) }
+        }
+    }
+
+    // MARK: Preparation and start
+
+    /// Finishes the task's preparation, once its volume allows that.
+    func claimVolume(of task: ClusterTask) {
+        attempt { [self] () throws(Obstacle) in
+            // A choice waits for the predecessor's end, so a successor claims its volume only at its start.
+            if case .carryOut = admission(of: task), task.desiredState < .running { return createContainer(of: task) }
+            try claim(for: task)
+            createContainer(of: task)
+        } orFail: { [self] failure, cause in
+            act { $0.onPrepared(task.id, .failure(failure), cause: cause, now: now, wallClock: wallClock) }
+        }
+    }
+
+    func startOnceVolumeIsOwn(_ id: TaskID) {
+        attempt { [self] () throws(Obstacle) in
+            if let task = daemon?[id]?.task, containers[id] != nil {
+                if volumes.claims[id] == nil { try claim(for: task) }
+                if let name = volumes.claims[id]?.name { try checkStart(of: task, on: name) }
+            }
+            started(id)
+        } orFail: { [self] failure, cause in
+            containers[id]?.state = .exited(128)
+            act { $0.onStarted(id, .failure(failure), cause: cause, now: now, wallClock: wallClock) }
+        }
+    }
+
+    private func attempt(
+        waited: Microseconds = 0, _ body: @escaping () throws(Obstacle) -> Void,
+        orFail fail: @escaping (Failure, TaskCause) -> Void
+    ) {
+        do throws(Obstacle) { return try body() } catch {
+            switch error {
+            case .busy where waited < Self.claimTimeout, .arriving: break
+            case .busy(let text, let cause), .refused(let text, let cause):
+                world.trace("agent \(description.hostname) refuses a task: \(text)")
+                return fail(Failure(.failedPrecondition, text), cause)
             }
         }
+        let life = life
+        world.scheduler.after(Self.pollInterval) { [self] in
+            if life == self.life { attempt(waited: waited + Self.pollInterval, body, orFail: fail) }
+        }
     }
 
-    // MARK: Orders
+    private func binding(of task: ClusterTask) -> VolumeBinding? {
+        task.volumeBindings.first { task.spec.volumeName ?? $0.volume == $0.volume }
+    }
 
-    /// Takes at most one step for each volume, so that crashes and reports fall between any two.
-    func followVolumeOrders() {
-        guard let transfers else { return }
-        let before = volumes.described
-        for name in volumes.folders.keys.sorted() {
-            guard let folder = volumes.folders[name] else { continue }
-            let orders = transfers.filter { $0.volumes.contains(name) }
-            if orders.isEmpty, folder.volume.copy == nil, !folder.isLocked { continue }
-            guard world.volumeChance.percent(60) else { continue }
-            if let copy = folder.volume.copy {
-                follow(orders.filter { $0.target == id }, withCopy: copy, of: name)
-            } else {
-                follow(orders.filter { $0.source == id }, withOriginal: name)
+    private func admission(of task: ClusterTask) -> VolumeAdmission {
+        VolumeAdmission(binding(of: task), among: volumes.folders.values.map(\.volume))
+    }
+
+    private func checkStart(of task: ClusterTask, on name: String) throws(Obstacle) {
+        if volumes.folders[name]?.volume.copy != nil {
+            throw isArriving(name) ? .arriving : .refused("the volume \(name) has not arrived", .other)
+        }
+        if volumes.folders[name]?.isAnonymous == true, isUsed(name, besides: task.id) {
+            throw .busy("another task still writes to \(name)", .other)
+        }
+        guard [.start, .create].contains(admission(of: task)), binding(of: task)?.volume ?? name == name else {
+            throw .refused("the volume \(name) has other data", .volumeMissing)
+        }
+    }
+
+    private func claim(for task: ClusterTask) throws(Obstacle) {
+        guard let database = task.spec.database else { return }
+        let (binding, user) = (binding(of: task), "\(task.serviceName).\(task.slot)")
+        let name = task.spec.volumeName ?? binding?.volume ?? anonymousVolume(for: task, user)
+        let target = task.spec.volumeName == nil ? task.spec.container.mounts[0].target : ""
+        if let binding, case .carryOut(let choice) = admission(of: task) {
+            try carryOut(choice, of: binding, target: target, for: database)
+        }
+        try checkClaimable(name, by: task)
+        if case .refuse(let reason) = admission(of: task) {
+            world.coverage.note(.agentRefusedOtherData)
+            throw .refused(reason.message(volume: name), .volumeMissing)
+        }
+        var folder = volumes.folders[name] ?? world.newFolder(name, for: database, target: target)
+        (folder.volume.usedAt, folder.volume.usedBy) = (wallClock, user)
+        folder.volume.data?.origin = .task
+        if task.spec.isServer { folder.volume.service = task.serviceID }
+        volumes.folders[name] = folder
+        volumes.claims[task.id] = (name, task)
+        describeVolumes()
+    }
+
+    /// The volume that the slot's former task has left, or a new name.
+    private func anonymousVolume(for task: ClusterTask, _ user: String) -> String {
+        let own = volumes.sorted.filter {
+            $0.isAnonymous && $0.volume.service == task.serviceID && $0.volume.usedBy == user
+        }
+        .sorted { $0.creation > $1.creation }.map(\.volume)
+        let name = (own.first { $0.data?.isWritten == true } ?? own.first)?.name
+        if let name, task.desiredState < .running || !isUsed(name, besides: task.id) { return name }
+        return "anonymous-\(world.nextWrite().number)"
+    }
+
+    private func checkClaimable(_ name: String, by task: ClusterTask) throws(Obstacle) {
+        if let folder = volumes.folders[name] {
+            if isArriving(name) || folder.volume.copy == nil && !folder.isLocked { return }
+            throw .busy("the volume \(name) is a copy, or is being handed over", .other)
+        }
+        let isElsewhere = orders(for: name).contains {
+            $0.slots.contains(.init(of: task)) && ($0.source == id) == $0.phase.isHandedOver
+        }
+        if isElsewhere { throw .busy("the data of the volume \(name) is on another node", .other) }
+    }
+
+    private func carryOut(
+        _ choice: VolumeBinding.Choice, of binding: VolumeBinding, target: String, for database: String
+    ) throws(Obstacle) {
+        let name = binding.volume
+        for name in [name, choice.source] {
+            let isGivenUp = orders(for: name).contains { $0.source == id && $0.phase.isHandedOver }
+            if isUsed(name) || isGivenUp || volumes.folders[name]?.isLocked == true {
+                throw .busy("the volume \(name) is not at rest", .volumeMissing)
             }
         }
-        if volumes.described != before { describeVolumes() }
-        if !transfers.isEmpty || volumes.described != before { hasVolumeNews = true }
-        guard hasVolumeNews, world.volumeChance.percent(40) else { return }
-        hasVolumeNews = false
-        reportVolumes()
-    }
-
-    private func follow(_ orders: [VolumeTransfer], withCopy copy: VolumeCopy, of name: String) {
-        switch phase(of: copy) {
-        case .switched, .finished, .takenOver: volumes.folders[name]?.volume.copy = nil
-        case .standby, .copying, .switching: break
-        case .cancelled: if !isUsed(name) { delete(name) }
-        case nil:
-            if isUsed(name) { return }
-            if let order = orders.first(where: \.phase.isSending) {
-                volumes.folders[name]?.volume.copy = VolumeCopy(transfer: order.id)
-            } else if copy.stage >= .consistent {
-                volumes.keepAside(name)
-            } else {
-                delete(name)
-            }
-        }
-    }
-
-    private func follow(_ orders: [VolumeTransfer], withOriginal name: String) {
-        if let order = orders.first(where: \.phase.isHandedOver) {
-            if isUsed(name) { return }
-            if order.phase == .takenOver { volumes.keepAside(name) }
-            if order.phase == .finished, volumes.folders[name]?.isLocked == true { delete(name) }
-            return
-        }
-        let isSwitching = orders.contains { $0.phase == .switching }
-        guard volumes.folders[name]?.isLocked == isSwitching else {
-            volumes.folders[name]?.isLocked = isSwitching
-            return
-        }
-        for order in orders where order.phase.isSending { send(name, for: order) }
-    }
-
-    private func send(_ name: String, for order: VolumeTransfer) {
-        guard let target = world.agents.first(where: { $0.id == order.target }), let original = volumes.folders[name],
-            max(cutOffUntil, target.cutOffUntil) <= world.now,
-            target.transfers?.contains(where: { $0.id == order.id && $0.phase.isSending }) == true
-        else { return }
-        defer { target.describeVolumes() }
-        guard var folder = target.volumes.folders[name], let copy = folder.volume.copy else {
-            if target.isUsed(name) { return }
-            target.volumes.keepAside(name)
-            var volume = original.volume
-            volume.copy = VolumeCopy(transfer: order.id)
-            target.volumes.folders[name] = .init(volume: volume)
-            return
-        }
-        guard copy.transfer == order.id, copy.stage != .final else { return }
-        let isDue = copy.dataTime.map { $0 + order.interval <= wallClock } ?? (order.phase == .standby)
-        if copy.stage == .partial {
-            folder.writes = Array(original.writes.dropLast())
-            folder.volume.copy?.stage = .caughtUp
-        } else if order.phase == .switching ? !isUsed(name) : isDue {
-            folder.writes = original.writes
-            folder.volume.usedBy = original.volume.usedBy
-            folder.volume.copy = VolumeCopy(
-                transfer: order.id, stage: order.phase == .switching ? .final : .consistent, dataTime: wallClock)
-        }
-        target.volumes.folders[name] = folder
-    }
-
-    private func delete(_ name: String) {
-        guard let folder = volumes.folders.removeValue(forKey: name), folder.isComplete else { return }
-        world.trace("agent \(description.hostname) deletes \(name)")
-        let isElsewhere = world.agents.contains { $0.volumes.contains(folder.writes) }
-        world.checkData { checker throws(Violation) in
-            try checker.checkDeletion(of: name, on: id, isElsewhere: isElsewhere, world.coverage)
-        }
+        let source =
+            volumes.folders.removeValue(forKey: choice.source)
+            ?? world.newFolder(name, for: database, target: target, lineage: binding.identity.lineage)
+        volumes.keepAside(name)
+        let data = VolumeData(
+            identity: binding.identity, isWritten: !target.isEmpty || !source.content.writes.isEmpty, target: target)
+        volumes.folders[name] = .init(
+            volume: NodeVolume(name: name, usedAt: wallClock, data: data), content: source.content,
+            creation: world.nextWrite().number)
+        world.coverage.note(source.isAnonymous && target.isEmpty ? .anonymousVolumeNamed : .choiceCarriedOut)
     }
 }

@@ -16,16 +16,17 @@ final class SimulatedAgent {
     private var toldVolumes: [NodeVolume]?
     var volumes = SimulatedVolumes()
     var leases = SimulatedLeases()
-    /// Whether a transfer may have changed the volumes since their last report.
-    var hasVolumeNews = false
-    private(set) var startedAt: Microseconds = 0
+    var transfers = SimulatedTransfers()
+    /// Whether the daemon stops its tasks for a shutdown or to leave.
+    var isEnding = false
+    private let clockOffset: Microseconds
     /// Nil while the daemon is down.
     var daemon: Agent?
     private var records: [TaskID: TaskRecord] = [:]
     /// Each task's last synced record. A power loss reverts a record younger than ``unsynced`` to it.
     private var earlierRecords: [TaskID: TaskRecord] = [:]
     var containers: [TaskID: Container] = [:]
-    private var session: AgentSession?
+    private(set) var session: AgentSession?
     private var hint: UInt64?
     private var heartbeat: Duration = .seconds(5)
     private(set) var isRetired = false
@@ -53,10 +54,14 @@ final class SimulatedAgent {
         description = NodeDescription(
             hostname: name, resources: Resources(nanoCPUs: 64_000_000_000, memoryBytes: 64 << 30),
             engineVersion: EngineVersion.current.description, volumes: [])
+        let error = world.options.agentClockErrorSeconds * 1_000_000
+        clockOffset = error == 0 ? 0 : world.chance.pick(-error...error)
+        world.facts.clockOffsets[id] = clockOffset
+        if clockOffset != 0 { world.coverage.note(.agentClockWrong) }
     }
 
     var now: Instant { Instant(nanoseconds: UInt64(1_000_000_000_000 + world.now * 1000)) }
-    var wallClock: Timestamp { Timestamp(nanoseconds: Int64(1_700_000_000_000_000 + world.now) * 1000) }
+    var wallClock: Timestamp { Timestamp(nanoseconds: Int64(1_700_000_000_000_000 + world.now + clockOffset) * 1000) }
 
     /// How long an unsynced file may stay only in memory (ext4(5), commit=).
     private static let unsynced = Duration.seconds(5)
@@ -68,7 +73,9 @@ final class SimulatedAgent {
         life += 1
         world.trace("agent \(description.hostname) starts")
         daemon = Agent()
-        startedAt = world.now
+        (transfers, isEnding) = (SimulatedTransfers(), false)
+        for name in volumes.folders.keys { volumes.folders[name]?.volume.sender = nil }
+        describeVolumes()
         restoreLeases()
         // Remove containers that have no task record.
         for id in containers.keys where records[id] == nil { containers[id] = nil }
@@ -135,7 +142,8 @@ final class SimulatedAgent {
     func retire() {
         crash(isReboot: false)
         containers = [:]
-        volumes = SimulatedVolumes()
+        led = []
+        loseVolumes()
         (records, earlierRecords) = ([:], [:])
         isRetired = true
     }
@@ -147,7 +155,7 @@ final class SimulatedAgent {
     private func connectLater(_ delay: Microseconds? = nil) {
         let life = life
         world.scheduler.after(delay ?? world.chance.pick(50_000...800_000)) { [self] in
-            guard life == self.life, session == nil else { return }
+            guard life == self.life, session == nil, !isEnding else { return }
             connect()
         }
     }
@@ -250,12 +258,14 @@ final class SimulatedAgent {
     }
 
     /// Updates the volumes in the node's description. The next report carries them.
-    func describeVolumes() { description.volumes = volumes.described }
+    func describeVolumes() { (description.volumes, description.removedVolumes) = (volumes.described, volumes.removed) }
 
     func reportVolumes() {
         guard let session, let volumes = description.volumes, volumes != toldVolumes else { return }
         toldVolumes = volumes
-        session.submit { duties, id in duties.volumes(id, volumes) }
+        session.submit { [removed = description.removedVolumes] duties, id in
+            duties.volumes(id, volumes, removed: removed)
+        }
     }
 
     func report(_ task: TaskID, _ status: TaskStatus) {
@@ -265,10 +275,8 @@ final class SimulatedAgent {
         later(0...5) { [self] in
             let batch = reports
             reports = []
-            if let volumes = description.volumes, volumes != toldVolumes {
-                toldVolumes = volumes
-                session.submit { duties, id in duties.volumes(id, volumes) }
-            }
+            describeVolumes()
+            reportVolumes()
             session.submit { duties, id in duties.statuses(id, batch) }
         }
     }
@@ -310,9 +318,15 @@ extension SimulatedAgent {
             // Scans are slower than in the product, which keeps the runs short.
             later(5...50, butNotBefore: world.now + Int(delay.wholeMilliseconds) * 4_000) { [self] in scanned(id) }
         case .admit: break
-        case .stop(let id, _, _):
+        case .stop(let id, _, let grace):
             requireUnreached(id)
-            later(10...400) { [self] in stopped(id) }
+            let isStubborn =
+                !world.isCalm && containers[id]?.state == .running
+                && records[id]?.task.spec.container.labels[TaskSpec.stubbornLabel] != nil
+            if isStubborn { world.coverage.note(.stopSignalIgnored) }
+            later(10...400, butNotBefore: isStubborn ? world.now + Int(grace.wholeMilliseconds) * 1000 : 0) { [self] in
+                stopped(id)
+            }
         case .remove(let id): later(5...50) { [self] in removed(id) }
         case .save(let record): save(record)
         case .report(let id, let status): report(id, status)
@@ -329,9 +343,9 @@ extension SimulatedAgent {
     /// Checks that no node routes clients to a task that is stopped for replacement, unless it is the last one serving.
     private func requireUnreached(_ id: TaskID) {
         guard let record = records[id], record.status.state == .running, !record.task.networks.isEmpty,
-            record.task.desiredState > .running, !record.isForgotten
+            record.task.desiredState > .running, !record.isForgotten, !isEnding
         else { return }
-        let others = world.agents.filter { $0 !== self && !$0.mayBeGivenUp }
+        let others = world.agents.filter { $0 !== self && !$0.mayBeGivenUp && !$0.isEnding }
         do throws(Violation) {
             if record.status.isServing {
                 return try world.withdrawalChecker.checkLast(record.task, on: description.hostname)
@@ -364,7 +378,7 @@ extension SimulatedAgent {
         }
         containers[id]?.state = .running
         world.coverage.note(.containerStarted)
-        checkData(atStartOf: id)
+        if let writer = writer(id) { world.checkStart(of: writer) }
         let image = records[id]?.task.spec.container.image
         let isBad = image == "bad"
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }

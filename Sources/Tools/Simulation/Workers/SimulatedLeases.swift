@@ -91,7 +91,7 @@ extension SimulatedAgent {
         tellLeases()
     }
 
-    private var reachesWorkers: Bool { cutOffUntil <= world.now || world.now < leases.bridgedUntil }
+    var reachesWorkers: Bool { cutOffUntil <= world.now || world.now < leases.bridgedUntil }
 
     private func renew(at grantor: NodeID) {
         let sentAt = now

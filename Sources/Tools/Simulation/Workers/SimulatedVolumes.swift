@@ -1,38 +1,58 @@
 import ClusterModel
 import Primitives
 
-/// One write of a container to its volume.
-struct VolumeWrite: Hashable {
-    let task: TaskID
-    let time: Timestamp
-}
-
-/// The volumes on a worker's disk. They survive every crash.
+/// The volumes on a worker's data disk. They survive every crash.
 struct SimulatedVolumes {
     struct Folder {
         var volume: NodeVolume
-        /// Oldest first.
-        var writes: [VolumeWrite] = []
+        var content: WriteHistory
+        /// Stands for the creation time, which copies keep, and which a restore or a choice renews.
+        var creation: Int
         var isLocked = false
 
+        var identity: VolumeIdentity? { volume.data?.identity }
+        var isAnonymous: Bool { volume.data?.target.isEmpty == false }
         /// Whether the data shows one moment.
         var isComplete: Bool { volume.copy.map { $0.stage >= .consistent } ?? true }
     }
 
+    /// Volumes, copies and aside volumes, by name.
     var folders: [String: Folder] = [:]
-    /// Data that is kept under other names.
-    private(set) var aside: [Folder] = []
+    /// The tombstones of `volume rm`.
+    var removed: [VolumeIdentity] = []
     /// The volume that each task has claimed.
-    var claims: [TaskID: String] = [:]
+    var claims: [TaskID: (name: String, task: ClusterTask)] = [:]
+    private var asideCount = 0
 
-    var described: [NodeVolume] { folders.values.map(\.volume).bounded }
+    var sorted: [Folder] { folders.sorted { $0.key < $1.key }.map(\.value) }
+
+    /// Nodes report an anonymous volume only once it is written.
+    var described: [NodeVolume] {
+        folders.values.filter { !$0.isAnonymous || $0.volume.copy != nil || $0.volume.data?.isWritten == true }
+            .map(\.volume).bounded
+    }
 
     mutating func keepAside(_ name: String) {
-        if let folder = folders.removeValue(forKey: name) { aside.append(folder) }
+        guard let folder = folders.removeValue(forKey: name) else { return }
+        asideCount += 1
+        var kept = NodeVolume(
+            name: "\(name)-aside-\(asideCount)", usedAt: folder.volume.usedAt, data: folder.volume.data)
+        kept.data?.target = ""
+        kept.data?.asideOf = name
+        folders[kept.name] = Folder(volume: kept, content: folder.content, creation: folder.creation)
     }
+}
 
-    /// Whether a complete folder, under whatever name, has all these writes.
-    func contains(_ writes: [VolumeWrite]) -> Bool {
-        (aside + folders.values).contains { $0.isComplete && $0.writes.starts(with: writes) }
-    }
+/// The labels by which operators and checkers recognize a database. The product does not read them.
+extension TaskSpec {
+    static let databaseLabel = "simulation.database"
+    /// Marks the database's server, of which only one may run. Other services may work on its volume next to it.
+    static let serverLabel = "simulation.server"
+    /// Marks a program that writes until it is killed.
+    static let stubbornLabel = "simulation.stubborn"
+
+    /// Nil for an anonymous volume. Simulated tasks have at most one mount.
+    var volumeName: String? { container.mounts.first?.folderName }
+    var database: String? { container.labels[Self.databaseLabel] ?? volumeName }
+    var isServer: Bool { container.labels[Self.serverLabel] != nil }
 }

@@ -1,0 +1,217 @@
+import ClusterModel
+import ClusterState
+import Orchestration
+import Primitives
+
+/// The facts about a run's volumes that ``DataChecker`` is told from.
+struct DataFacts {
+    var lastWrite = 0
+    /// Translates the nodes' reports, which tell what the managers could know.
+    var origins: [LineageID: WriteHistory.Write] = [:]
+    var databases: [WriteHistory.Write: String] = [:]
+    /// The raft index of the first report of each origin.
+    var reported: [WriteHistory.Write: UInt64] = [:]
+    /// The origins of the data that has belonged to each node.
+    var owned: [NodeID: Set<WriteHistory.Write>] = [:]
+    /// The origins of data whose node or service an operator has removed.
+    var abandoned: Set<WriteHistory.Write> = []
+    /// Complete folders that went with a disk or a machine, or by `volume rm`; oldest first.
+    var lost: [NodeID: [SimulatedVolumes.Folder]] = [:]
+    /// The state in which each transfer got its present order.
+    var decisions: [TransferID: ClusterTables] = [:]
+    /// The takeovers that operators have asked for.
+    var requested: Set<TransferID> = []
+    var clockOffsets: [NodeID: Microseconds] = [:]
+}
+
+/// Tells ``DataChecker`` what happens.
+extension Simulation {
+    func nextWrite() -> WriteHistory.Write {
+        facts.lastWrite += 1
+        return WriteHistory.Write(number: facts.lastWrite, time: now)
+    }
+
+    /// An empty volume. An anonymous one has a target.
+    func newFolder(_ name: String, for database: String, target: String, lineage: LineageID? = nil)
+        -> SimulatedVolumes.Folder
+    {
+        let origin = nextWrite()
+        let identity = VolumeIdentity(lineage: lineage ?? LineageID(using: &volumeChance.random))
+        facts.origins[identity.lineage] = origin
+        facts.databases[origin] = database
+        return .init(
+            volume: NodeVolume(name: name, usedAt: .zero, data: VolumeData(identity: identity, target: target)),
+            content: WriteHistory(origin: origin), creation: origin.number)
+    }
+
+    /// A node's complete folders, followed by those that it has lost, the latest first.
+    func folders(on node: NodeID) -> [SimulatedVolumes.Folder] {
+        (agent(node)?.volumes.sorted.filter(\.isComplete) ?? []) + (facts.lost[node] ?? []).reversed()
+    }
+
+    private func origin(of volume: NodeVolume) -> WriteHistory.Write? {
+        volume.data.flatMap { facts.origins[$0.identity.lineage] }
+    }
+
+    /// The origins of the complete, written data in a node's report.
+    private func origins(reportedBy node: Node?) -> [WriteHistory.Write] {
+        (node?.description?.volumes ?? []).filter {
+            $0.data?.isWritten == true && $0.copy?.stage ?? .final >= .consistent
+        }
+        .compactMap(origin)
+    }
+
+    // MARK: The managers
+
+    /// Records the state from which changes are proposed: a decision is judged by what the managers knew.
+    func noteProposal(_ changes: [Change], in tables: ClusterTables) {
+        for change in changes {
+            switch change {
+            case .update(.task(let task), _), .create(.task(let task)):
+                guard task.spec.database != nil, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
+                    continue
+                }
+                let placement = DataChecker.Placement(
+                    time: now, reported: Set(facts.reported.filter { $0.value <= tables.index }.keys),
+                    removed: facts.abandoned.subtracting(tables.nodes.sorted.flatMap(origins)))
+                dataChecker.note(placement, of: task.id)
+            case .update(.cluster(let cluster), _):
+                for new in cluster.transfers
+                where !tables.transfers.contains(where: {
+                    ($0.id, $0.phase, $0.keepsCopy) == (new.id, new.phase, new.keepsCopy)
+                }) {
+                    facts.decisions[new.id] = tables
+                }
+            default: break
+            }
+        }
+    }
+
+    /// Notes that an operator goes on without a node. Its leases hold all the same, unless the operator forces them.
+    func noteOverruling(of node: NodeID, for database: String, unlessLeasedIn tables: ClusterTables?) {
+        let isLeased = tables?.cluster?.leases.contains {
+            $0.node == node && $0.isAcknowledged && tables?.services[$0.slot.service]?.spec.task.database == database
+        }
+        if isLeased != true { dataChecker.noteOverruling(of: node, for: database, at: now) }
+    }
+
+    func checkData(_ changes: [StateChange], _ tables: ClusterTables) throws(Violation) {
+        for change in changes {
+            traceData(change)
+            switch (change.before, change.after) {
+            case (.node(let node), nil):
+                badDay.hasBegun = true
+                facts.abandoned.formUnion(facts.owned[node.id] ?? [])
+                for database in facts.databases.values {
+                    noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
+                }
+            case (.service(let service), nil):
+                facts.abandoned.formUnion(facts.databases.filter { $0.value == service.spec.task.database }.keys)
+            case (_, .node(let node)):
+                for volume in node.description?.volumes ?? [] {
+                    guard let origin = origin(of: volume) else { continue }
+                    facts.reported[origin] = facts.reported[origin] ?? tables.index
+                    if volume.copy == nil { facts.owned[node.id, default: []].insert(origin) }
+                }
+            case (.cluster(let before), .cluster(let after)):
+                for transfer in after.transfers {
+                    let former = before.transfers.first { $0.id == transfer.id }?.phase
+                    if former == .switching, transfer.phase == .cancelled { coverage.note(.moveCancelled) }
+                    guard transfer.phase.isHandedOver, former?.isHandedOver == false else { continue }
+                    for name in transfer.volumes { try checkHandover(of: name, by: transfer) }
+                }
+            default: break
+            }
+        }
+    }
+
+    private func checkHandover(of name: String, by transfer: VolumeTransfer) throws(Violation) {
+        let received = folders(on: transfer.target).filter { $0.volume.name == name || $0.volume.data?.asideOf == name }
+        guard let copy = (received.first { $0.volume.copy?.transfer == transfer.id } ?? received.first)?.content,
+            let database = facts.databases[copy.origin]
+        else { throw .safety("\(name) is \(transfer.phase) to node \(transfer.target), which has no complete copy") }
+        facts.owned[transfer.target, default: []].insert(copy.origin)
+        let source = facts.decisions[transfer.id]?.nodes[transfer.source]
+        func instant(_ time: Timestamp) -> Microseconds {
+            now + Int((time - self.time).wholeNanoseconds / 1000) - (facts.clockOffsets[transfer.source] ?? 0)
+        }
+        let kind: DataChecker.Handover =
+            if transfer.phase != .takenOver {
+                .move
+            } else if facts.requested.contains(transfer.id) {
+                .requested
+            } else if let status = source?.status, status.state == .down, !status.isUnheard {
+                .afterOrderlyEnd(at: now)
+            } else if source?.spec.availability == .drain,
+                let idle = source?.description?.volumes?.named(name)?.sender?.idleSince
+            {
+                .afterOrderlyEnd(at: instant(idle))
+            } else {
+                .takeover(dataTime: transfer.dataTime.map(instant) ?? now)
+            }
+        try dataChecker.check(kind, of: database, to: copy, at: now, coverage)
+    }
+
+    // MARK: The nodes
+
+    func checkStart(of writer: DataChecker.Writer) {
+        trace("task \(writer.task) of \(writer.database) starts on node \(writer.node) with \(writer.content)")
+        do throws(Violation) {
+            try dataChecker.checkAlone(writer, among: agents.flatMap(\.writers), coverage)
+            try dataChecker.checkStart(of: writer, coverage)
+        } catch { fail(error) }
+    }
+
+    /// - Parameter transfer: the one whose order deletes the folder; nil if the node overwrites it.
+    func checkRemoval(of folder: SimulatedVolumes.Folder, on agent: SimulatedAgent, by transfer: TransferID?) {
+        guard folder.isComplete, !folder.content.writes.isEmpty else { return }
+        let place = "\(folder.volume.name) on \(agent.description.hostname)"
+        trace("\(place) is removed")
+        let decision = transfer.flatMap { facts.decisions[$0] }
+        func wasReported(on node: NodeID) -> Bool {
+            origins(reportedBy: decision?.nodes[node]).contains(folder.content.origin)
+        }
+        // Data counts if the managers had not heard of its loss.
+        let others = Set(agents.map(\.id)).union(facts.lost.keys).map { node in
+            (wasReported(on: node) ? folders(on: node) : self.agent(node)?.volumes.sorted.filter(\.isComplete) ?? [])
+                .map(\.content)
+        }
+        let isProtected = decision?.services.sorted.contains { service in
+            service.spec.standbyInterval != nil && service.spec.task.volumeName == folder.volume.name
+        }
+        do throws(Violation) {
+            try dataChecker.checkRemoval(
+                of: folder.content, at: place, others: others,
+                needsCopy: isProtected == true && wasReported(on: agent.id), coverage)
+        } catch { fail(error) }
+    }
+
+    /// Describes a transfer or a volume that has not come to rest; nil if all have.
+    func volumesProblem(_ tables: ClusterTables) -> String? {
+        for transfer in tables.transfers {
+            let stage = tables.nodes[transfer.target]?.copy(for: transfer)?.stage
+            // Records that only inform users stay for minutes.
+            let isHistory =
+                transfer.phase == .cancelled || transfer.phase.isHandedOver && tables.nodes[transfer.source] == nil
+            if isHistory ? stage == nil : transfer.phase == .standby && stage == .consistent { continue }
+            return
+                "the transfer of \(transfer.volumes) is \(transfer.phase), its copy \(stage.map { "\($0)" } ?? "missing"): \(transfer.fault)"
+        }
+        for agent in agents {
+            for folder in agent.volumes.sorted {
+                let place = "\(folder.volume.name) on \(agent.description.hostname)"
+                if folder.isLocked { return "\(place) is locked" }
+                if let copy = folder.volume.copy, !tables.transfers.contains(where: { $0.id == copy.transfer }) {
+                    return "\(place) is a copy without a transfer"
+                }
+            }
+            for writer in agent.writers {
+                guard let due = dataChecker.content(of: writer.database), due.origin == writer.content.origin else {
+                    continue
+                }
+                if due != writer.content { return "task \(writer.task) still writes to a branch of \(writer.database)" }
+            }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,190 @@
+import AgentCore
+import ClusterModel
+import Primitives
+
+/// The state of a daemon's transfers, which ends with the daemon.
+struct SimulatedTransfers {
+    struct Sending {
+        var status: SenderStatus
+        /// When the last complete round began.
+        var lastRound: Timestamp?
+        var isFlushed = false
+    }
+
+    var sendings: [TransferID: Sending] = [:]
+    /// Whether the tasks have ended for a shutdown or to leave.
+    var isFlushing = false
+}
+
+/// A node's part in moves and standby copies, as `VolumeTransfers` plays it on real machines.
+extension SimulatedAgent {
+    private static let overdueInterval = Duration.seconds(30)
+
+    /// Nil until the daemon has its assignments.
+    private var orders: [VolumeTransfer]? {
+        daemon?.volumeOrders?.sorted { $0.key < $1.key }.compactMap {
+            if case .transfer(let order) = $0.value { order.transfer } else { nil }
+        }
+    }
+
+    func orders(for name: String) -> [VolumeTransfer] { (orders ?? []).filter { $0.volumes.contains(name) } }
+
+    /// Whether the volume is a copy that is about to become this node's.
+    func isArriving(_ name: String) -> Bool {
+        let copy = volumes.folders[name]?.volume.copy
+        return orders(for: name).contains {
+            $0.id == copy?.transfer && ($0.phase == .switching || $0.phase.isHandedOver)
+        }
+    }
+
+    /// Takes at most one step for each volume, so that crashes and reports fall between any two.
+    func followVolumeOrders() {
+        guard let all = orders, !volumes.folders.isEmpty else { return }
+        transfers.sendings = transfers.sendings.filter { id, _ in all.contains { $0.id == id && $0.phase.isSending } }
+        for folder in volumes.sorted {
+            let name = folder.volume.name
+            let orders = all.filter { $0.volumes.contains(name) }
+            let outgoing = orders.filter { $0.source == id }
+            publishSender(of: name, outgoing.filter(\.phase.isSending))
+            if orders.isEmpty, folder.volume.copy == nil, !folder.isLocked { continue }
+            guard world.volumeChance.percent(60) else { continue }
+            if folder.isLocked, !outgoing.contains(where: { $0.phase == .switching || $0.phase.isHandedOver }) {
+                volumes.folders[name]?.isLocked = false
+            } else if let copy = folder.volume.copy {
+                follow(orders.filter { $0.target == id }, withCopy: copy, in: folder)
+            } else {
+                follow(outgoing, withOriginal: folder)
+            }
+        }
+        describeVolumes()
+        if world.volumeChance.percent(40) { reportVolumes() }
+    }
+
+    // MARK: The source
+
+    private func publishSender(of name: String, _ orders: [VolumeTransfer]) {
+        var status: SenderStatus?
+        for order in orders {
+            var sending = transfers.sendings[order.id] ?? .init(status: SenderStatus(run: UInt64(life)))
+            sending.status.idleSince = isUsed(name) ? nil : sending.status.idleSince ?? wallClock
+            if let last = sending.lastRound, wallClock < last + order.interval + Self.overdueInterval {
+                sending.status.overdueAt = nil
+            } else if sending.status.overdueAt.map({ $0 + Self.overdueInterval <= wallClock }) ?? true {
+                sending.status.overdueAt = wallClock
+            }
+            transfers.sendings[order.id] = sending
+            if status == nil || order.phase == .standby { status = sending.status }
+        }
+        volumes.folders[name]?.volume.sender = status
+    }
+
+    private func follow(_ orders: [VolumeTransfer], withOriginal folder: SimulatedVolumes.Folder) {
+        let name = folder.volume.name
+        let handovers = orders.filter { $0.phase.isHandedOver && folder.identity?.handovers.contains($0.id) != true }
+        if let order = handovers.first(where: { $0.phase != .switched }), !isUsed(name) {
+            if order.phase == .takenOver || !folder.isLocked {
+                volumes.keepAside(name)
+            } else if let copy = order.keptAs {
+                volumes.folders[name]?.volume.copy = copy
+            } else {
+                delete(name, by: order.id)
+            }
+        } else if !folder.isLocked, orders.contains(where: { $0.phase == .switching }) {
+            volumes.folders[name]?.isLocked = true
+        } else {
+            for order in orders where order.phase.isSending { send(folder, for: order) }
+        }
+    }
+
+    private func send(_ original: SimulatedVolumes.Folder, for order: VolumeTransfer) {
+        let name = original.volume.name
+        guard let target = world.agent(order.target), reachesWorkers, target.reachesWorkers,
+            let sending = transfers.sendings[order.id], let held = target.beginCopy(of: original, for: order.id),
+            held.transfer != order.id || held.stage != .final
+        else { return }
+        let isDue =
+            sending.lastRound.map {
+                $0 + order.interval <= wallClock || sending.status.idleSince ?? $0 > $0
+                    || transfers.isFlushing && !sending.isFlushed
+            } ?? true
+        let hasRounds = order.phase == .standby || held.dataTime != nil
+        if held.stage == .partial {
+            target.volumes.folders[name]?.volume.copy?.stage = .caughtUp
+        } else if order.phase == .switching ? !isUsed(name) : hasRounds && isDue {
+            var copy = VolumeCopy(
+                transfer: order.id, stage: order.phase == .switching ? .final : .consistent, dataTime: wallClock)
+            if transfers.isFlushing { copy.lastOfRun = sending.status.run }
+            target.store(original, as: copy)
+            transfers.sendings[order.id] = .init(
+                status: sending.status, lastRound: wallClock, isFlushed: transfers.isFlushing)
+        }
+    }
+
+    // MARK: The target
+
+    /// - Returns: the copy to write to; nil if the session is refused, or has only made room.
+    private func beginCopy(of original: SimulatedVolumes.Folder, for transfer: TransferID) -> VolumeCopy? {
+        let name = original.volume.name
+        let orders = orders(for: name)
+        guard let order = orders.first(where: { $0.id == transfer && $0.phase.isSending }) else { return nil }
+        if let folder = volumes.folders[name] {
+            var reuse = CopyReuse.keepAside
+            if let copy = folder.volume.copy {
+                if orders.contains(where: { $0.id == copy.transfer && $0.id != transfer && !$0.keepsCopy }) {
+                    return nil
+                }
+                reuse = CopyReuse(
+                    copy, held: folder.identity, offered: original.identity,
+                    isSameCreation: folder.creation == original.creation, for: order)
+            } else if folder.identity?.handovers.contains(transfer) == true
+                || orders.contains(where: { $0.source == id && $0.keptAs != nil })
+            {
+                return nil
+            }
+            switch reuse {
+            case .refresh: return folder.volume.copy
+            case .overwrite: if folder.volume.copy?.transfer == transfer { return folder.volume.copy }
+            case .keepAside where !isUsed(name): volumes.keepAside(name)
+            case .keepAside, .refuse: return nil
+            }
+        }
+        // An incomplete copy shows no moment of the volume.
+        var torn = original
+        torn.content.writes = original.content.writes.isEmpty ? [] : [world.nextWrite()]
+        store(torn, as: VolumeCopy(transfer: transfer))
+        return nil
+    }
+
+    private func store(_ original: SimulatedVolumes.Folder, as copy: VolumeCopy) {
+        let name = original.volume.name
+        let former = volumes.folders[name]
+        var volume = NodeVolume(
+            name: name, usedAt: former?.volume.usedAt ?? wallClock, usedBy: original.volume.usedBy,
+            service: original.isAnonymous ? original.volume.service : former?.volume.service, copy: copy,
+            data: original.volume.data)
+        volume.data?.origin = .task
+        volumes.folders[name] = .init(
+            volume: volume, content: original.content, creation: original.creation, isLocked: former?.isLocked ?? false)
+        if let former, !original.content.contains(former.content) { world.checkRemoval(of: former, on: self, by: nil) }
+    }
+
+    private func follow(_ orders: [VolumeTransfer], withCopy copy: VolumeCopy, in folder: SimulatedVolumes.Folder) {
+        let name = folder.volume.name
+        guard let order = orders.first(where: { $0.id == copy.transfer }) else {
+            if isUsed(name) || orders.contains(where: \.phase.isSending) { return }
+            return folder.isComplete ? volumes.keepAside(name) : delete(name, by: copy.transfer)
+        }
+        if order.phase.isHandedOver, let identity = folder.identity {
+            volumes.folders[name]?.volume.copy = nil
+            volumes.folders[name]?.volume.data?.identity = identity.after(order.id)
+        } else if order.phase == .cancelled, !order.keepsCopy, !isUsed(name) {
+            delete(name, by: order.id)
+        }
+    }
+
+    private func delete(_ name: String, by transfer: TransferID) {
+        if let folder = volumes.folders.removeValue(forKey: name) {
+            world.checkRemoval(of: folder, on: self, by: transfer)
+        }
+    }
+}
