@@ -355,6 +355,32 @@ import Testing
         #expect(status.state == .down && status.isUnheard)
     }
 
+    private mutating func expiries(until seconds: Int) -> Int {
+        looks(until: start + .seconds(seconds)).count { if case .write = $0 { true } else { false } }
+    }
+
+    @Test(arguments: [(19, [19, 0, 0, 0, 0]), (50, [0, 0, 20, 20, 10])])
+    mutating func manySilentNodesGoDownLateAndSlowly(count: Int, expected: [Int]) throws {
+        for _ in 0..<count { _ = try node() }
+        _ = dispatcher.onLeadership(tables, now: start)
+        let found = [15, 44, 54, 64, 74].map { expiries(until: $0) }
+        #expect(found == expected)
+    }
+
+    @Test mutating func noNodeGoesDownWhileANewLeaderTakesSessions() throws {
+        let nodes = try (0...180).map { _ in try node() }
+        _ = dispatcher.onLeadership(tables, now: start)
+        var early = 0
+        for (index, node) in nodes.dropLast().enumerated() {
+            let now = start + .seconds(index / 3)
+            _ = register(node, session: UInt64(index), at: now)
+            for session in 0..<index { dispatcher.onHeartbeat(SessionID(value: UInt64(session)), now: now) }
+            early += expiries(until: index / 3)
+        }
+        let late = expiries(until: 70)
+        #expect(early == 0 && late == 1)
+    }
+
     /// The managers have moved to another address, and an operator has to tell the worker.
     @Test mutating func aStrandedWorkerIsDownAfterAnHour() throws {
         let node = try node()

@@ -1,6 +1,14 @@
 public enum AssignmentLimits {
     /// Heartbeats missed before a node is down.
     public static let missedHeartbeats = 3
+    /// The most nodes that are marked down in an ``expiryWindow``. So many overdue nodes count as an outage, and so many
+    /// registrations in a window as a leader that is catching up.
+    static let manyNodes = 20
+    static let expiryWindow = Duration.seconds(10)
+    /// The time that nodes get after their deadline during an outage.
+    static let outageDelay = Duration.seconds(30)
+    /// The most time that nodes get after their deadline while the leader is catching up.
+    static let catchUpDelay = Duration.seconds(300)
     /// How long workers that may know only outdated manager addresses keep their tasks: an operator has to give each a
     /// new address. In minutes, from the start of each leadership.
     public static let strandedMinutes = 60

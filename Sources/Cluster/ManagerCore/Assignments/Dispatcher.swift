@@ -55,6 +55,7 @@ public struct Dispatcher: Sendable {
     var sessions: [SessionID: Session] = [:]
     private var sessionOfNode: [NodeID: SessionID] = [:]
     private var heartbeatDeadlines: [NodeID: Instant] = [:]
+    private var pace = ExpiryPace()
     private var contests = IdentityContests()
     private var dirty: Set<NodeID> = []
     private var allDirty = false
@@ -133,6 +134,7 @@ public struct Dispatcher: Sendable {
         session.registration = (status, description)
         sessions[id] = session
         sessionOfNode[node] = id
+        pace.onRegister(node, now: now)
         heartbeatDeadlines[node] = now + session.timeout
         directives.append(.write([.observeNode(node, status, description)]))
         directives += sendComplete(id, tables: tables)
@@ -346,7 +348,9 @@ public struct Dispatcher: Sendable {
             return .write([.observeNode(node, status, nil)])
         }
         withdrawals.onTick(now: now)
-        for node in heartbeatDeadlines.filter({ $0.value <= now }).keys.sorted() {
+        let overdue = heartbeatDeadlines.filter { $0.value <= now }.sorted { ($0.value, $0.key) < ($1.value, $1.key) }
+        let expired = overdue.prefix(pace.admit(overdue.map(\.value), now: now))
+        for node in expired.map(\.key).sorted() {
             heartbeatDeadlines[node] = nil
             withdrawals.forget(node)
             if let session = sessionOfNode.removeValue(forKey: node) {
