@@ -70,6 +70,23 @@ import Testing
         #expect(volumes.data(of: "data") == VolumeData(identity: identity, origin: .task, isWritten: true))
     }
 
+    @Test(arguments: ["", "x", "x\n", "garbage\n", "\0\0\0"])
+    func aDamagedMarkerHidesNoData(text: String) async throws {
+        let identity = try await written("data", in: fixture.start())
+        try fixture.write(text, to: path("data/identity"))
+        #expect(try fixture.start().data(of: "data")?.identity == identity)
+    }
+
+    @Test func aNewerMarkerIsRefusedAndKept() async throws {
+        _ = try await written("data", in: fixture.start())
+        var bytes = try File.read(path("data/identity"), maximumBytes: 1_000)
+        bytes[0] = 2
+        try File.replace(path("data/identity"), with: bytes)
+        let failure = await refusal { try fixture.start().checkData(of: "data") }
+        #expect(failure?.message.contains("has version 2") == true)
+        #expect(try File.read(path("data/identity"), maximumBytes: 1_000) == bytes)
+    }
+
     @Test func aFolderMadeByHandIsReported() throws {
         let volumes = try fixture.start()
         try File.createFolders(path("data/_data/table"))

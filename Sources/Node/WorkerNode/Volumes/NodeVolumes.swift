@@ -62,7 +62,9 @@ public final class NodeVolumes: Sendable {
         }
         for fault in folders.removeLeftovers() { log.error("cannot remove what is left of a volume: \(fault)") }
         do { try removals.load() } catch { log.error("removed volumes count as lost: \(error)") }
-        for name in try folders.names() where register(name) { _ = data(of: name) }
+        for name in try folders.names() where register(name) {
+            do { try checkData(of: name) } catch { log.error("\(error)") }
+        }
         retryPendingUnmounts()
         watchFirstWrites()
     }

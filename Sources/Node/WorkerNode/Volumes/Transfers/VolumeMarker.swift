@@ -20,7 +20,10 @@ enum VolumeMarker {
             if error == .noSuchFile { return nil }
             throw Failure(.internal, "cannot read \(path): \(error)")
         }
-        if let found = bytes.first, found > version {
+        // Most garbage begins with a high byte too, but no message follows it.
+        if let found = bytes.first, found > version, bytes.count > 1,
+            (try? EmptyMessage(serialized: Array(bytes.dropFirst()))) != nil
+        {
             throw Failure(
                 .failedPrecondition,
                 "\(path) has version \(found), this program reads \(version): upgrade swarmd on this node")
