@@ -105,6 +105,16 @@ final class ResticTests {
         #expect(try await restic.check(round: nil) == (isPruned ? nil : "pack 9ac31ea8: does not exist"))
     }
 
+    @Test(
+        arguments: [
+            (150, 300, true), (50, 300, false), (250, 300, false), (100, 499, false), (900, 1, false),
+            (50, 2000, false),
+        ] as [(Int32, Int, Bool)])
+    func aLocksProcessFitsOnlyItsOwnMachine(pid: Int32, age: Int, fits: Bool) {
+        let order = ProcessOrder(lastID: 300, ages: [1: .seconds(1000), 100: .seconds(500), 200: .seconds(100)])
+        #expect(order.admits(pid, startedAgo: .seconds(age)) == fits)
+    }
+
     @Test(arguments: [60, 3600]) func aLockThatOnlyAClockCallsExpiredIsDoubtful(age: Int) async throws {
         let lock = #"{"time":"\#((Clock.wallTime - .seconds(age)).rfc3339)","hostname":"other"}"#
         let restic = try restic(script: "case $1 in list) echo abcd1234;; cat) echo '\(lock)';; esac")

@@ -19,6 +19,8 @@ enum ResticLimits {
     static let doubtfulLockAge = Duration.seconds(25 * 60)
     /// How long a lock must keep its id to count as dead: twice restic's refresh interval.
     static let lockObservation = Duration.seconds(600)
+    /// The longest time from the start of restic to its first lock.
+    static let startToLock = Duration.seconds(30)
     static let hostnameBytes = 64
     static let checkAttempts = 3
     /// A scheduled check reads one of this many parts of the data.

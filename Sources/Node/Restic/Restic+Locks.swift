@@ -11,6 +11,7 @@ extension Restic {
     private struct Lock: Decodable {
         var time: String
         var hostname: String?
+        var pid: Int32?
     }
 
     /// When this process first saw each lock, by repository and id.
@@ -21,17 +22,42 @@ extension Restic {
     static func lockHost(of node: NodeID, stateFolder: String) -> String {
         var status = stat()
         _ = stat(stateFolder, &status)
-        let own = ((try? File.readText("/proc/sys/kernel/hostname")) ?? "").prefix { !$0.isWhitespace }
+        let own = machineName
         let name =
             "\(node.description.prefix(ResticLimits.shortIDCharacters))\(String(status.st_ino, radix: 36))-\(own)"
         return String(decoding: name.utf8.prefix(ResticLimits.hostnameBytes), as: UTF8.self)
     }
 
+    private static var machineName: String {
+        String(((try? File.readText("/proc/sys/kernel/hostname")) ?? "").prefix { !$0.isWhitespace })
+    }
+
+    private func lockIDs() async throws -> [String] {
+        try await run(["list", "locks", "--no-lock"]).lines.map { String(decoding: $0, as: UTF8.self) }
+            .filter { !$0.isEmpty && $0.allSatisfy(\.isHexDigit) }
+    }
+
+    private func lock(_ id: String) async throws -> (Lock, age: Duration)? {
+        let outcome = try await run(["cat", "lock", "--no-lock", "--", id], accepting: [0, 1])
+        guard let lock = try? DockerJSON.decode(Lock.self, answer: Array(outcome.lines.joined())),
+            let time = Timestamp(rfc3339: lock.time)
+        else { return nil }
+        return (lock, Clock.wallTime - time)
+    }
+
+    /// Whether the only lock is that of a dead restic which a user has run on this machine.
+    func hasOnlyDeadLocalLock() async throws -> Bool {
+        let ids = try await lockIDs()
+        guard ids.count == 1, let (lock, age) = try await lock(ids[0]), lock.hostname == Self.machineName,
+            let pid = lock.pid
+        else { return false }
+        return ProcessOrder.read()?.admits(pid, startedAgo: age) ?? false
+    }
+
     /// Whether another machine's lock looks expired, but may only stem from a wrong clock. A running restic replaces
     /// its lock every 5 minutes, so one that keeps its id for longer is dead.
     func hasDoubtfulLock() async throws -> Bool {
-        let ids = try await run(["list", "locks", "--no-lock"]).lines.map { String(decoding: $0, as: UTF8.self) }
-            .filter { !$0.isEmpty && $0.allSatisfy(\.isHexDigit) }
+        let ids = try await lockIDs()
         let (now, name) = (Clock.now, repository.name)
         let recent = Self.sightings.withLock { all in
             let seen = Dictionary(ids.map { ($0, all[name]?[$0] ?? now) }) { first, _ in first }
@@ -39,11 +65,8 @@ extension Restic {
             return seen.filter { now - $0.value < ResticLimits.lockObservation }.map(\.key)
         }
         for id in recent {
-            let outcome = try await run(["cat", "lock", "--no-lock", "--", id], accepting: [0, 1])
-            guard let lock = try? DockerJSON.decode(Lock.self, answer: Array(outcome.lines.joined())),
-                let time = Timestamp(rfc3339: lock.time)
-            else { return true }
-            if lock.hostname != lockHost, Clock.wallTime - time > ResticLimits.doubtfulLockAge { return true }
+            guard let (lock, age) = try await lock(id) else { return true }
+            if lock.hostname != lockHost, age > ResticLimits.doubtfulLockAge { return true }
         }
         return false
     }

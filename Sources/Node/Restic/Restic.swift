@@ -260,10 +260,13 @@ public struct Restic: Sendable {
             let failure = ResticFault.failure(outcome, of: repository)
             guard failure.code == .conflict, !arguments.contains("--no-lock"), attempt < ResticLimits.lockAttempts
             else { throw failure }
-            if attempt == 1 {
-                // A backup deletes nothing, and must not wait for the lock of a prune that died long ago.
-                let isDoubtful = arguments.first == "backup" ? false : try await hasDoubtfulLock()
-                if !isDoubtful { _ = try await process(["unlock"]).run() }
+            if attempt == 1, arguments.first == "backup" {
+                // A backup deletes nothing, and must not wait for the exclusive lock of a dead restic.
+                var unlock = process(["unlock"])
+                if try await hasOnlyDeadLocalLock() { unlock.hostname = nil }
+                _ = try await unlock.run()
+            } else if attempt == 1 {
+                if try await !hasDoubtfulLock() { _ = try await process(["unlock"]).run() }
             } else {
                 try await Task.sleep(for: timeouts.lockRetry)
             }

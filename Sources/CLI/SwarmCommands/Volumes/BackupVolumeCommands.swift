@@ -79,10 +79,11 @@ struct VolumeRestoreCommand: EngineCommand {
         }
         for step in steps { show(step.plan) }
         if together, steps.count == 1 { Console.error("WARNING: no other volume has a backup of this moment") }
-        for other in together || newName != nil ? [] : first.Companions ?? [] {
+        for other in together ? [] : first.Companions ?? [] {
             let name = BackupAnswer.printable(other.Volume)
+            let flag = newName == nil ? "add --together, or " : ""
             Console.error(
-                "WARNING: its task also uses \(name), which should show the same moment: add --together, or run "
+                "WARNING: its task also uses \(name), which should show the same moment: \(flag)run "
                     + "`swarmctl volume restore \(name) --at \(BackupAnswer.short(other.ID))`")
         }
         if dryRun { return }
