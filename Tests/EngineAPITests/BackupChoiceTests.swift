@@ -39,6 +39,14 @@ import Testing
         #expect(throws: Failure.self) { try BackupChoice(among: backups("A Ax Ay"), replacing: identity(present)) }
     }
 
+    @Test func aVolumeRestoredFromABackupWithoutIdentityIsRelatedToIt() {
+        var all = backups("- Ax")
+        (all[0].created, all[1].created) = (.zero, .zero + .seconds(1))
+        #expect(all[0].isUnrelated(to: all[1]))
+        for index in all.indices { all[index].restoredLineage = identity("A")?.lineage }
+        #expect(!all[0].isUnrelated(to: all[1]))
+    }
+
     @Test func aClockThatWasSetBackDoesNotHideTheNewest() throws {
         var all = backups("A A")
         (all[0].sequence, all[1].sequence) = (2, 1)

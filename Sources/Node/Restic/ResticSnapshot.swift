@@ -73,6 +73,14 @@ public struct SnapshotTags: Hashable, Sendable {
         }
     }
 
+    /// The identity that a volume restored from the snapshot continues. Without a tag, it is derived from the creation
+    /// time, so that later backups are known to be of the same data. The odd factor spreads the time over all digits.
+    public var origin: VolumeIdentity? {
+        guard identity == nil, let created, created != .zero else { return identity }
+        let value = UInt128(truncatingIfNeeded: created.nanoseconds) &* 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835
+        return VolumeIdentity(lineage: LineageID(value: value))
+    }
+
     /// Labels are in base64, because restic splits tags at commas. Oversized ones must not prevent the data's backup.
     var texts: [String] {
         var texts = [Self.volumePrefix + volume] + (isScheduled ? [Self.scheduled] : []) + (isLive ? [Self.live] : [])

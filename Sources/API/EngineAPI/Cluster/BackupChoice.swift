@@ -57,6 +57,7 @@ extension StoredBackup {
     /// Whether the two are known to be of different volumes, whatever their names are.
     func isUnrelated(to other: StoredBackup) -> Bool {
         if let identity, let theirs = other.identity { return identity.lineage != theirs.lineage }
+        if restoredLineage != nil, restoredLineage == other.restoredLineage { return false }
         return created != nil && other.created != nil && created != other.created
     }
 

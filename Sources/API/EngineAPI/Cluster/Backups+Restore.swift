@@ -42,8 +42,11 @@ extension BackupRequests {
                 try? await api.record(.damaged("the backup \(backup.shortID) cannot be restored"), of: repository)
                 throw failure
             }
-            // The tasks continue once the last of their volumes is restored.
-            if let lost, !query.flag("more") { try await replace(volumeOf: lost, by: restore) }
+            do {
+                if let lost { try await replace(volumeOf: lost, by: restore) }
+            } catch let failure as Failure where failure.code == .failedPrecondition && query.flag("more") {
+                // The restore of the task's last volume replaces them all.
+            }
             return result
         }
     }

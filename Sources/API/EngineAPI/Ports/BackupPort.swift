@@ -48,6 +48,8 @@ public struct StoredBackup: Hashable, Sendable {
     public var labels: [String: String] = [:]
     /// The volume's creation time, which tells volumes without an identity apart.
     public var created: Timestamp?
+    /// The lineage of a volume that is restored from it.
+    public var restoredLineage: LineageID?
     /// This and the following are unknown for backups of earlier versions.
     public var identity: VolumeIdentity?
     public var node: NodeID?

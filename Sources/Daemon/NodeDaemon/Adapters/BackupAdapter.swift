@@ -41,6 +41,7 @@ struct BackupAdapter: BackupPort {
             (backup.isScheduled, backup.isLive, backup.labels) = (tags.isScheduled, tags.isLive, tags.labels)
             (backup.created, backup.identity, backup.node) = (tags.created, tags.identity, tags.node)
             (backup.sequence, backup.moment, backup.companions) = (tags.sequence, tags.moment, tags.companions)
+            backup.restoredLineage = tags.origin?.lineage
             backup.bytes = tags.bytes ?? Self.sizes.withLock { $0[snapshot.id] }
             return backup
         }

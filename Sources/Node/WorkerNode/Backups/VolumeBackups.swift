@@ -254,7 +254,7 @@ public final class VolumeBackups: Sendable {
                 try await volumes.endCopies(of: copy.transfer, named: [name], .abandon)
             }
             var random = SystemRandomNumberGenerator()
-            let identity = snapshot.tags.identity?.after(HandoverID(using: &random))
+            let identity = snapshot.tags.origin?.after(HandoverID(using: &random))
             let labels = existing?.definition.labels ?? order.labels
             return try await volumes.install(staging, as: name, labels: labels, identity: identity)
                 ?? ""
