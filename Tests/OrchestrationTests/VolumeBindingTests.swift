@@ -254,4 +254,14 @@ private func mounts(_ name: String) -> [Mount] {
         world.wait(.seconds(5))
         try expect(.waits(.volumeMissing))
     }
+
+    @Test mutating func aNewUserOfAVolumeWaitsForItsMissingDataToo() throws {
+        try start(on: volume(first))
+        try report([1: volume(foreign)])
+        try end()
+        db = try world.service("export") { $0.task.container.mounts = mounts("data") }
+        try expect(.waits(.volumeMissing))
+        try report(0, [volume(first)])
+        try expect(.runs(0, first))
+    }
 }

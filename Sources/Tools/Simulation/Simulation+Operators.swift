@@ -31,7 +31,7 @@ extension Simulation {
         } else if let newcomer = agents.first(where: { tables.nodes[$0.id] == nil && !tables.roster.isRevoked($0.id) })
         {
             // A removed node rejoins under a new id.
-            propose([.create(.node(Node(id: newcomer.id, spec: NodeSpec(role: .worker))))], through: process)
+            propose([.create(.node(newcomer.joining))], through: process)
         } else if isCalm {
             propose(restorations(tables), through: process)
         } else if chance.perMinute(options.nodeRemovals, every: Self.interval) {
@@ -80,7 +80,7 @@ extension Simulation {
         let pools = [IPv4Network("10.0.0.0/8")].compactMap { $0 }
         var cluster = Cluster(id: ClusterID(value: 1), addressPools: pools, subnetPrefixLength: 26)
         cluster.spec.heartbeatPeriod = .seconds(options.heartbeatSeconds)
-        let nodes = agents.map { Change.create(.node(Node(id: $0.id, spec: NodeSpec(role: .worker)))) }
+        let nodes = agents.map { Change.create(.node($0.joining)) }
         return [
             .create(.cluster(cluster)),
             .create(
@@ -104,7 +104,7 @@ extension Simulation {
         case 2, 3: return (workers(tables).flatMap { set(.active, $0) }, nil)
         case 4: return ([.delete(.service(service.id), version: nil)], .serviceRemoved)
         case 5, 6:
-            guard case .replicated = service.spec.mode, service.spec.volumeTie != .firm else { return ([], nil) }
+            guard case .replicated = service.spec.mode, service.spec.task.database == nil else { return ([], nil) }
             let replicas = UInt64(chance.pick(0...6))
             return (update(service) { $0.mode = .replicated(replicas) }, .serviceScaled)
         case 7:
@@ -291,4 +291,9 @@ extension Simulation {
     private func isContainerRunning(of task: ClusterTask) -> Bool {
         agents.contains { $0.id == task.nodeID && $0.containers[task.id]?.state == .running }
     }
+}
+
+extension SimulatedAgent {
+    /// The node as the managers store it when it joins.
+    fileprivate var joining: Node { Node(id: id, spec: NodeSpec(role: .worker), description: description) }
 }

@@ -184,6 +184,9 @@ extension TransferPass {
         _ transfer: VolumeTransfer, from source: Node, to target: Node, _ tasks: [ClusterTask]
     ) -> String? {
         if source.status.state != .ready { return "node \(source.hostname) is down" }
+        if !transfer.volumes.allSatisfy(source.hasOriginal) {
+            return "node \(source.hostname) no longer has the volume"
+        }
         if !target.isAvailable {
             return
                 "node \(target.hostname) \(PlacementObstacle.unavailable(target.status.state, target.spec.availability))"

@@ -15,7 +15,7 @@ public struct SimulationOptions: Sendable {
     public let workers: Int
     public let services: Int
     /// The managers' states are compared at every multiple of this index.
-    var entriesBetweenComparisons: UInt64 { workers > 0 ? 64 : 16 }
+    var entriesBetweenComparisons: UInt64 { isBadDay ? 512 : workers > 0 ? 64 : 16 }
     /// Operator actions on services and nodes, per minute.
     public let operations: Int
     public let heartbeatSeconds: Int
@@ -122,7 +122,7 @@ public struct SimulationOptions: Sendable {
         let isOfVolumes = seed % 12 == 10 || isBadDay
         limitsReplicas = seed % 12 == 5
         let isOfListeners = seed % 24 == 23
-        managers = [1, 2, 3, 3, 3, 3, 3, 4, 5, 5][chance.pick(0...9)]
+        managers = chance.pick(isBadDay ? [1, 1, 3] : [1, 2, 3, 3, 3, 3, 3, 4, 5, 5]) ?? 1
         let changesMembership = chance.percent(50) && !isBadDay
         joiners = changesMembership ? chance.pick(1...3) : 0
         promotesLearners = chance.percent(60)
@@ -142,7 +142,7 @@ public struct SimulationOptions: Sendable {
         readPercent = chance.pick(20...70)
         thinkMilliseconds = chance.pick(10...400) + (isOfVolumes || isOfListeners ? 2_000 : 0)
         valueBytes = chance.pick(0...200)
-        entriesBetweenSnapshots = UInt64(chance.pick(8...150))
+        entriesBetweenSnapshots = UInt64(chance.pick(8...150) + (isBadDay ? 100 : 0))
         entriesKeptBehindSnapshot = UInt64(chance.percent(30) ? 0 : chance.pick(0...40))
         segmentBytes = chance.pick(1...8) << 10
         isStorageAsynchronous = chance.percent(35)

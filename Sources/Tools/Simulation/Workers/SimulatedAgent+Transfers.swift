@@ -39,7 +39,7 @@ extension SimulatedAgent {
 
     /// Takes at most one step for each volume, so that crashes and reports fall between any two.
     func followVolumeOrders() {
-        guard let all = orders, !volumes.folders.isEmpty else { return }
+        guard let all = orders else { return }
         transfers.sendings = transfers.sendings.filter { id, _ in all.contains { $0.id == id && $0.phase.isSending } }
         for folder in volumes.sorted {
             let name = folder.volume.name

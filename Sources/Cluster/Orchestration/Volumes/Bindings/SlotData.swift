@@ -11,6 +11,8 @@ struct SlotData {
     /// Nil if the task may run anywhere, or its data is nowhere.
     var home: NodeID?
     var wait: VolumeWait?
+    /// Whether a mount has taken its binding from another service on the same volume.
+    var isShared = false
 
     var hasChoice: Bool { bindings.contains { $0.choice != nil } }
 }
@@ -170,7 +172,15 @@ private struct SlotPass {
     /// Binds a mount to the volume of its name. If there is none, the node creates it, unless copies of one are left.
     private mutating func adopt(_ mount: Mount, on place: NodeID?) {
         let name = name(of: mount, on: place)
-        if let found = place.flatMap({ trace.usable(name, on: $0) }) { return adopt(found, at: mount.bindingTarget) }
+        let found = place.flatMap { trace.usable(name, on: $0) }
+        if var shared = sharedBinding(of: name, insteadOf: found) {
+            (shared.slot, shared.target, shared.kind) = (task.slot, mount.bindingTarget, .declared)
+            if take(trace.follow(shared), for: shared) {
+                data.isShared = true
+                return
+            }
+        }
+        if let found { return adopt(found, at: mount.bindingTarget) }
         guard node == nil, let index = trace.index,
             place.flatMap({ tables.nodes[$0]?.volumes.named(name) }).map({ $0.copy != nil }) ?? true
         else { return }
@@ -179,6 +189,19 @@ private struct SlotPass {
             !(index.removed[other.identity.lineage] ?? []).contains { $0.relation(to: other.identity) != .ancestor }
         }
         if !namesakes.contains(where: trace.isUsable), let reason = trace.leftover(among: left) { wait(name, reason) }
+    }
+
+    /// The binding of another service to the volume. A new user of the volume gets the same data, or waits for it too.
+    private func sharedBinding(of name: String, insteadOf found: ReportedVolume?) -> VolumeBinding? {
+        guard node == nil, service.spec.mode == .replicated(1), found?.volume.usedBy != trace.slotName else {
+            return nil
+        }
+        let others = (trace.index?.bindings[name] ?? []).filter { $0.service != service.id }
+            .sorted { $0.service < $1.service }.map(\.binding).filter { other in
+                data.bindings.allSatisfy { $0.node == other.node }
+                    && (trace.fits(other.node) || tables.nodes[other.node] == nil)
+            }
+        return others.first { $0.node == found?.node } ?? others.first
     }
 
     private mutating func adopt(_ found: ReportedVolume, at target: String) {

@@ -34,7 +34,16 @@ struct VolumeIndex {
     /// The nodes that have not reported since the cluster was restored from a backup.
     private(set) var unheard: [Node] = []
 
+    /// The bindings of the services with one slot, by the volume's name.
+    private(set) var bindings: [String: [(service: ServiceID, binding: VolumeBinding)]] = [:]
+
     init(_ tables: ClusterTables) {
+        tables.services.forEachUnordered { service in
+            guard !service.volumeBindings.isEmpty, case .replicated(...1) = service.spec.mode else { return }
+            for binding in service.volumeBindings {
+                bindings[binding.volume, default: []].append((service.id, binding))
+            }
+        }
         tables.nodes.forEachUnordered { node in
             if node.description?.restoredAt != nil { unheard.append(node) }
             for gone in node.description?.removedVolumes ?? [] { removed[gone.lineage, default: []].append(gone) }
