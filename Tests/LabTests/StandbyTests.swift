@@ -26,16 +26,18 @@ import Testing
         try lab.waitUntil("the volume is removed") { (try? lab.on("n2", "volume", "rm", "only")) != nil }
     }
 
-    /// The fence process renews the lease at the copy's node, for longer than a lease lasts.
+    /// Without any swarmd, the lease is renewed at the copy's node for longer than it lasts.
     private func outliveManagerAndDaemon(_ stack: CountingStack) throws {
         let lab = stack.lab
         let container = try lab.on("n2", "ps", "--quiet")
-        try lab.waitUntil("both nodes have stored the lease") {
-            ["n2", "n3"].allSatisfy { FileManager.default.fileExists(atPath: "\(lab.folder)/\($0)/lib/leases") }
+        try lab.waitUntil("both nodes have their processes for the lease") {
+            try [("n2", "fence"), ("n3", "grantor")].allSatisfy { node, file in
+                try lab.exec(node, ["test", "-e", "/run/swarm/tasks-fence/\(file)"]).status == 0
+            }
         }
-        for node in ["n1", "n2"] { try lab.lab("kill", node) }
+        for node in ["n1", "n2", "n3"] { try lab.lab("kill", node) }
         Thread.sleep(forTimeInterval: 20)
-        for node in ["n2", "n1"] { try lab.lab("start", node) }
+        for node in ["n2", "n3", "n1"] { try lab.lab("start", node) }
         let written = try stack.rows(on: "n2").count
         try lab.waitUntil("the copy follows again") { try stack.rows(on: "n3").count > written }
         #expect(try lab.on("n2", "ps", "--quiet") == container)

@@ -226,7 +226,9 @@ private struct LeaseWorld {
         try world.run(120)
         #expect(world.fence == .unreachable(LeaseWorld.nodes[1]) && world.tables.awaitsLease(successor))
         try world.change { $0.overruleLeases(of: LeaseWorld.nodes[0], in: $1) }
-        try world.run(1)
+        try world.run(20)
+        #expect(world.tables.awaitsLease(successor))
+        try world.run(5)
         #expect(!world.tables.awaitsLease(successor))
         try world.change { cluster, _ in cluster.reopenLeases() }
         #expect(world.tables.awaitsLease(successor))

@@ -2,7 +2,7 @@ import Primitives
 
 extension HostReadings {
     /// The names of our own processes.
-    private static let own: Set = ["swarmd", "swarm-network"]
+    private static let own: Set = ["swarmd", "swarm-network", "swarm-fence"]
 
     private struct Port {
         var kind: Listener.Kind

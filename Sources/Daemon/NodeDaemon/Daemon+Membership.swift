@@ -146,6 +146,7 @@ extension Daemon {
                 agent = held
             }
             try await daemon.stopWriting()
+            await agent.worker.leases.reclaimPort()
             do {
                 try await agent.tasks.removeEverything()
             } catch {

@@ -6,6 +6,6 @@ public enum HelperPrograms {
     /// If this process was started as one of them, runs it and never returns.
     @MainActor public static func runIfAsked() async {
         NetworkProgram.runIfAsked()
-        if FenceProgram.isAsked { await FenceProgram.main() }
+        if LeaseHelper.isAsked { await LeaseHelper.main() }
     }
 }

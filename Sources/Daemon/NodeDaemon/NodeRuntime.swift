@@ -61,6 +61,7 @@ final class NodeRuntime: Sendable {
         agent: LocalAgent, credentials: Credentials, keys: KeyRing, surroundings: Surroundings, log: Logger
     ) async throws -> NodeRuntime {
         let record = agent.record
+        await agent.worker.leases.reclaimPort { (try? checkListening(record.value.listenAddress, besides: nil)) != nil }
         let listener = try listen(record.value.listenAddress)
         let credentials = CredentialStore(credentials) { Clock.wallTime }
         let connections = NodeConnections(credentials: credentials)
@@ -198,7 +199,9 @@ final class NodeRuntime: Sendable {
                 group.addTask { try await NodeListener.serve(server, accepted) }
                 group.addTask { [keeper] in try await keeper.run() }
                 group.addTask { [backups] in await backups.run() }
-                group.addTask { [self] in await worker.leases.run(worker, credentials, connections) }
+                group.addTask { [self] in
+                    await worker.leases.run(worker, credentials, connections, address: membership.listenAddress)
+                }
                 group.addTask { await self.followVolumeOrders() }
                 defer { group.cancelAll() }
                 try await group.next()

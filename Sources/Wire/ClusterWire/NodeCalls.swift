@@ -80,7 +80,7 @@ public enum RaftSnapshotPiece: ChoiceMessage {
 }
 
 /// Serializes and deserializes messages for gRPC.
-private struct MessageBytes<Value: MessageValue>: MessageSerializer, MessageDeserializer {
+struct MessageBytes<Value: MessageValue>: MessageSerializer, MessageDeserializer {
     func serialize<Bytes: GRPCContiguousBytes>(_ message: Value) -> Bytes { Bytes(message.serialized()) }
 
     func deserialize<Bytes: GRPCContiguousBytes>(_ bytes: Bytes) throws -> Value {

@@ -14,6 +14,7 @@ public struct LeaseKeeper: Sendable {
 
     private struct Notes {
         var renewedAt: Instant
+        var hasGrantor = false
         var isHeld = false
         var hasEndedAtGrantor = false
         var nodeDownSince: Instant?
@@ -86,6 +87,9 @@ public struct LeaseKeeper: Sendable {
         if let grantor = lease.grantor, tables.nodes[grantor] == nil, note.grantorRemovedSince == nil {
             note.grantorRemovedSince = now
         }
+        // An overruled grantor may be renewing without its swarmd, until it next asks the leader.
+        if note.hasGrantor, lease.grantor == nil { note.renewedAt = now + LeaseLimits.requestTimeout }
+        note.hasGrantor = lease.grantor != nil
         notes[lease.id] = note
         var next = lease
         if note.isHeld { next.isAcknowledged = true }

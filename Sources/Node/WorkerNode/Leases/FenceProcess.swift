@@ -19,7 +19,7 @@ struct FenceProcess {
                 return
             }
         }
-        let pid = try FenceProgram.start(folder: folder, cgroup: cgroup, credentials: credentials)
+        let pid = try LeaseHelper.start(.hold, [folder], cgroup: cgroup, credentials: credentials)
         children.append(pid)
         current = (pid, Clock.now, identity)
     }

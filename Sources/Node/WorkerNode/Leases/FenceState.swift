@@ -10,6 +10,11 @@ enum FenceLimits {
     static let daemonTimeout = Duration.seconds(2)
     /// swarmd replaces a fence process that has not written its state for this long.
     static let processTimeout = Duration.seconds(10)
+    /// ``GrantorProgram`` frees the node's port after this time without a renewal.
+    static let grantorIdleTimeout = Duration.seconds(30)
+    /// How long, and at which interval, swarmd waits for the port of a killed ``GrantorProgram``.
+    static let portTimeout = Duration.seconds(5)
+    static let portInterval = Duration.milliseconds(10)
     static let fileBytes = 4 << 20
     static let outOfMemoryScore = -999
 }
@@ -21,7 +26,7 @@ struct FenceState: StructMessage {
     }
 
     private static let version: UInt8 = 1
-    private static let thisBoot = (try? File.readText("/proc/sys/kernel/random/boot_id")) ?? ""
+    static let thisBoot = (try? File.readText("/proc/sys/kernel/random/boot_id")) ?? ""
 
     private var boot = ""
     private var writtenAt: UInt64 = 0

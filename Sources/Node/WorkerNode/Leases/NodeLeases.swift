@@ -21,6 +21,7 @@ public final class NodeLeases: Sendable {
     private let saved = Mutex<[LeaseOrder]>([])
     /// Its lock also orders the writes of the daemon's ``FenceState``.
     private let fence = Mutex<(process: FenceProcess, isInUse: Bool)>((FenceProcess(), false))
+    private let standIn: Mutex<GrantorProcess>
     private let credentials = Mutex<CredentialStore?>(nil)
     private let hasTransfers = Atomic(false)
     /// The leader may have leases that concern this node.
@@ -34,11 +35,12 @@ public final class NodeLeases: Sendable {
         self.tasks = tasks
         file = stateFolder + "/leases"
         runFolder = tasks.runtime.fenceFolder
+        standIn = Mutex(GrantorProcess(folder: tasks.runtime.fenceFolder))
     }
 
     /// Loads the leases of an earlier daemon. Those of an earlier membership are left out.
     func restore() throws {
-        let orders = try load()
+        let orders = try Self.load(file)
         saved.withLock { $0 = orders }
         grantor.withLock { $0.onAnswer(orders, on: node) }
         let last = FenceState.read(of: .daemon, in: runFolder)?.holder
@@ -50,7 +52,7 @@ public final class NodeLeases: Sendable {
         isRequestDue.store(!orders.isEmpty || !holder.orders.isEmpty, ordering: .relaxed)
     }
 
-    private func load() throws -> [LeaseOrder] {
+    static func load(_ file: String) throws -> [LeaseOrder] {
         guard File.exists(file) else { return [] }
         do {
             let bytes = try File.read(file, maximumBytes: FenceLimits.fileBytes)
@@ -74,13 +76,20 @@ public final class NodeLeases: Sendable {
     }
 
     /// Runs until cancelled. The fence process then carries on.
-    public func run(_ worker: Worker, _ credentials: CredentialStore, _ connections: NodeConnections) async {
+    ///
+    /// - Parameter address: the address of the node's listener, which must be open.
+    public func run(
+        _ worker: Worker, _ credentials: CredentialStore, _ connections: NodeConnections, address: String
+    ) async {
+        // ``GrantorProgram`` may have renewed leases until this daemon had the port.
+        grantor.withLock { $0 = LeaseGrantor(orders: $0.orders, now: Clock.now) }
         self.credentials.withLock { $0 = credentials }
         await withDiscardingTaskGroup { group in
             group.addTask { await LeaseClient.repeating { await self.askLeader(connections) } }
             group.addTask { await LeaseClient.repeating { await self.client.renewAtGrantors(connections) } }
             group.addTask { await LeaseClient.repeating { self.complaining(self.enforce) } }
             group.addTask { await LeaseClient.repeating { await worker.followLeases() } }
+            group.addTask { await LeaseClient.repeating { self.complaining { try self.keepStandIn(at: address) } } }
         }
     }
 
@@ -176,6 +185,23 @@ public final class NodeLeases: Sendable {
     }
 
     // MARK: Granting
+
+    /// Ends the process that grants leases in swarmd's place, and waits until the node's port is free.
+    public func reclaimPort(isFree: @Sendable () -> Bool = { true }) async {
+        guard standIn.withLock({ $0.end() }) else { return }
+        let deadline = Clock.now + FenceLimits.portTimeout
+        while !isFree(), Clock.now < deadline, (try? await Task.sleep(for: FenceLimits.portInterval)) != nil {}
+    }
+
+    private func keepStandIn(at address: String) throws {
+        standIn.withLock { $0.reap() }
+        let isGrantor = saved.withLock { $0 }.contains { $0.lease.grantor == node && $0.lease.phase == .granted }
+        guard isGrantor, let credentials = credentials.withLock({ $0 })?.current else { return }
+        let arguments = [file, address] + client.managers.withLock { $0 }
+        try standIn.withLock {
+            try $0.keepRunning(arguments, cgroup: tasks.runtime.supervisorsGroup, credentials: credentials)
+        }
+    }
 
     public var service: any RegistrableRPCService { Service(leases: self) }
 

@@ -106,6 +106,7 @@ final class SimulatedAgent {
         session = nil
         guard isReboot else { return }
         leases.holder = LeaseHolder(orders: leases.holder.orders)
+        leases.hasStandIn = false
         led = []
         for id in containers.keys.sorted() {
             if world.chance.percent(50) { containers[id] = nil } else { containers[id]?.state = .exited(255) }

@@ -12,6 +12,9 @@ struct SimulatedLeases {
     var covered: [TaskID: VolumeTransfer.Slot] = [:]
     /// The request whose answer is awaited.
     var askedAt: Instant?
+    var hasStandIn = false
+    /// The leases that the leader has called granted since the daemon is down; nil without an answer.
+    var confirmed: [LeaseID]?
     var isTicking = false
     /// Other workers reach the machine until this time, although managers do not.
     var bridgedUntil: Microseconds = 0
@@ -21,6 +24,8 @@ struct SimulatedLeases {
 extension SimulatedAgent {
     /// Call when the daemon starts, before it restores its tasks.
     func restoreLeases() {
+        leases.confirmed = nil
+        leases.hasStandIn = true
         leases.grantor = LeaseGrantor(orders: leases.grantor.orders, now: now)
         leases.askedAt = nil
         tellLeases()
@@ -49,7 +54,10 @@ extension SimulatedAgent {
             containers[task]?.state = .exited(137)
             act { $0.onExited(task, ContainerExit(code: 137, finishedAt: wallClock), now: now, wallClock: wallClock) }
         }
-        guard daemon != nil || running.contains(where: { isUnderLease($0.key) }) else { return }
+        guard
+            isGranting && (daemon != nil || !leases.grantor.orders.isEmpty)
+                || running.contains(where: { isUnderLease($0.key) })
+        else { return }
         askLeader()
         for grantor in Set(leases.holder.orders.compactMap(\.lease.grantor)).sorted() { renew(at: grantor) }
     }
@@ -85,7 +93,10 @@ extension SimulatedAgent {
     private func take(_ orders: [LeaseOrder]?, sentAt: Instant) {
         guard leases.askedAt == sentAt else { return }
         leases.askedAt = nil
-        guard daemon != nil else { return leases.holder.onRenewal(by: orders ?? [], sentAt: sentAt) }
+        guard daemon != nil else {
+            leases.confirmed = (orders ?? []).filter { $0.lease.phase == .granted }.map(\.lease.id)
+            return leases.holder.onRenewal(by: orders ?? [], sentAt: sentAt)
+        }
         if let orders { leases.holder.onAnswer(orders, on: id, sentAt: sentAt) }
         leases.grantor.onAnswer(orders ?? [], on: id)
         tellLeases()
@@ -93,14 +104,19 @@ extension SimulatedAgent {
 
     var reachesWorkers: Bool { cutOffUntil <= world.now || world.now < leases.bridgedUntil }
 
+    /// Without the daemon, `GrantorProgram` renews until the machine reboots.
+    private var isGranting: Bool { daemon != nil || leases.hasStandIn && !isRetired }
+
     private func renew(at grantor: NodeID) {
         let sentAt = now
         later(leaseDelay) { [self] in
-            guard let peer = world.agents.first(where: { $0.id == grantor }), peer.daemon != nil, reachesWorkers,
+            guard let peer = world.agents.first(where: { $0.id == grantor }), peer.isGranting, reachesWorkers,
                 peer.reachesWorkers
             else { return }
             let time = peer.now
-            let ids = peer.leases.grantor.renew(for: id, now: time)
+            let ids = peer.leases.grantor.renew(for: id, now: time).filter {
+                peer.leases.confirmed?.contains($0) != false
+            }
             later(leaseDelay) { [self] in
                 leases.holder.onRenewal(of: ids, by: grantor, sentAt: sentAt)
                 tellLeases()
