@@ -53,9 +53,11 @@ enum RemovalNotice {
         let services = try await engine.get(["services"], as: [Docker.Service].self)
         let keepers = try await engine.servicesWithVolumes()
         let mounts = try await engine.slotVolumes()
-        let lines = [doubt, text(name, id: node.ID, tasks, services, volumes, keepers, mounts: mounts)].compactMap {
-            $0
-        }
+        let isUp = node.Status.State == "ready"
+        let lines = [doubt, text(name, id: node.ID, tasks, services, volumes, keepers, mounts: mounts, isUp: isUp)]
+            .compactMap {
+                $0
+            }
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
     }
 
@@ -65,7 +67,7 @@ enum RemovalNotice {
     static func text(
         _ node: String, id: String, _ tasks: [Docker.Task], _ services: [Docker.Service],
         _ list: Docker.ClusterVolumeList = .init(), _ keepers: Set<String> = [], mounts: [Docker.SlotVolume] = [],
-        now: Timestamp = LocalTime.now
+        isUp: Bool = false, now: Timestamp = LocalTime.now
     ) -> String? {
         var lines: [String] = []
         var lost = list.Volumes.filter { $0.NodeID == id }
@@ -75,6 +77,9 @@ enum RemovalNotice {
             guard let time = copy.DataTime, !copied.isEmpty else { continue }
             covered.formUnion(copied.flatMap(\.Services))
             lost.removeAll(where: copied.contains)
+            if isUp, copy.Fault == nil {
+                lines.append("the tasks first move to \(copy.Target) with all their writes; if that fails,")
+            }
             lines.append(
                 "the standby copy on \(copy.Target) takes over, with the data of \(LocalTime.text(time, now: now)) (\(Humanize.ago(time, now: now).lowercasedFirst)), "
                     + "once the tasks on \(node) must have stopped: " + copy.Volumes.joined(separator: ", "))

@@ -23,7 +23,10 @@ extension VolumeMoves {
 extension ClusterTables {
     /// Whether the node's removal should wait for a move that has only the last changes left to send.
     public func isVacating(_ id: NodeID) -> Bool {
-        nodes[id]?.isHeard == true && transfers.contains { $0.source == id && $0.phase.isMoving && canFinishSoon($0) }
+        guard nodes[id]?.isHeard == true else { return false }
+        // The leader drops such a lease in a moment. That of a removed node would delay the successors until it expires.
+        if leases.contains(where: { $0.node == id && !handovers(of: $0).isEmpty }) { return true }
+        return transfers.contains { $0.source == id && $0.phase.isMoving && canFinishSoon($0) }
     }
 
     fileprivate func canFinishSoon(_ transfer: VolumeTransfer) -> Bool {
