@@ -23,6 +23,7 @@ private struct LeaseWorld {
     var cut: Set<Link> = []
     /// Only the fence process renews, and there are no heartbeats.
     var isDaemonAway = false
+    var hasSaidFarewell = false
     var hasMajority = true
     var longestDelay = 0
     private(set) var second = 0
@@ -117,7 +118,7 @@ private struct LeaseWorld {
         if !cut.contains(link), !isAway { lastHeard[number] = second }
         let isDown = second - lastHeard[number] >= 15
         status.state = isDown ? .down : .ready
-        status.cause = isDown ? .heartbeatFailure : nil
+        status.cause = isDown && !hasSaidFarewell ? .heartbeatFailure : nil
         try apply(.observeNode(id, status, nil))
         guard !cut.contains(link), answers[link] == nil else { return }
         let (sentAt, now) = (clock(number), clock(3))
@@ -206,6 +207,17 @@ private struct LeaseWorld {
         world.isDaemonAway = false
         let times = try world.run(60)
         #expect(times.killed == nil)
+    }
+
+    @Test(arguments: [true, false]) func aStoppedNodeThatStillRenewsYieldsToItsLastRefresh(isRefreshed: Bool) throws {
+        var world = try LeaseWorld()
+        (world.isDaemonAway, world.hasSaidFarewell) = (true, true)
+        try world.change { cluster, _ in cluster.transfers[0].sender = SenderStatus(run: 1, hasEnded: true) }
+        var target = try #require(world.tables.nodes[LeaseWorld.nodes[1]])
+        if isRefreshed { target.description?.volumes?[0].copy?.lastOfRun = 1 }
+        try world.apply(.observeNode(target.id, target.status, target.description))
+        try world.run(60)
+        #expect(world.fence == (isRefreshed ? .stopped : .pending))
     }
 
     @Test func anExplicitStopAfterNeedsTheManagers() throws {

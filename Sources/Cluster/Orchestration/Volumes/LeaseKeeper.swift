@@ -120,7 +120,9 @@ public struct LeaseKeeper: Sendable {
             return target.isAvailable && tables.shortfall(of: transfer) == nil
                 && target.imageObstacle(to: transfer) == nil
         }
-        return hasCopy && node.status.isUnheard && (lease.grantor == nil || now >= since + LeaseLimits.restartTime)
+        // After a farewell, only the refresh that follows the tasks' end leaves a copy without a shortfall.
+        let isOver = node.status.isUnheard || transfers.allSatisfy { $0.sender?.hasEnded == true }
+        return hasCopy && isOver && (lease.grantor == nil || now >= since + LeaseLimits.restartTime)
     }
 
     private func hasEnded(_ lease: WriterLease, _ note: Notes, _ now: Instant) -> Bool {
