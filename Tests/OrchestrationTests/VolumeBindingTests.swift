@@ -264,4 +264,15 @@ private func mounts(_ name: String) -> [Mount] {
         try report(0, [volume(first)])
         try expect(.runs(0, first))
     }
+
+    @Test mutating func aSlotIsBoundBeforeItsTasksFirstStatus() throws {
+        let service = try world.stored(db)
+        _ = try world.task(of: service, slot: 1, on: nodes[0], .assigned)
+        try report(0, [volume(first)])
+        try settle()
+        world.wait(.seconds(1))
+        try report([:])
+        try end()
+        try expect(.waits(.volumeMissing))
+    }
 }

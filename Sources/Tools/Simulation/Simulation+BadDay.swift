@@ -147,6 +147,7 @@ extension Simulation {
         begin("restore the cluster at \(backup.index)")
         badDay.clusterBackups.removeAll { $0.index > backup.index }
         facts.reported = facts.reported.filter { $0.value <= backup.index }
+        dataChecker.noteRestore()
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }
         coverage.note(.clusterRestored)

@@ -80,6 +80,9 @@ struct DataChecker {
         overruled[database, default: [:]][node] = time
     }
 
+    /// Tasks in the backup are their databases' latest again.
+    mutating func noteRestore() { for name in databases.keys { databases[name]?.placedAt = 0 } }
+
     mutating func noteWrite(of writer: Writer) { databases[writer.database]?.contents[writer.node] = writer.content }
 
     // MARK: Rule 1
@@ -159,9 +162,9 @@ struct DataChecker {
     func checkAlone(_ writer: Writer, among running: [Writer], _ coverage: CoverageCounter) throws(Violation) {
         for other in running where other.database == writer.database && other.task != writer.task {
             if other.node == writer.node, !(other.isServer && writer.isServer) { continue }
+            // Unrelated data is no copy. Rule 1 judges how the database came by it.
+            if other.content.origin != writer.content.origin { continue }
             if other.node != writer.node {
-                // Unrelated data is no copy. Rule 1 judges how the database came by it.
-                if other.content.origin != writer.content.origin { continue }
                 let (own, others) = (try placement(of: writer), try placement(of: other))
                 if isOverruled(writer, own) || isOverruled(other, others) { continue }
             }

@@ -11,7 +11,12 @@ struct SimulatedTransfers {
         var isFlushed = false
     }
 
-    var sendings: [TransferID: Sending] = [:]
+    struct Key: Hashable {
+        let transfer: TransferID
+        let volume: String
+    }
+
+    var sendings: [Key: Sending] = [:]
     /// Whether the tasks have ended for a shutdown or to leave.
     var isFlushing = false
 }
@@ -40,7 +45,9 @@ extension SimulatedAgent {
     /// Takes at most one step for each volume, so that crashes and reports fall between any two.
     func followVolumeOrders() {
         guard let all = orders else { return }
-        transfers.sendings = transfers.sendings.filter { id, _ in all.contains { $0.id == id && $0.phase.isSending } }
+        transfers.sendings = transfers.sendings.filter { key, _ in
+            all.contains { $0.id == key.transfer && $0.phase.isSending }
+        }
         for folder in volumes.sorted {
             let name = folder.volume.name
             let orders = all.filter { $0.volumes.contains(name) }
@@ -65,14 +72,15 @@ extension SimulatedAgent {
     private func publishSender(of name: String, _ orders: [VolumeTransfer]) {
         var status: SenderStatus?
         for order in orders {
-            var sending = transfers.sendings[order.id] ?? .init(status: SenderStatus(run: UInt64(life)))
+            let key = SimulatedTransfers.Key(transfer: order.id, volume: name)
+            var sending = transfers.sendings[key] ?? .init(status: SenderStatus(run: UInt64(life)))
             sending.status.idleSince = isUsed(name) ? nil : sending.status.idleSince ?? wallClock
             if let last = sending.lastRound, wallClock < last + order.interval + Self.overdueInterval {
                 sending.status.overdueAt = nil
             } else if sending.status.overdueAt.map({ $0 + Self.overdueInterval <= wallClock }) ?? true {
                 sending.status.overdueAt = wallClock
             }
-            transfers.sendings[order.id] = sending
+            transfers.sendings[key] = sending
             if status == nil || order.phase == .standby { status = sending.status }
         }
         volumes.folders[name]?.volume.sender = status
@@ -98,8 +106,9 @@ extension SimulatedAgent {
 
     private func send(_ original: SimulatedVolumes.Folder, for order: VolumeTransfer) {
         let name = original.volume.name
+        let key = SimulatedTransfers.Key(transfer: order.id, volume: name)
         guard let target = world.agent(order.target), reachesWorkers, target.reachesWorkers,
-            let sending = transfers.sendings[order.id], let held = target.beginCopy(of: original, for: order.id),
+            let sending = transfers.sendings[key], let held = target.beginCopy(of: original, for: order.id),
             held.transfer != order.id || held.stage != .final
         else { return }
         let isDue =
@@ -115,7 +124,7 @@ extension SimulatedAgent {
                 transfer: order.id, stage: order.phase == .switching ? .final : .consistent, dataTime: wallClock)
             if transfers.isFlushing { copy.lastOfRun = sending.status.run }
             target.store(original, as: copy)
-            transfers.sendings[order.id] = .init(
+            transfers.sendings[key] = .init(
                 status: sending.status, lastRound: wallClock, isFlushed: transfers.isFlushing)
         }
     }

@@ -144,7 +144,8 @@ private struct BindingPass {
             guard let data = tables.slotData(of: task, users, on: node?.id) else { continue }
             let place = NodeNames(node?.id ?? NodeID(value: 0), node?.description)
             names.formUnion(task.spec.container.mounts.compactMap(\.folderName).map { task.expanded($0, on: place) })
-            for binding in data.stored where hasRun || data.isShared || binding.kind == .proposed {
+            // An assigned task may be running, although its status has not arrived.
+            for binding in data.stored where hasRun || node != nil || data.isShared || binding.kind == .proposed {
                 if !result.contains(where: { $0.volume == binding.volume }) { result.append(binding) }
             }
             if let node, data.bindings.contains(where: { isOutdated($0, on: node) }),

@@ -32,7 +32,8 @@ struct VolumeTrace {
             return hasSource ? .found(binding) : .wait(.missing(from: node.hostname))
         }
         if binding.kind == .proposed, binding.choice == nil {
-            return present == nil ? .released : .wait(.serviceRenamed)
+            if present == nil, case .released = search(for: binding, lastOn: node) { return .released }
+            return .wait(.serviceRenamed)
         }
         guard let present else { return search(for: binding, lastOn: node) }
         if !fits(present.node) {
