@@ -202,9 +202,8 @@ extension EngineAPI {
         warnings += try OwnCertificate.check(spec, in: tables, now: now)
         var service = ServiceUpdates.created(
             ServiceID(value: cluster.freshID()), spec, now: tables.startOfRun(of: spec, at: now))
-        if let text = exchange.query["succeeds"] {
-            guard let former = ServiceID(text) else { throw Failure(.invalidArgument, "succeeds: not a service's ID") }
-            service.volumeBindings += VolumeUse.proposals(from: former, in: tables)
+        if let text = exchange.query["former-volumes"] {
+            service.volumeBindings += VolumeUse.proposals(of: text.split(separator: ",").map(String.init), in: tables)
         }
         let delays = ServiceChanges.delayOfVirtualIPs(of: service, in: tables)
         warnings += await shareImages(of: spec)

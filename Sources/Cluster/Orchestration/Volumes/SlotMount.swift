@@ -34,6 +34,17 @@ public struct SlotMount: Sendable {
         }
     }
 
+    /// The mount for an anonymous volume, at its former path. Nodes do not report the slot's own while it is unwritten.
+    public static func inheriting(_ source: VolumeCandidate, by service: Service, slot: UInt64) -> SlotMount? {
+        guard service.spec.localVolumeTie == .firm, let target = source.volume.data?.target, !target.isEmpty else {
+            return nil
+        }
+        for mount in service.spec.task.container.mounts where path(mount.target) == target {
+            guard case .volume("", _, _) = mount.source else { return nil }
+        }
+        return SlotMount(service: service, slot: slot, target: target, pattern: nil, binding: nil)
+    }
+
     /// A target without repeated and trailing slashes.
     public static func path(_ text: String) -> String { "/" + text.split(separator: "/").joined(separator: "/") }
 
@@ -100,7 +111,16 @@ public struct SlotMount: Sendable {
                     || binding != nil && volume.data?.identity.lineage == binding?.identity.lineage
             }.compactMap { VolumeCandidate($0, on: node, tables) }
         }
-        return found.sorted { ($1.time, $0.node.id, $0.volume.name) < ($0.time, $1.node.id, $1.volume.name) }
+        // The history of handovers is more reliable than the nodes' times.
+        func rank(_ candidate: VolumeCandidate) -> UInt128 {
+            guard let identity = candidate.volume.data?.identity, identity.lineage == binding?.identity.lineage else {
+                return 0
+            }
+            return UInt128(identity.generation) + 1
+        }
+        return found.sorted {
+            (rank($1), $1.time, $0.node.id, $0.volume.name) < (rank($0), $0.time, $1.node.id, $1.volume.name)
+        }
     }
 }
 
@@ -114,8 +134,8 @@ public struct VolumeCandidate: Sendable {
     public let volume: NodeVolume
     public let kind: Kind
 
-    /// The moment that a copy shows, or when a container last started or stopped using a volume.
-    public var time: Timestamp { volume.copy?.dataTime ?? volume.usedAt }
+    /// The moment that a copy shows, or the last known use of a volume.
+    public let time: Timestamp
 
     /// Nil for shares, incomplete copies, and data that its node was told to delete.
     public init?(_ volume: NodeVolume, on node: Node, _ tables: ClusterTables) {
@@ -127,6 +147,14 @@ public struct VolumeCandidate: Sendable {
         }
         guard !volume.isMounted, !isDoomed, volume.copy == nil || volume.copy?.dataTime != nil else { return nil }
         (self.node, self.volume) = (node, volume)
+        let wasLostInUse =
+            node.status.state != .ready
+            && tables.tasks(on: node.id).contains {
+                ($0.status.state == .running || $0.status.timestamp > volume.usedAt)
+                    && tables.lastContainer(in: TaskSlot(of: $0))?.id == $0.id
+                    && tables.volumeNames(of: $0, on: node).contains(volume.name)
+            }
+        time = volume.copy?.dataTime ?? (wasLostInUse ? max(node.status.since, volume.usedAt) : volume.usedAt)
         kind = volume.copy != nil ? .copy : volume.data?.asideOf.isEmpty == false ? .aside : .volume
     }
 }

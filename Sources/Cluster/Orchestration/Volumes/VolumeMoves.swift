@@ -113,7 +113,8 @@ public enum VolumeMoves {
             return "the standby copy is on node \(node.hostname): "
                 + "`swarmctl volume move --force \(source.hostname)/\(volume) \(node.hostname)` uses it"
         }
-        return "there is no standby copy; `swarmctl volume restore` uses a backup"
+        return "there is no standby copy; `swarmctl volume restore` uses a backup, and "
+            + "`swarmctl volume use SERVICE` lists all that is left"
     }
 
     private static func subjects(

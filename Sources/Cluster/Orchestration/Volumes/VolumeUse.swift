@@ -38,6 +38,7 @@ public struct VolumeUse {
         var name = mount.name(on: node)
         // The former service keeps its volume, and may still run on it.
         if mount.pattern == nil, mount.binding?.kind == .proposed, source?.volume.name != name { name = "\(id)" }
+        if name.isEmpty { name = source?.volume.name ?? "\(id)" }
         var outcome = Outcome(node: node, volume: name)
         outcome.openTargets = siblings.filter { $0.place(in: tables)?.id != node.id }.map(\.target)
         if isChosen(source, on: node) { return outcome }
@@ -77,11 +78,11 @@ public struct VolumeUse {
         return nil
     }
 
-    /// The bindings with which a new service waits for a choice about another one's written anonymous volumes.
-    public static func proposals(from former: ServiceID, in tables: ClusterTables) -> [VolumeBinding] {
+    /// The bindings with which a new service waits for a choice about these written anonymous volumes.
+    public static func proposals(of names: [String], in tables: ClusterTables) -> [VolumeBinding] {
         var bindings: [VolumeBinding] = []
         let volumes = tables.nodes.sorted.flatMap { node in
-            tables.ownVolumes(of: node).filter { $0.service == former }.map { (node: node.id, volume: $0) }
+            tables.ownVolumes(of: node).filter { names.contains($0.name) }.map { (node: node.id, volume: $0) }
         }
         for (node, volume) in volumes.sorted(by: { $0.volume.usedAt > $1.volume.usedAt }) {
             guard let data = volume.data, data.isWritten, !data.target.isEmpty, data.asideOf.isEmpty,

@@ -52,9 +52,9 @@ private struct UseRequest {
     let tables: ClusterTables
 
     func subjects() throws -> (SlotMount, VolumeCandidate?) {
-        var mounts = try mountsOfSlot()
-        let (slot, targets) = (mounts[0].slotName, mounts.map(\.target).joined(separator: ", "))
         let source = try query["volume"].map(candidate)
+        var mounts = try mountsOfSlot(for: source)
+        let (slot, targets) = (mounts[0].slotName, mounts.map(\.target).joined(separator: ", "))
         if let wanted = query["mount"] {
             mounts = mounts.filter { $0.target == SlotMount.path(wanted) }
         } else if Set(mounts.map { $0.binding?.volume ?? $0.target }).count == 1 {
@@ -72,16 +72,23 @@ private struct UseRequest {
         return (mounts[0], source)
     }
 
-    private func mountsOfSlot() throws -> [SlotMount] {
+    private func mountsOfSlot(for source: VolumeCandidate?) throws -> [SlotMount] {
         let service = try Lookup.service(try query.required("service"), in: tables)
-        let (name, all) = (service.spec.name, SlotMount.all(of: service, in: tables))
+        let name = service.spec.name
+        let active = Set(tables.tasks(of: service.id).filter { $0.desiredState <= .running }.map(\.slot))
+        var all = SlotMount.all(of: service, in: tables)
+        if let source {
+            all += active.subtracting(all.map(\.slot)).compactMap {
+                SlotMount.inheriting(source, by: service, slot: $0)
+            }
+        }
         guard !all.isEmpty else {
             throw Failure(
                 .failedPrecondition,
                 "the tasks of \(name) wait for no volume: that takes a local volume, and one replica or x-sticky: true")
         }
         let known = Set(all.map(\.slot))
-        var slots = known.intersection(tables.tasks(of: service.id).filter { $0.desiredState <= .running }.map(\.slot))
+        var slots = known.intersection(active)
         if slots.isEmpty { slots = known }
         if let text = query["slot"] { slots = known.filter { String($0) == text } }
         guard slots.count == 1 else {

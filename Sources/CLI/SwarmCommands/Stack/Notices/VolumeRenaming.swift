@@ -99,8 +99,8 @@ extension StackDeployment {
 
     /// The parameter that lets a new service wait for a choice about its predecessor's anonymous volumes.
     func predecessorQuery(for service: String) -> [(String, String)] {
-        renamings.first { $0.service == service && $0.kind == .service }.map { [("succeeds", $0.former.ServiceID)] }
-            ?? []
+        let names = renamings.filter { $0.service == service && $0.kind == .service }.map(\.former.Volume)
+        return names.isEmpty ? [] : [("former-volumes", names.joined(separator: ","))]
     }
 
     /// Carries out `--new-volumes` for a service that was just deployed.
