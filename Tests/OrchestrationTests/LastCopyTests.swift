@@ -161,4 +161,20 @@ import Testing
         try test.play(for: 11)
         #expect(test.places(web) == [user == "web.2" ? 1 : nil])
     }
+
+    /// The copy may have become complete since the target's last report.
+    @Test mutating func noCopyIsDeletedOnceItsSourceHasLostTheVolume() throws {
+        let cancelled = try test.transfer().cancelled("", at: test.world.now)
+        try test.report(1) { $0["data"]?.copy = VolumeCopy(transfer: cancelled.id) }
+        #expect(try test.tables.retention(after: cancelled, on: test.node(1)) == .delete)
+        try test.report(0) { $0["data"] = nil }
+        #expect(try test.tables.retention(after: cancelled, on: test.node(1)) == .keepAside)
+    }
+
+    @Test mutating func aTransferHoldsItsCopyBeforeItsSourceHasReportedAsSender() throws {
+        var transfer = try test.transfer()
+        transfer.sender = nil
+        try test.report(0) { $0["data"]?.sender = nil }
+        #expect(try transfer.witnessing(test.node(0)).cancelled("", at: test.world.now).keepsCopy)
+    }
 }

@@ -223,6 +223,8 @@ private func mounts(_ name: String) -> [Mount] {
         }
         try world.apply([.delete(.service(old.id), version: nil)])
         try expect(image == "other" ? .startsEmpty : .waits(.volumeRenamed))
+        try report([1: volume(moved, name: "0a1b")])
+        try expect(image == "other" ? .startsEmpty : .waits(.volumeRenamed))
     }
 
     @Test(arguments: [true, false]) mutating func aRestoredClusterWaitsForLateNodes(wasBound: Bool) throws {
@@ -233,6 +235,8 @@ private func mounts(_ name: String) -> [Mount] {
         try report(1, [])
         try end()
         try expect(.waits(.volumeMissing))
+        let mount = try #require(SlotMount.all(of: try world.stored(db), in: world.tables).first)
+        #expect(VolumeUse(mount, in: world.tables, now: world.now).possibleWriter?.id == nodes[2])
         try report(2, [volume(moved)])
         try expect(.runs(2, moved))
     }

@@ -1,4 +1,6 @@
 public enum OrchestrationLimits {
+    /// How long a failed move stays at least, so that the command that follows it can tell why.
+    static let faultNoticeTime = Duration.seconds(5)
     /// A service must fit into one transaction. Slots beyond this size find their volumes by name.
     static let bindingBytesPerService = 512 << 10
     /// Maximum changes that one loop proposes per round; the rest follows in the next. Assignments and statuses are

@@ -71,8 +71,14 @@ extension Simulation {
                 guard task.spec.database != nil, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
                     continue
                 }
+                // A rename does not wait for a volume whose first write is not reported yet.
+                let unwritten = tables.nodes.sorted.flatMap(tables.ownVolumes).filter {
+                    $0.data?.isWritten == false && $0.data?.asideOf == "" && $0.name != task.spec.volumeName
+                }
                 let placement = DataChecker.Placement(
-                    time: now, reported: Set(facts.reported.filter { $0.value <= tables.index }.keys),
+                    time: now,
+                    reported: Set(facts.reported.filter { $0.value <= tables.index }.keys).subtracting(
+                        unwritten.compactMap(origin)),
                     removed: facts.abandoned.subtracting(tables.nodes.sorted.flatMap(origins)))
                 dataChecker.note(placement, of: task.id)
             case .update(.cluster(let cluster), _):

@@ -22,7 +22,12 @@ extension ClusterTables {
         let isSource = node.id == transfer.source
         let volumes = isSource ? transfer.volumes.compactMap(node.volumes.named) : node.completeCopies(for: transfer)
         // The copy may have become complete after the node's last report.
-        if volumes.isEmpty { return node.isHeard || !node.hasAnyCopy(for: transfer) ? .delete : .hold }
+        if volumes.isEmpty {
+            let owners = transfer.volumes.map(holders(ofVolume:))
+            if !isSource, owners.contains(where: \.isEmpty) { return .keepAside }
+            let isSafe = node.isHeard && owners.allSatisfy { $0.contains(where: \.isHeard) }
+            return isSafe || !node.hasAnyCopy(for: transfer) ? .delete : .hold
+        }
         let isBypassed = transfers.contains { other in
             other.phase == .takenOver && other.dataTime != nil && other.id != transfer.id
                 && (other.overlaps(transfer)

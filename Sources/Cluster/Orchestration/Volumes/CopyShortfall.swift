@@ -66,6 +66,10 @@ extension VolumeTransfer {
             next.sender = reported
             if source.spec.availability != .drain { next.sender?.idleSince = nil }
         } else {
+            // Identities show that all nodes can hold copies, also before the source's first report as a sender.
+            if sender == nil, volumes.contains(where: { source.volumes.named($0)?.data != nil }) {
+                next.sender = SenderStatus(run: 0)
+            }
             // swarmd has restarted, and may start tasks before it reports again.
             next.sender?.run = 0
         }

@@ -173,7 +173,11 @@ struct TransferPass {
                 if transfers.contains(where: { $0.keptAs?.transfer == transfer.id }) { return transfer }
                 switch tables.retention(after: transfer, on: target) {
                 case .hold: return transfer
-                case .keepAside: return isLeft ? transfer : nil
+                case .keepAside:
+                    let isRead =
+                        transfer.fault.isEmpty || !target.completeCopies(for: transfer).isEmpty
+                        || hasPassed(OrchestrationLimits.faultNoticeTime, since: transfer.since)
+                    return isLeft || !isRead ? transfer : nil
                 case .delete:
                     var next = transfer
                     next.keepsCopy = false

@@ -61,6 +61,10 @@ public struct VolumeUse {
 
     /// A node that is out of reach and may still run a task on the slot's data.
     public var possibleWriter: Node? {
+        // The task may have gone to such a node after the cluster's backup.
+        if case .unheard(let names) = tables.volumeWait(of: mount.probe)?.reason {
+            return tables.nodes.sorted.first { $0.description?.restoredAt != nil && names.contains($0.hostname) }
+        }
         for task in sharers.flatMap({ tables.tasks(in: $0.key) }) where !task.isUnassigned {
             guard let node = task.nodeID.flatMap({ tables.nodes[$0] }), node.status.state != .ready else { continue }
             switch tables.fence(of: node.id, slots: [.init(of: task)]) {

@@ -83,6 +83,12 @@ struct DataChecker {
     /// Tasks in the backup are their databases' latest again.
     mutating func noteRestore() { for name in databases.keys { databases[name]?.placedAt = 0 } }
 
+    /// A volume that a task creates in place of removed data stays allowed if only its successor starts.
+    mutating func noteCreation(by task: TaskID, of database: String, at time: Microseconds) {
+        guard let due = content(of: database), placements[task]?.removed.contains(due.origin) == true else { return }
+        note(.empty, to: database, at: time)
+    }
+
     mutating func noteWrite(of writer: Writer) { databases[writer.database]?.contents[writer.node] = writer.content }
 
     // MARK: Rule 1
@@ -121,7 +127,7 @@ struct DataChecker {
         switch index.flatMap({ offers[writer.database]?.remove(at: $0).offer }) {
         case .copy: return .startedOnOlderCopy
         case .restored: return .startedOnRestoredData
-        case .empty: return .startedEmptyOnRequest
+        case .empty: return placement.removed.contains(due.origin) ? .startedEmptyAfterRemoval : .startedEmptyOnRequest
         case nil: break
         }
         if placement.removed.contains(due.origin) { return .startedEmptyAfterRemoval }

@@ -124,6 +124,7 @@ extension SimulatedAgent {
             world.coverage.note(.agentRefusedOtherData)
             throw .refused(reason.message(volume: name), .volumeMissing)
         }
+        if volumes.folders[name] == nil { world.dataChecker.noteCreation(by: task.id, of: database, at: world.now) }
         var folder = volumes.folders[name] ?? world.newFolder(name, for: database, target: target)
         (folder.volume.usedAt, folder.volume.usedBy) = (wallClock, user)
         folder.volume.data?.origin = .task
