@@ -146,7 +146,10 @@ import Testing
             await engine.images.move("web:1", toDigestOf: "e")
             let source = try await client(engine).stackSource("app")
             let preview = try await client(engine).preview(DashboardStackDraft(name: "app", compose: source.compose))
-            #expect(preview.isSame && preview.text == "Nothing would change in stack app.\n", "\(preview) \(source)")
+            let lines = preview.text.split(separator: "\n")
+            #expect(lines.first?.contains("volume theirs is external, but no node has it") == true, "\(preview)")
+            #expect(
+                preview.isSame && lines.dropFirst() == ["Nothing would change in stack app."], "\(preview) \(source)")
             #expect(source.notes.count == 1 && !source.compose.contains("hush-hush"), "\(source)")
             #expect(source.compose.contains("com.docker.network.driver.mtu: \"1300\""), "\(source)")
         }

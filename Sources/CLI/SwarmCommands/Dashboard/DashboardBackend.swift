@@ -102,7 +102,9 @@ actor DashboardBackend {
         let hasNetworks = service.Spec.TaskTemplate?.Networks?.isEmpty == false
         let networks = hasNetworks ? try await engine.get(["networks"], as: [Docker.Network].self) : []
         let names = Dictionary(networks.map { ($0.Id, $0.Name) }) { first, _ in first }
-        return try DashboardService(service, inside, nodes: nodes, networks: names, now: LocalTime.now)
+        var view = try DashboardService(service, inside, nodes: nodes, networks: names, now: LocalTime.now)
+        view.awaitsData = try await !engine.awaitingData(among: inside.tasks).isEmpty
+        return view
     }
 
     /// - Returns: the daemon's warnings.

@@ -122,7 +122,7 @@ struct DashboardService: Codable, Hashable {
     var summary: String
     var tasks: [[String: String]]
     var settings: [DashboardSetting]
-    var awaitsData: Bool
+    var awaitsData = false
 
     /// - Parameters:
     ///   - nodes: the host names by ID.
@@ -131,7 +131,6 @@ struct DashboardService: Codable, Hashable {
         _ service: Docker.Service, _ inside: DashboardTasksOfService, nodes: [String: String],
         networks: [String: String] = [:], now: Timestamp
     ) throws {
-        awaitsData = inside.tasks.contains(where: \.awaitsData)
         settings = DashboardSetting.all(of: service.Spec.TaskTemplate, networks: networks)
         let (tasks, current) = (inside.tasks, inside.current)
         summary = ServiceProgress(service, tasks: tasks, current: current).summary

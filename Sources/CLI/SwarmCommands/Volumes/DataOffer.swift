@@ -99,6 +99,10 @@ extension Docker.Task {
         isWanted && Status.State == "pending" && [.volumeMissing, .volumeRenamed].contains(Status.cause)
     }
 
-    /// Also true while the node with its data is away.
-    var awaitsData: Bool { awaitsChoice || isWanted && Status.cause == .volumeNodeUnavailable }
+    /// Also true while the node with its data is away. A task with volumes keeps its state on such a node.
+    ///
+    /// - Parameter lost: the IDs of the nodes that are down.
+    func mayAwaitData(lost: Set<String>) -> Bool {
+        awaitsChoice || isWanted && (Status.cause == .volumeNodeUnavailable || lost.contains(NodeID ?? ""))
+    }
 }

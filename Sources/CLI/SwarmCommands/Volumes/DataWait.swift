@@ -41,9 +41,14 @@ extension EngineClient {
         }
     }
 
+    func awaitingData(among tasks: [Docker.Task]) async throws -> [Docker.Task] {
+        let lost = Set(try await get(["nodes"], as: [Docker.Node].self).filter { $0.Status.State == "down" }.map(\.ID))
+        return tasks.filter { $0.mayAwaitData(lost: lost) }
+    }
+
     /// The offers for those of the tasks that wait for their data.
     func offers(for tasks: [Docker.Task]) async throws -> [DataOffer] {
-        let waiting = tasks.filter(\.awaitsData)
+        let waiting = try await awaitingData(among: tasks)
         if waiting.isEmpty { return [] }
         let services = Set(waiting.compactMap(\.ServiceID)).sorted().prefix(CommandLimits.explainedServices)
         let all = try await slotVolumes(of: Array(services), measures: true)

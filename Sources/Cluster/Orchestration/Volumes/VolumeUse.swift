@@ -51,6 +51,10 @@ public struct VolumeUse {
             }
             outcome.notes.append("if \(doubt.hostname) still runs the task, its writes stay in the volume there")
         }
+        let stopped = tables.tasks(in: mount.key).map { $0.desiring(.shutdown) }
+        if mount.service.spec.statesDisconnect, let end = tables.endOfFencing(in: stopped, of: nil, now: now) {
+            outcome.notes.append("the task starts at \(end.rfc3339), when the service's replace-after has passed")
+        }
         if let source, let transfer = transfer(of: source) {
             try takeOver(source, by: transfer, &outcome)
         } else {
