@@ -177,4 +177,14 @@ import Testing
         try test.report(0) { $0["data"]?.sender = nil }
         #expect(try transfer.witnessing(test.node(0)).cancelled("", at: test.world.now).keepsCopy)
     }
+
+    @Test mutating func aCancelledTransferDeletesNoCopyThatItMayHaveTakenAsItsBase() throws {
+        var cluster = try #require(test.tables.cluster)
+        var move = try test.transfer().cancelled("it was cancelled on request", at: test.world.now)
+        move.id = TransferID(value: 77)
+        cluster.transfers.append(move)
+        try test.store(cluster)
+        try test.settle()
+        #expect(test.tables.transfers.first { $0.id == move.id }?.keepsCopy == true)
+    }
 }

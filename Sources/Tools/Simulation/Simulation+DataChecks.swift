@@ -116,7 +116,12 @@ extension Simulation {
             case (_, .node(let node)):
                 for volume in node.description?.volumes ?? [] {
                     guard let origin = origin(of: volume) else { continue }
-                    facts.reported[origin] = facts.reported[origin] ?? tables.index
+                    // Restored managers cannot tell whose data has a name from after their backup.
+                    if facts.reported[origin] == nil,
+                        volume.name == facts.databases[origin] || !tables.services(naming: volume, on: node).isEmpty
+                    {
+                        facts.reported[origin] = tables.index
+                    }
                     if volume.copy == nil { facts.owned[node.id, default: []].insert(origin) }
                 }
             case (.cluster(let before), .cluster(let after)):

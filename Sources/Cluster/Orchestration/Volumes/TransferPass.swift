@@ -171,13 +171,14 @@ struct TransferPass {
             if transfer.keepsCopy {
                 // The source of a move has yet to turn its volumes into this copy.
                 if transfers.contains(where: { $0.keptAs?.transfer == transfer.id }) { return transfer }
+                // An order to delete would hit a complete copy that has joined this transfer since the last report.
+                let hasBase = transfer.volumes.contains { target.volumes.named($0)?.copy?.dataTime != nil }
+                if hasBase, !target.hasAnyCopy(for: transfer) { return isLeft ? transfer : remembered(transfer) }
                 switch tables.retention(after: transfer, on: target) {
                 case .hold: return transfer
                 case .keepAside:
-                    let isRead =
-                        transfer.fault.isEmpty || !target.completeCopies(for: transfer).isEmpty
-                        || hasPassed(OrchestrationLimits.faultNoticeTime, since: transfer.since)
-                    return isLeft || !isRead ? transfer : nil
+                    if isLeft { return transfer }
+                    return target.completeCopies(for: transfer).isEmpty ? remembered(transfer) : nil
                 case .delete:
                     var next = transfer
                     next.keepsCopy = false
@@ -186,9 +187,15 @@ struct TransferPass {
             }
             if isLeft || target.hasAnyCopy(for: transfer) { return transfer }
         }
-        // Users are still to learn why it failed, and a drain is not to try the same node again at once.
-        return transfer.fault.isEmpty || hasPassed(OrchestrationLimits.transferMemory, since: transfer.since)
-            ? nil : transfer
+        return remembered(transfer)
+    }
+
+    /// Keeps a failed transfer for a while: users are still to learn why, and a drain is not to try the same node again at once.
+    private mutating func remembered(_ transfer: VolumeTransfer) -> VolumeTransfer? {
+        // The order keeps its target from creating the volumes, also after a user has given them up.
+        let isGone = transfer.sender != nil && transfer.volumes.allSatisfy { tables.holders(ofVolume: $0).isEmpty }
+        let time = isGone ? OrchestrationLimits.faultNoticeTime : OrchestrationLimits.transferMemory
+        return transfer.fault.isEmpty || hasPassed(time, since: transfer.since) ? nil : transfer
     }
 
     /// Stops the tasks that were sent to a node that has lost the transfer's volumes, or will not get them. They would

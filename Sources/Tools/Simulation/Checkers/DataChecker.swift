@@ -17,6 +17,8 @@ struct DataChecker {
         /// Other programs may work on the volume next to the server.
         var isServer: Bool
         var node: NodeID
+        /// The name in the task's spec; nil for an anonymous volume.
+        var volume: String?
         var content: WriteHistory
     }
 
@@ -59,6 +61,9 @@ struct DataChecker {
         var placedAt: Microseconds
         /// The data that its tasks last had on each node.
         var contents: [NodeID: WriteHistory] = [:]
+        var volume: String?
+        /// The data that it had when its spec last named each of the other volumes.
+        var left: [String?: WriteHistory] = [:]
     }
 
     private var databases: [String: Database] = [:]
@@ -100,13 +105,19 @@ struct DataChecker {
         let isUninformed = content(of: writer.database).map { !placement.reported.contains($0.origin) } ?? false
         let isSuperseded = placement.time < database.placedAt && (isUninformed || isOverruled(writer, placement))
         if let due = database.contents[isSuperseded ? writer.node : database.node], !due.writes.isEmpty {
-            if !writer.content.contains(due) {
+            if database.left[writer.volume] == writer.content {
+                // A rollback names the former volume again, and gets it as it was left.
+            } else if !writer.content.contains(due) {
                 coverage.note(try reason(of: writer, toLack: due, placement))
             } else if !isSuperseded, writer.node != database.node {
                 coverage.note(.startedOnHandedOverData)
                 // A copy that lacks nothing uses up its offer too.
                 offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
             }
+        }
+        if !isSuperseded, database.volume != writer.volume {
+            database.left[database.volume] = database.contents[database.node]
+            (database.volume, database.left[writer.volume]) = (writer.volume, nil)
         }
         if !isSuperseded { (database.node, database.placedAt) = (writer.node, placement.time) }
         database.contents[writer.node] = writer.content

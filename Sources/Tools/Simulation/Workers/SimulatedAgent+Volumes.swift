@@ -25,7 +25,9 @@ extension SimulatedAgent {
         guard let claim = volumes.claims[task], let database = claim.task.spec.database,
             let content = volumes.folders[claim.name]?.content
         else { return nil }
-        return .init(task: task, database: database, isServer: claim.task.spec.isServer, node: id, content: content)
+        return .init(
+            task: task, database: database, isServer: claim.task.spec.isServer, node: id,
+            volume: claim.task.spec.volumeName, content: content)
     }
 
     func isUsed(_ name: String, besides own: TaskID? = nil) -> Bool {

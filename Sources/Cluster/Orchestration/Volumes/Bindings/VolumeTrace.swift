@@ -77,7 +77,9 @@ struct VolumeTrace {
             if let heir = usable(binding.volume, on: transfer.target) { return .found(binding.following(heir)) }
         }
         if node?.description?.removedVolumes.contains(where: { $0.continues(binding.identity) }) == true {
-            return .released
+            // A restored cluster does not know the volume that the slot got after the removal.
+            let later = namesakes.filter { $0.volume.usedBy == slotName && $0.hasData && fits($0.node) }
+            return later.count == 1 ? .found(binding.following(later[0])) : .released
         }
         let offered = namesakes.filter { $0.isOffered && fits($0.node) }
         if let outcome = newest(of: heirs.filter { fits($0.node) }, for: binding) ?? newest(of: offered, for: binding) {
