@@ -229,6 +229,8 @@ public struct Agent: Sendable {
         if let known = records[task.id] {
             record = known
             record.task = task
+            // The managers no longer know the rivals of a removed service.
+            if task.rivals == [ServiceID(value: 0)] { record.task.rivals = known.task.rivals }
             record.isForgotten = false
         } else {
             // The task has terminated and this agent has no record of it: nothing to clean up, and it must not be

@@ -47,7 +47,10 @@ struct OwnAssignments: Hashable, Sendable {
             #if !MUTANT_STANDBY_UNFENCED
                 if task.desiredState == .running, tables.awaitsLease(task) { $0.desiredState = .ready }
             #endif
-            $0.rivals = tables.rivals(of: task.serviceID)
+            if !task.spec.writtenStores.isEmpty {
+                // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
+                $0.rivals = spec == nil ? [ServiceID(value: 0)] : tables.rivals(of: task.serviceID)
+            }
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
             if let logins { $0.logins = logins }
@@ -189,12 +192,16 @@ extension ClusterTables {
                 && before.spec.awaitsFormerWriter == after.spec.awaitsFormerWriter
             if isTold, before.spec.isAutoscaled == after.spec.isAutoscaled { return .nobody }
             return .some(Set(tasks(of: after.id).compactMap(\.nodeID)))
-        case (.service(let removed), nil)
-        where !removed.rivals.isEmpty || !removed.spec.task.writtenStores.isEmpty || removed.spec.standbyInterval != nil:
-            // Its tasks' rivals change, and so do those of its rivals' tasks and the orders for its copies.
-            return .everybody
-        case (.service(let removed), nil) where !removed.spec.backupLabels.isEmpty:
-            return .some(Set(tasks(of: removed.id).compactMap(\.nodeID)))
+        case (.service(let removed), nil):
+            // Its label has exempted other services' tasks, and the nodes with its copies have kept its images.
+            if removed.spec.sharesVolumes
+                || transfers.contains(where: { $0.slots.contains { $0.service == removed.id } })
+            {
+                return .everybody
+            }
+            let own = tasks(of: removed.id)
+            let isTold = removed.spec.backupLabels.isEmpty && own.allSatisfy(\.spec.writtenStores.isEmpty)
+            return isTold ? .nobody : .some(Set(own.compactMap(\.nodeID)))
         case (.service, _), (_, .service): return .nobody
         // ``DoorOrders`` follows certificates.
         case (.certificate, _), (_, .certificate): return .nobody
