@@ -187,4 +187,12 @@ import Testing
         try test.settle()
         #expect(test.tables.transfers.first { $0.id == move.id }?.keepsCopy == true)
     }
+
+    @Test mutating func aRestoredClusterDoesNotTrustAFinalCopy() throws {
+        let revived = try test.transfer()
+        try test.report(1) { $0["data"]?.copy?.stage = .final }
+        try test.settle()
+        #expect(!test.tables.transfers.contains { $0.id == revived.id && $0.phase.isSending })
+        #expect(complete == [0, 1])
+    }
 }

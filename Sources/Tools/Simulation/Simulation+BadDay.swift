@@ -8,7 +8,7 @@ struct BadDay {
     /// Whether anything has happened after which a task may have to wait for `volume use`.
     var hasBegun = false
     var volumeBackups: [(folder: SimulatedVolumes.Folder, time: Timestamp)] = []
-    var clusterBackups: [ClusterTables] = []
+    var clusterBackups: [(tables: ClusterTables, data: DataChecker)] = []
     /// The node whose `node rm` waits for its volumes to move.
     var vacating: (node: NodeID, until: Microseconds)?
     var waitingSince: [TaskID: Microseconds] = [:]
@@ -131,7 +131,7 @@ extension Simulation {
 
     private func backUp(_ tables: ClusterTables) {
         trace("operator: backup at \(tables.index)")
-        badDay.clusterBackups.append(tables)
+        badDay.clusterBackups.append((tables, dataChecker))
         for agent in agents {
             let used = agent.volumes.sorted.filter { $0.volume.copy == nil && agent.isUsed($0.volume.name) }
             badDay.volumeBackups += used.map { ($0, agent.wallClock) }
@@ -142,12 +142,13 @@ extension Simulation {
     private func restoreCluster() throws {
         let present = Set(agents.filter { !$0.isLeaving }.map(\.id))
         guard present.count == agents.count,
-            let backup = chance.pick(badDay.clusterBackups.filter { Set(workers($0).map(\.id)) == present })
+            let (backup, data) = chance.pick(
+                badDay.clusterBackups.filter { Set(workers($0.tables).map(\.id)) == present })
         else { return }
         begin("restore the cluster at \(backup.index)")
-        badDay.clusterBackups.removeAll { $0.index > backup.index }
+        badDay.clusterBackups.removeAll { $0.tables.index > backup.index }
         facts.reported = facts.reported.filter { $0.value <= backup.index }
-        dataChecker.noteRestore()
+        dataChecker.noteRestore(to: data)
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }
         coverage.note(.clusterRestored)

@@ -68,7 +68,7 @@ extension Simulation {
         for change in changes {
             switch change {
             case .update(.task(let task), _), .create(.task(let task)):
-                guard task.spec.database != nil, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
+                guard let database = task.spec.database, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
                     continue
                 }
                 // A rename does not wait for a volume whose first write is not reported yet.
@@ -81,6 +81,7 @@ extension Simulation {
                         unwritten.compactMap(origin)),
                     removed: facts.abandoned.subtracting(tables.nodes.sorted.flatMap(origins)))
                 dataChecker.note(placement, of: task.id)
+                dataChecker.noteSurvivors(agents.flatMap(\.volumes.sorted).map(\.content), of: database, at: now)
             case .update(.cluster(let cluster), _):
                 for new in cluster.transfers
                 where !tables.transfers.contains(where: {
@@ -148,7 +149,7 @@ extension Simulation {
         }
         let kind: DataChecker.Handover =
             if transfer.phase != .takenOver {
-                .move
+                .move(from: transfer.source)
             } else if facts.requested.contains(transfer.id) {
                 .requested
             } else if let status = source?.status, status.state == .down, !status.isUnheard {

@@ -195,9 +195,18 @@ public struct LeaderDuties: Sendable {
         let statuses = withheld.readable(statuses, in: id, tables)
         let asked = dispatcher.onStatuses(id, statuses, tables: tables, wallClock: wallClock).map { directive in
             guard case .write(let changes) = directive else { return directive }
-            return .write(changes.filter { observations.isNews($0, tables) })
+            return .write(changes.filter { observations.isNews($0, tables) && !isSecondEnd($0) })
         }
         return follow(asked, isAwaited: { tables.tasks[$0]?.awaitsPredecessor == true })
+    }
+
+    /// Whether a task is reported as failed while its end is being written: a power cut has lost the agent's record.
+    private func isSecondEnd(_ change: Change) -> Bool {
+        guard case .observeTask(let id, let status) = change, status.state == .failed else { return false }
+        return underWay.contains {
+            guard case .observeTask(id, let first) = $0 else { return false }
+            return first.state.isTerminal && first.state != .failed
+        }
     }
 
     public mutating func onDisconnect(_ id: SessionID) {

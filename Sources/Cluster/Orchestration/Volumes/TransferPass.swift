@@ -64,6 +64,14 @@ struct TransferPass {
         }
         // A restore of the cluster has revived a transfer that was handed over since.
         if target.hasReceived(transfer) || source?.hasReceived(transfer) == true { return nil }
+        // Nor does a revived transfer's final copy prove anything: the tasks may have run on the source again.
+        if transfer.phase == .switching, source?.description?.restoredAt ?? target.description?.restoredAt != nil {
+            return transfer.cancelled("the cluster was restored from a backup", at: now)
+        }
+        if transfer.phase != .switching, source?.isHeard == true, target.copy(for: transfer)?.stage == .final {
+            return transfer.cancelled(
+                transfer.phase == .standby ? "" : "the cluster was restored from a backup", at: now)
+        }
         if let source, case let orphans = orphans(of: transfer, from: source, on: target), !orphans.isEmpty {
             return rescue(orphans, of: transfer, from: source, to: target)
         }

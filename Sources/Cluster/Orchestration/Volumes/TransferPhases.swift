@@ -233,6 +233,11 @@ extension TransferPass {
             }
             if isRelieved { continue }
             isPrepared = false
+            // `RestartsLoop` is about to replace a successor that has failed.
+            if tasks.contains(where: { TaskSlot(of: $0) == TaskSlot(of: task) && $0.awaitsPredecessor && $0.hasFailed })
+            {
+                continue
+            }
             guard successors.isEmpty, let service = tables.services[task.serviceID] else { continue }
             let successor = TaskFactory.successor(
                 of: task, service, on: source, desired: .preparing, now: now, random: &random)

@@ -38,7 +38,7 @@ struct DataChecker {
     }
 
     enum Handover {
-        case move
+        case move(from: NodeID)
         case takeover(dataTime: Microseconds)
         /// A takeover from a node that has told the managers of its shutdown, its leaving, or the end of its drain.
         case afterOrderlyEnd(at: Microseconds)
@@ -64,6 +64,8 @@ struct DataChecker {
         var volume: String?
         /// The data that it had when its spec last named each of the other volumes.
         var left: [String?: WriteHistory] = [:]
+        /// Its data at the time of the cluster's backup, from a restore until its next start.
+        var atBackup: WriteHistory?
     }
 
     private var databases: [String: Database] = [:]
@@ -85,8 +87,24 @@ struct DataChecker {
         overruled[database, default: [:]][node] = time
     }
 
-    /// Tasks in the backup are their databases' latest again.
-    mutating func noteRestore() { for name in databases.keys { databases[name]?.placedAt = 0 } }
+    /// Notes a restore of the cluster. The tasks in its backup are their databases' latest again.
+    ///
+    /// - Parameter backup: the checker at the time of the backup.
+    mutating func noteRestore(to backup: DataChecker) {
+        for name in databases.keys {
+            databases[name]?.placedAt = 0
+            databases[name]?.atBackup = backup.content(of: name)
+        }
+    }
+
+    /// Restored managers cannot learn of later data that no disk has any more. They continue with what they know.
+    mutating func noteSurvivors(_ contents: [WriteHistory], of database: String, at time: Microseconds) {
+        guard let known = databases[database]?.atBackup, let due = content(of: database),
+            !contents.contains(where: { $0.contains(due) })
+        else { return }
+        databases[database]?.atBackup = nil
+        note(.copy(known), to: database, at: time)
+    }
 
     /// A volume that a task creates in place of removed data stays allowed if only its successor starts.
     mutating func noteCreation(by task: TaskID, of database: String, at time: Microseconds) {
@@ -94,7 +112,13 @@ struct DataChecker {
         note(.empty, to: database, at: time)
     }
 
-    mutating func noteWrite(of writer: Writer) { databases[writer.database]?.contents[writer.node] = writer.content }
+    mutating func noteWrite(of writer: Writer) {
+        // A stopping task may still write to the volume that its database has left.
+        guard let last = databases[writer.database]?.contents[writer.node], writer.content.contains(last) else {
+            return
+        }
+        databases[writer.database]?.contents[writer.node] = writer.content
+    }
 
     // MARK: Rule 1
 
@@ -105,7 +129,7 @@ struct DataChecker {
         let isUninformed = content(of: writer.database).map { !placement.reported.contains($0.origin) } ?? false
         let isSuperseded = placement.time < database.placedAt && (isUninformed || isOverruled(writer, placement))
         if let due = database.contents[isSuperseded ? writer.node : database.node], !due.writes.isEmpty {
-            if database.left[writer.volume] == writer.content {
+            if let left = database.left[writer.volume], writer.content.contains(left) {
                 // A rollback names the former volume again, and gets it as it was left.
             } else if !writer.content.contains(due) {
                 coverage.note(try reason(of: writer, toLack: due, placement))
@@ -120,6 +144,7 @@ struct DataChecker {
             (database.volume, database.left[writer.volume]) = (writer.volume, nil)
         }
         if !isSuperseded { (database.node, database.placedAt) = (writer.node, placement.time) }
+        database.atBackup = nil
         database.contents[writer.node] = writer.content
         databases[writer.database] = database
     }
@@ -156,15 +181,16 @@ struct DataChecker {
         _ coverage: CoverageCounter
     ) throws(Violation) {
         let (time, interest): (Microseconds, Interest)
+        var due = content(of: database)
         switch handover {
-        case .move: (time, interest) = (now, .volumeMoved)
+        case .move(let source): (time, interest, due) = (now, .volumeMoved, databases[database]?.contents[source])
         case .takeover(let dataTime): (time, interest) = (dataTime, .standbyTookOver)
         case .afterOrderlyEnd(let end): (time, interest) = (end, .tookOverAfterOrderlyEnd)
         case .requested: return note(.copy(copy), to: database, at: now)
         }
         // Other data than the database's may change nodes, but no task may start on it.
         let offered = (offers[database] ?? []).compactMap(\.offer.content)
-        let originals = ([content(of: database)].compactMap { $0 } + offered).filter { $0.contains(copy) }
+        let originals = ([due].compactMap { $0 } + offered).filter { $0.contains(copy) }
         guard let original = originals.first else { return }
         guard originals.contains(where: { copy.contains($0.at(time)) }) else {
             throw .safety("\(database) loses writes (\(handover)): the copy has \(copy) of \(original)")

@@ -11,12 +11,7 @@ struct SimulatedTransfers {
         var isFlushed = false
     }
 
-    struct Key: Hashable {
-        let transfer: TransferID
-        let volume: String
-    }
-
-    var sendings: [Key: Sending] = [:]
+    var sendings: [TransferID: Sending] = [:]
     /// Whether the tasks have ended for a shutdown or to leave.
     var isFlushing = false
 }
@@ -45,8 +40,8 @@ extension SimulatedAgent {
     /// Takes at most one step for each volume, so that crashes and reports fall between any two.
     func followVolumeOrders() {
         guard let all = orders else { return }
-        transfers.sendings = transfers.sendings.filter { key, _ in
-            all.contains { $0.id == key.transfer && $0.phase.isSending }
+        transfers.sendings = transfers.sendings.filter { id, _ in
+            all.contains { $0.id == id && $0.phase.isSending }
         }
         for folder in volumes.sorted {
             let name = folder.volume.name
@@ -72,15 +67,15 @@ extension SimulatedAgent {
     private func publishSender(of name: String, _ orders: [VolumeTransfer]) {
         var status: SenderStatus?
         for order in orders {
-            let key = SimulatedTransfers.Key(transfer: order.id, volume: name)
-            var sending = transfers.sendings[key] ?? .init(status: SenderStatus(run: UInt64(life)))
-            sending.status.idleSince = isUsed(name) ? nil : sending.status.idleSince ?? wallClock
+            var sending = transfers.sendings[order.id] ?? .init(status: SenderStatus(run: UInt64(life)))
+            sending.status.idleSince =
+                order.volumes.contains { isUsed($0) } ? nil : sending.status.idleSince ?? wallClock
             if let last = sending.lastRound, wallClock < last + order.interval + Self.overdueInterval {
                 sending.status.overdueAt = nil
             } else if sending.status.overdueAt.map({ $0 + Self.overdueInterval <= wallClock }) ?? true {
                 sending.status.overdueAt = wallClock
             }
-            transfers.sendings[key] = sending
+            transfers.sendings[order.id] = sending
             if status == nil || order.phase == .standby { status = sending.status }
         }
         volumes.folders[name]?.volume.sender = status
@@ -100,33 +95,38 @@ extension SimulatedAgent {
         } else if !folder.isLocked, orders.contains(where: { $0.phase == .switching }) {
             volumes.folders[name]?.isLocked = true
         } else {
-            for order in orders where order.phase.isSending { send(folder, for: order) }
+            for order in orders where order.phase.isSending { send(order) }
         }
     }
 
-    private func send(_ original: SimulatedVolumes.Folder, for order: VolumeTransfer) {
-        let name = original.volume.name
-        let key = SimulatedTransfers.Key(transfer: order.id, volume: name)
+    /// Copies all volumes of the transfer at one moment.
+    private func send(_ order: VolumeTransfer) {
         guard let target = world.agent(order.target), reachesWorkers, target.reachesWorkers,
-            let sending = transfers.sendings[key], let held = target.beginCopy(of: original, for: order.id),
-            held.transfer != order.id || held.stage != .final
+            let sending = transfers.sendings[order.id]
         else { return }
+        let originals = order.volumes.compactMap { volumes.folders[$0] }.filter { $0.volume.copy == nil }
+        guard originals.count == order.volumes.count else { return }
+        let held = originals.compactMap { target.beginCopy(of: $0, for: order.id) }
+        guard held.count == originals.count, held.contains(where: { $0.transfer != order.id || $0.stage != .final })
+        else { return }
+        if let partial = held.firstIndex(where: { $0.stage == .partial }) {
+            target.volumes.folders[order.volumes[partial]]?.volume.copy?.stage = .caughtUp
+            return
+        }
         let isDue =
             sending.lastRound.map {
                 $0 + order.interval <= wallClock || sending.status.idleSince ?? $0 > $0
                     || transfers.isFlushing && !sending.isFlushed
             } ?? true
-        let hasRounds = order.phase == .standby || held.dataTime != nil
-        if held.stage == .partial {
-            target.volumes.folders[name]?.volume.copy?.stage = .caughtUp
-        } else if order.phase == .switching ? !isUsed(name) : hasRounds && isDue {
-            var copy = VolumeCopy(
-                transfer: order.id, stage: order.phase == .switching ? .final : .consistent, dataTime: wallClock)
-            if transfers.isFlushing { copy.lastOfRun = sending.status.run }
-            target.store(original, as: copy)
-            transfers.sendings[key] = .init(
-                status: sending.status, lastRound: wallClock, isFlushed: transfers.isFlushing)
-        }
+        let hasRounds = order.phase == .standby || held.contains { $0.dataTime != nil }
+        let isReleased = originals.allSatisfy { $0.isLocked && !isUsed($0.volume.name) }
+        guard order.phase == .switching ? isReleased : hasRounds && isDue else { return }
+        var copy = VolumeCopy(
+            transfer: order.id, stage: order.phase == .switching ? .final : .consistent, dataTime: wallClock)
+        if transfers.isFlushing { copy.lastOfRun = sending.status.run }
+        for original in originals { target.store(original, as: copy) }
+        transfers.sendings[order.id] = .init(
+            status: sending.status, lastRound: wallClock, isFlushed: transfers.isFlushing)
     }
 
     // MARK: The target
