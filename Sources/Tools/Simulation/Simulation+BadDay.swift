@@ -118,6 +118,7 @@ extension Simulation {
             tables.services.sorted.count(where: { $0.spec.task.database == database }) == 1
         {
             let name = "\(database)-as-\(number)"
+            facts.renames[name] = tables.index
             begin("rename the volume of \(database) to \(name)")
             let changes = update(service) {
                 $0.task.container.mounts[0].source = .volume(
@@ -148,6 +149,7 @@ extension Simulation {
         begin("restore the cluster at \(backup.index)")
         badDay.clusterBackups.removeAll { $0.tables.index > backup.index }
         facts.reported = facts.reported.filter { $0.value <= backup.index }
+        facts.renames = facts.renames.mapValues { $0 < backup.index ? $0 : .max }
         dataChecker.noteRestore(to: data)
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }

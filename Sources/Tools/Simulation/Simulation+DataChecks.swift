@@ -22,6 +22,11 @@ struct DataFacts {
     /// The takeovers that operators have asked for.
     var requested: Set<TransferID> = []
     var clockOffsets: [NodeID: Microseconds] = [:]
+    /// The raft index before each new name of a volume was asked for; `.max` once a restore of the cluster has undone that.
+    var renames: [String: UInt64] = [:]
+
+    /// Restored managers cannot tell whose data has a name from after their backup.
+    func isKnown(_ volume: NodeVolume) -> Bool { renames[volume.name] ?? renames[volume.data?.asideOf ?? ""] != .max }
 }
 
 /// Tells ``DataChecker`` what happens.
@@ -53,9 +58,9 @@ extension Simulation {
         volume.data.flatMap { facts.origins[$0.identity.lineage] }
     }
 
-    /// The origins of the complete, written data in a node's report.
-    private func origins(reportedBy node: Node?) -> [WriteHistory.Write] {
-        (node?.description?.volumes ?? []).filter {
+    /// The origins of the complete, written data among reported volumes.
+    private func origins(in volumes: [NodeVolume]) -> [WriteHistory.Write] {
+        volumes.filter {
             $0.data?.isWritten == true && $0.copy?.stage ?? .final >= .consistent
         }
         .compactMap(origin)
@@ -79,7 +84,9 @@ extension Simulation {
                     time: now,
                     reported: Set(facts.reported.filter { $0.value <= tables.index }.keys).subtracting(
                         unwritten.compactMap(origin)),
-                    removed: facts.abandoned.subtracting(tables.nodes.sorted.flatMap(origins)))
+                    removed: facts.abandoned.subtracting(
+                        origins(in: tables.nodes.sorted.flatMap { $0.description?.volumes ?? [] }.filter(facts.isKnown))
+                    ))
                 dataChecker.note(placement, of: task.id)
                 dataChecker.noteSurvivors(agents.flatMap(\.volumes.sorted).map(\.content), of: database, at: now)
             case .update(.cluster(let cluster), _):
@@ -117,12 +124,7 @@ extension Simulation {
             case (_, .node(let node)):
                 for volume in node.description?.volumes ?? [] {
                     guard let origin = origin(of: volume) else { continue }
-                    // Restored managers cannot tell whose data has a name from after their backup.
-                    if facts.reported[origin] == nil,
-                        volume.name == facts.databases[origin] || !tables.services(naming: volume, on: node).isEmpty
-                    {
-                        facts.reported[origin] = tables.index
-                    }
+                    if facts.isKnown(volume) { facts.reported[origin] = facts.reported[origin] ?? tables.index }
                     if volume.copy == nil { facts.owned[node.id, default: []].insert(origin) }
                 }
             case (.cluster(let before), .cluster(let after)):
@@ -181,7 +183,7 @@ extension Simulation {
         trace("\(place) is removed")
         let decision = transfer.flatMap { facts.decisions[$0] }
         func wasReported(on node: NodeID) -> Bool {
-            origins(reportedBy: decision?.nodes[node]).contains(folder.content.origin)
+            origins(in: decision?.nodes[node]?.description?.volumes ?? []).contains(folder.content.origin)
         }
         // Data counts if the managers had not heard of its loss.
         let others = Set(agents.map(\.id)).union(facts.lost.keys).map { node in

@@ -97,6 +97,11 @@ extension TransferPass {
         }
         if source.status.state != .ready { return next.with("node \(source.hostname) is down") }
         if let fault = misfit(of: next, on: target) { return transfer.cancelled(fault, at: now) }
+        if transfer.volumes.contains(where: target.hasOriginal),
+            let fault = VolumeMoves.rival(of: transfer, on: target, tables)
+        {
+            return transfer.cancelled("node \(target.hostname) cannot take it: \(fault)", at: now)
+        }
         // A user who follows a move can cancel it, but a drain has to end by itself.
         if transfer.isOfDrain, let fault = source.fault(of: transfer) {
             if transfer.fault.isEmpty { next.since = now }

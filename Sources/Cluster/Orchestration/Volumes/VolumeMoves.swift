@@ -134,7 +134,7 @@ public enum VolumeMoves {
     }
 
     /// Why the target cannot take volumes of these names. Unused ones of its own it keeps under other names.
-    private static func rival(of move: VolumeTransfer, on target: Node, _ tables: ClusterTables) -> String? {
+    static func rival(of move: VolumeTransfer, on target: Node, _ tables: ClusterTables) -> String? {
         if let user = Residents(of: target, tables).tasks.first(where: {
             $0.volumes.contains(where: move.volumes.contains)
         }) {

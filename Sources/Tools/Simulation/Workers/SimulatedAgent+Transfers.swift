@@ -33,7 +33,7 @@ extension SimulatedAgent {
     func isArriving(_ name: String) -> Bool {
         let copy = volumes.folders[name]?.volume.copy
         return orders(for: name).contains {
-            $0.id == copy?.transfer && ($0.phase == .switching || $0.phase.isHandedOver)
+            $0.id == copy?.transfer && ($0.phase == .switching || $0.phase.isHandedOver && copy?.dataTime != nil)
         }
     }
 
@@ -183,10 +183,10 @@ extension SimulatedAgent {
             if isUsed(name) || orders.contains(where: \.phase.isSending) { return }
             return folder.isComplete ? volumes.keepAside(name) : delete(name, by: copy.transfer)
         }
-        if order.phase.isHandedOver, let identity = folder.identity {
+        if order.phase.isHandedOver, folder.isComplete, let identity = folder.identity {
             volumes.folders[name]?.volume.copy = nil
             volumes.folders[name]?.volume.data?.identity = identity.after(order.id)
-        } else if order.phase == .cancelled, !order.keepsCopy, !isUsed(name) {
+        } else if order.phase.isHandedOver || order.phase == .cancelled && !order.keepsCopy, !isUsed(name) {
             delete(name, by: order.id)
         }
     }

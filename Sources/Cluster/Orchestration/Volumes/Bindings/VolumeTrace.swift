@@ -79,7 +79,8 @@ struct VolumeTrace {
         if node?.description?.removedVolumes.contains(where: { $0.continues(binding.identity) }) == true {
             // A restored cluster does not know the volume that the slot got after the removal.
             let later = namesakes.filter {
-                $0.identity.lineage != binding.identity.lineage && $0.volume.usedBy == slotName && $0.hasData
+                $0.identity.lineage != binding.identity.lineage && $0.data.origin == .task
+                    && !isOfOtherSlot($0, than: nil) && $0.hasData
                     && fits($0.node)
             }
             return later.count == 1 ? .found(binding.following(later[0])) : .released
