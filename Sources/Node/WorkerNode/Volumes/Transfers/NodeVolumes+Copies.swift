@@ -180,6 +180,8 @@ extension NodeVolumes {
                 guard let copy = catalog.copy(of: name), copy.transfer == transfer, let volume = try folders.find(name)
                 else { return }
                 switch end {
+                // The managers decided by a report of a complete copy, which the node has lost and begun again since.
+                case .promote where copy.stage < .consistent: try await delete(volume)
                 case .promote:
                     try noteHandover(transfer, of: name)
                     try folders.reclaim(name)
