@@ -108,6 +108,10 @@ import Testing
             id: handover, volumes: ["data"], source: NodeID(value: 1), target: NodeID(value: 2), phase: .takenOver,
             since: .zero)
         _ = try await other.start().beginCopy(of: source.original("data"), for: transfer)
+        try await other.start().endCopies(of: handover, named: ["data"], .promote)
+        #expect(try other.start().reported.isEmpty, "an incomplete copy never becomes the volume")
+        _ = try await other.start().beginCopy(of: source.original("data"), for: transfer)
+        try await other.start().note(VolumeCopy(transfer: handover, stage: .consistent, dataTime: .zero), of: ["data"])
         if isOfOlderRelease { try File.remove("\(other.folder)/volumes/data/identity") }
         #expect(try other.start().data(of: "data")?.identity == identity)
         // A crash in the middle of the promotion.

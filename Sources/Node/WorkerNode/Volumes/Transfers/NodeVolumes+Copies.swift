@@ -78,7 +78,9 @@ extension NodeVolumes {
         let end = Clock.now + VolumeLimits.arrivalTimeout
         for claim in claims[container]?.claims ?? [] {
             while catalog.copy(of: claim.volume) != nil {
-                guard let phase = phase(of: claim.volume), phase == .switching || phase.isHandedOver, Clock.now < end
+                let isComplete = catalog.copy(of: claim.volume).map { $0.stage >= .consistent } ?? true
+                guard let phase = phase(of: claim.volume), phase == .switching || phase.isHandedOver && isComplete,
+                    Clock.now < end
                 else { throw Failure(.failedPrecondition, "the volume \(claim.volume) has not arrived on this node") }
                 try await Task.sleep(for: VolumeLimits.handoverInterval)
             }
