@@ -195,4 +195,14 @@ import Testing
         #expect(!test.tables.transfers.contains { $0.id == revived.id && $0.phase.isSending })
         #expect(complete == [0, 1])
     }
+
+    @Test mutating func noCopyTakesOverFromAVolumeThatItsSourceHasPutAside() throws {
+        let standby = try test.transfer()
+        var aside = try #require(test.node(0).volumes.first)
+        aside.name = "data-aside"
+        aside.data?.asideOf = "data"
+        try test.report(0) { $0 = [aside.name: aside] }
+        try test.settle()
+        #expect(!test.tables.transfers.contains { $0.id == standby.id })
+    }
 }

@@ -279,4 +279,16 @@ private func mounts(_ name: String) -> [Mount] {
         try end()
         try expect(.waits(.volumeMissing))
     }
+
+    @Test mutating func theLaterOfTwoOverlappingTasksKeepsItsAnonymousVolume() throws {
+        try startAnonymous()
+        var former = try #require(world.tables.nodes[nodes[0]]?.volumes.first)
+        var later = former
+        (later.name, former.usedBy) = ("2c3d", "")
+        later.data?.identity = foreign
+        try report(0, [former, later])
+        try settle()
+        try end()
+        try expect(.runs(0, foreign))
+    }
 }

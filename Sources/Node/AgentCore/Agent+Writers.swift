@@ -10,10 +10,14 @@ extension Agent {
             if record.phase == .prepared { return nil }
         #endif
         let task = record.task
-        if task.spec.container.mounts.isEmpty { return nil }
+        if task.spec.container.mounts.isEmpty, task.volumeBindings.isEmpty { return nil }
         let rivals = records.values.filter { ($0.isRunning || $0.phase == .starting) && $0.isRival(of: task) }
         for other in rivals.sorted(by: { $0.task.id < $1.task.id }) {
-            let shared = task.spec.stores(sharedWith: other.task.spec).map(\.own.source)
+            // A mount without a name may be bound to a named volume.
+            let bound = task.volumeBindings.map(\.volume).filter { name in
+                other.task.volumeBindings.contains { $0.volume == name }
+            }
+            let shared = task.spec.stores(sharedWith: other.task.spec).map(\.own.source) + bound
             guard let name = shared.first(where: { task.slot == other.task.slot || !$0.contains(".Task.Slot") })
             else { continue }
             var status = record.status

@@ -180,13 +180,16 @@ extension Simulation {
         agent.describeVolumes()
         agent.reportVolumes()
         dataChecker.note(.restored(backup.folder.content), to: database, at: now)
+        for node in workers(tables) where node.status.state != .ready {
+            noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
+        }
         guard let lost,
             let cluster = try? VolumeMoves.replace(
                 name, of: lost.id, by: node.id, dataTime: backup.time, id: TransferID(using: &chance.random),
                 in: tables,
                 now: wallClock(of: process.id))
         else { return }
-        noteOverruling(of: lost.id, for: database, unlessLeasedIn: tables)
+
         propose([.update(.cluster(cluster), bySpec: false)], through: process, as: .restoredForLostNode)
     }
 

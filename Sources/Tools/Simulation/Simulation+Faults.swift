@@ -1,4 +1,5 @@
 import ClusterModel
+import ClusterState
 import Consensus
 
 extension Simulation {
@@ -8,9 +9,11 @@ extension Simulation {
     func planFaults() {
         scheduler.after(Self.interval) { [self] in
             if isCalm { return }
-            partNetwork()
-            if isDue(options.restartsUnderLease) { armLeaseTrap() }
-            for manager in managers { trouble(manager) }
+            if !options.sparesManagers {
+                partNetwork()
+                if isDue(options.restartsUnderLease) { armLeaseTrap() }
+                for manager in managers { trouble(manager) }
+            }
             for agent in agents { trouble(agent) }
             if isDue(options.powerCutsEverywhere) {
                 coverage.note(.powerCutEverywhere)
@@ -154,7 +157,7 @@ extension Simulation {
             trace("agent \(agent.description.hostname) is cut off for long")
             agent.cutOff(until: now + chance.pick(45_000_000...90_000_000))
         }
-        if isDue(options.shutdowns) { agent.shutDown(for: chance.pick(5_000_000...90_000_000)) }
+        if isDue(options.shutdowns) { shutDown(agent) }
         if isDue(options.dataDiskLosses), agent.daemon != nil, !agent.volumes.folders.isEmpty {
             coverage.note(.dataDiskLost)
             trace("agent \(agent.description.hostname) loses its data disk")
@@ -167,6 +170,16 @@ extension Simulation {
             trace("agent \(agent.description.hostname) is cut off")
             agent.cutOff(until: now + chance.pick(500_000...20_000_000))
         }
+    }
+
+    /// Half of the shutdowns find the nodes of their copies out of reach.
+    private func shutDown(_ agent: SimulatedAgent) {
+        if chance.percent(50) {
+            for transfer in leader?.tables.cluster?.transfers ?? [] where transfer.source == agent.id {
+                self.agent(transfer.target)?.cutOff(until: now + chance.pick(5_000_000...20_000_000))
+            }
+        }
+        agent.shutDown(for: chance.pick(5_000_000...90_000_000))
     }
 
     private func crash(_ agent: SimulatedAgent, isReboot: Bool) {

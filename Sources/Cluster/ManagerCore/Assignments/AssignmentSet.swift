@@ -47,7 +47,7 @@ struct OwnAssignments: Hashable, Sendable {
             #if !MUTANT_STANDBY_UNFENCED
                 if task.desiredState == .running, tables.awaitsLease(task) { $0.desiredState = .ready }
             #endif
-            if !task.spec.writtenStores.isEmpty {
+            if !task.spec.writtenStores.isEmpty || !task.volumeBindings.isEmpty {
                 // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
                 $0.rivals = spec == nil ? [ServiceID(value: 0)] : tables.rivals(of: task.serviceID)
             }

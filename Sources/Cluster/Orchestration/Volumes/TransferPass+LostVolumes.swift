@@ -26,6 +26,8 @@ extension TransferPass {
             guard bound.contains(copy.name), let data = copy.data, data.isWritten || data.target.isEmpty,
                 source.description?.removedVolumes.contains(where: { $0.continues(data.identity) }) != true
             else { return false }
+            // The source has put the volume aside, on an order that a restored cluster does not know.
+            if source.volumes.contains(where: { $0.data?.asideOf == copy.name && $0.continues(copy) }) { return false }
             guard let other = source.volumes.named(copy.name)?.data else { return true }
             return !(other.origin == .restore || other.origin == .user && other.isWritten)
         }

@@ -53,6 +53,8 @@ final class VolumeCatalog: Sendable {
     /// The service whose slot has the volume.
     func service(of name: String) -> ServiceID? { known.withLock { $0.slots[name]?.slot.service } }
 
+    func slot(of name: String) -> VolumeSlot? { known.withLock { $0.slots[name]?.slot } }
+
     /// The sorted names of all volumes that belong to slots.
     var ofSlots: [String] { known.withLock { $0.slots.keys.sorted() } }
 

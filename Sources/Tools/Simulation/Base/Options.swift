@@ -110,6 +110,8 @@ public struct SimulationOptions: Sendable {
     public let agentClockErrorSeconds: Int
     /// The percentage of databases that write until the end of a long grace period.
     public let stubbornPercent: Int
+    /// Whether the managers' machines and their network are left alone, so that more happens to the volumes.
+    public let sparesManagers: Bool
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -196,6 +198,7 @@ public struct SimulationOptions: Sendable {
         clusterRestores = badDayRate(1)
         agentClockErrorSeconds = badDayRate(1_200)
         stubbornPercent = badDayRate(100)
+        sparesManagers = isBadDay && chance.percent(50)
     }
 }
 

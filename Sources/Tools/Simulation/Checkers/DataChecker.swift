@@ -66,6 +66,8 @@ struct DataChecker {
         var left: [String?: WriteHistory] = [:]
         /// Its data at the time of the cluster's backup, from a restore until its next start.
         var atBackup: WriteHistory?
+        /// The data of a task whose successor was placed before its first report. The one that writes last counts.
+        var parallel: WriteHistory?
     }
 
     private var databases: [String: Database] = [:]
@@ -113,6 +115,9 @@ struct DataChecker {
     }
 
     mutating func noteWrite(of writer: Writer) {
+        if databases[writer.database]?.parallel?.origin == writer.content.origin {
+            databases[writer.database]?.parallel = writer.content
+        }
         // A stopping task may still write to the volume that its database has left.
         guard let last = databases[writer.database]?.contents[writer.node], writer.content.contains(last) else {
             return
@@ -131,6 +136,8 @@ struct DataChecker {
         if let due = database.contents[isSuperseded ? writer.node : database.node], !due.writes.isEmpty {
             if let left = database.left[writer.volume], writer.content.contains(left) {
                 // A rollback names the former volume again, and gets it as it was left.
+            } else if database.parallel == writer.content, writer.content.lastWrite.time >= due.lastWrite.time {
+                database.parallel = nil
             } else if !writer.content.contains(due) {
                 coverage.note(try reason(of: writer, toLack: due, placement))
             } else if !isSuperseded, writer.node != database.node {
@@ -138,6 +145,9 @@ struct DataChecker {
                 // A copy that lacks nothing uses up its offer too.
                 offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
             }
+        }
+        if isUninformed, let due = content(of: writer.database), due.origin != writer.content.origin {
+            database.parallel = isSuperseded ? writer.content : due
         }
         if !isSuperseded, database.volume != writer.volume {
             database.left[database.volume] = database.contents[database.node]

@@ -11,6 +11,8 @@ struct WriteHistory: Equatable, CustomStringConvertible {
     /// Oldest first.
     var writes: [Write] = []
 
+    var lastWrite: Write { writes.last ?? origin }
+
     /// Whether this has all writes of the other. One write determines all that came before it.
     func contains(_ other: WriteHistory) -> Bool {
         origin == other.origin && writes.prefix(other.writes.count).last == other.writes.last
@@ -22,6 +24,6 @@ struct WriteHistory: Equatable, CustomStringConvertible {
     }
 
     var description: String {
-        "data \(origin.number) with \(writes.count) writes until \((writes.last ?? origin).time / 1000) ms"
+        "data \(origin.number) with \(writes.count) writes until \(lastWrite.time / 1000) ms"
     }
 }

@@ -8,6 +8,9 @@ extension SimulatedAgent {
     /// How long a task waits for a transfer or another task to release its volume.
     private static let claimTimeout: Microseconds = 10_000_000
 
+    /// Shorter than on real nodes, so that it ends within the calm phase.
+    private static let arrivalTimeout: Microseconds = 120_000_000
+
     private enum Obstacle: Error {
         /// It may pass within `claimTimeout`.
         case busy(String, TaskCause)
@@ -81,7 +84,8 @@ extension SimulatedAgent {
     ) {
         do throws(Obstacle) { return try body() } catch {
             switch error {
-            case .busy where waited < Self.claimTimeout, .arriving: break
+            case .busy where waited < Self.claimTimeout, .arriving where waited < Self.arrivalTimeout: break
+            case .arriving: return fail(Failure(.failedPrecondition, "its volume has not arrived"), .other)
             case .busy(let text, let cause), .refused(let text, let cause):
                 world.trace("agent \(description.hostname) refuses a task: \(text)")
                 return fail(Failure(.failedPrecondition, text), cause)

@@ -135,7 +135,7 @@ final class SimulatedAgent {
 
     func cutOff(until time: Microseconds) {
         cutOffUntil = world.options.agentOutages > 0 ? max(time, cutOffUntil) : time
-        if leases.isTicking, world.chance.percent(50) { leases.bridgedUntil = time }
+        if leases.isTicking, world.chance.percent(50) { leases.bridgedUntil = max(time, leases.bridgedUntil) }
         session?.breakUp()
     }
 

@@ -26,10 +26,21 @@ struct SimulatedVolumes {
 
     var sorted: [Folder] { folders.sorted { $0.key < $1.key }.map(\.value) }
 
-    /// Nodes report an anonymous volume only once it is written.
+    /// Nodes report an anonymous volume only once it is written, and only a slot's latest one as the slot's.
     var described: [NodeVolume] {
-        folders.values.filter { !$0.isAnonymous || $0.volume.copy != nil || $0.volume.data?.isWritten == true }
-            .map(\.volume).bounded
+        let all = folders.values.filter {
+            !$0.isAnonymous || $0.volume.copy != nil || $0.volume.data?.isWritten == true
+        }
+        return all.map { folder in
+            var volume = folder.volume
+            let isFormer =
+                folder.isAnonymous && volume.copy == nil
+                && all.contains {
+                    $0.isAnonymous && $0.volume.service == volume.service && $0.creation > folder.creation
+                }
+            if isFormer { volume.usedBy = "" }
+            return volume
+        }.bounded
     }
 
     mutating func keepAside(_ name: String) {

@@ -99,10 +99,12 @@ private struct SlotPass {
     private func withAssigned(_ stored: [VolumeBinding]) -> [VolumeBinding] {
         guard let node else { return stored }
         return stored.compactMap { binding -> VolumeBinding? in
-            // The task went elsewhere as one of several replicas, or before the first report, and has its own data by now.
-            if task.status.state == .running, task.volumeBindings.isEmpty, binding.choice == nil, binding.node != node,
-                let used = trace.usable(binding.volume, on: node)
-                    ?? anonymousVolumes(on: node).first(where: { $0.data.target == binding.target }),
+            // The task was placed as one of several replicas, or before the first report, and has its own data by now.
+            if task.status.state == .running, task.volumeBindings.isEmpty, binding.choice == nil,
+                let used =
+                    (isAnonymous(binding.target)
+                        ? anonymousVolumes(on: node).first { $0.data.target == binding.target } : nil)
+                        ?? (binding.node == node ? nil : trace.usable(binding.volume, on: node)),
                 used.data.isWritten,
                 used.identity.lineage != binding.identity.lineage
             {

@@ -13,6 +13,11 @@ extension NodeVolumes {
         return catalog.list.compactMap { volume in
             let isOfSlot = ofSlots.contains(volume.name)
             if isOfSlot, volume.copy == nil, !isWritten(volume.name) { return nil }
+            var volume = volume
+            // Tasks that overlapped have each written a volume. The slot continues with the later one.
+            if volume.copy == nil, let slot = catalog.slot(of: volume.name), current(of: slot) != volume.name {
+                volume.usedBy = ""
+            }
             return described(volume, isExact: isOfSlot)
         }
     }
