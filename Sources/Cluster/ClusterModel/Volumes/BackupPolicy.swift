@@ -126,7 +126,8 @@ public enum Standby {
     public static func interval(in labels: [String: String]) throws(Failure) -> Duration? {
         guard let text = labels[label], text != off else { return nil }
         let range = ModelLimits.standbyIntervals
-        guard let interval = text == "1d" ? Duration.seconds(86_400) : Duration(goNotation: text), range.contains(interval) else {
+        let interval = text == "1d" ? Duration.seconds(86_400) : Duration(goNotation: text)
+        guard let interval, range.contains(interval) else {
             throw Failure(
                 .invalidArgument,
                 "the label \(label): \"\(text)\" is not a duration from \(range.lowerBound.inWords) to "

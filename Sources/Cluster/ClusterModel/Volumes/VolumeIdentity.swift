@@ -18,7 +18,7 @@ public struct VolumeIdentity: Hashable, Sendable {
         case unrelated
     }
 
-    /// Chosen at random when the volume is created, or first seen without an identity.
+    /// Derived from the volume's first name and creation time, so that copies made by older versions have it too.
     public private(set) var lineage: LineageID
     /// The number of handovers since then.
     public private(set) var generation: UInt64 = 0
