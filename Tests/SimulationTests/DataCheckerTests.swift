@@ -90,7 +90,7 @@ import Testing
 
     @Test func onlyATakeoverAfterALossMayLackWrites() throws {
         for handover in [
-            DataChecker.Handover.move(from: NodeID(value: 1)), .afterOrderlyEnd(at: 3), .takeover(dataTime: 3),
+            DataChecker.Handover.move(of: data(3)), .afterOrderlyEnd(at: 3), .takeover(dataTime: 3),
         ] {
             #expect(throws: Violation.self) {
                 try self.checker.check(handover, of: "db", to: self.data(2), at: 9, self.coverage)

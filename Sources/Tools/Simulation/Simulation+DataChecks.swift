@@ -149,9 +149,10 @@ extension Simulation {
         func instant(_ time: Timestamp) -> Microseconds {
             now + Int((time - self.time).wholeNanoseconds / 1000) - (facts.clockOffsets[transfer.source] ?? 0)
         }
+        let original = folders(on: transfer.source).first { $0.volume.name == name && $0.content.origin == copy.origin }
         let kind: DataChecker.Handover =
-            if transfer.phase != .takenOver {
-                .move(from: transfer.source)
+            if transfer.phase != .takenOver, let original {
+                .move(of: original.content)
             } else if facts.requested.contains(transfer.id) {
                 .requested
             } else if let status = source?.status, status.state == .down, !status.isUnheard {

@@ -44,6 +44,12 @@ extension Simulation {
                 facts.requested.insert(transfer.id)
                 noteOverruling(of: source.id, for: database, unlessLeasedIn: nil)
             }
+            // To move a former volume of the database is to ask for it.
+            if move != nil, let moved = agent(source.id)?.volumes.folders[name]?.content,
+                let due = dataChecker.content(of: database), !moved.contains(due)
+            {
+                dataChecker.note(.copy(moved), to: database, at: now)
+            }
             cluster = move?.cluster
         }
         return cluster.map { [.update(.cluster($0), bySpec: false)] } ?? []

@@ -38,7 +38,7 @@ struct DataChecker {
     }
 
     enum Handover {
-        case move(from: NodeID)
+        case move(of: WriteHistory)
         case takeover(dataTime: Microseconds)
         /// A takeover from a node that has told the managers of its shutdown, its leaving, or the end of its drain.
         case afterOrderlyEnd(at: Microseconds)
@@ -191,22 +191,25 @@ struct DataChecker {
         _ coverage: CoverageCounter
     ) throws(Violation) {
         let (time, interest): (Microseconds, Interest)
-        var due = content(of: database)
         switch handover {
-        case .move(let source): (time, interest, due) = (now, .volumeMoved, databases[database]?.contents[source])
+        case .move(let original):
+            guard copy.contains(original) else {
+                throw .safety("\(database) is moved with \(copy) instead of \(original)")
+            }
+            return coverage.note(.volumeMoved)
         case .takeover(let dataTime): (time, interest) = (dataTime, .standbyTookOver)
         case .afterOrderlyEnd(let end): (time, interest) = (end, .tookOverAfterOrderlyEnd)
         case .requested: return note(.copy(copy), to: database, at: now)
         }
         // Other data than the database's may change nodes, but no task may start on it.
         let offered = (offers[database] ?? []).compactMap(\.offer.content)
-        let originals = ([due].compactMap { $0 } + offered).filter { $0.contains(copy) }
+        let originals = ([content(of: database)].compactMap { $0 } + offered).filter { $0.contains(copy) }
         guard let original = originals.first else { return }
         guard originals.contains(where: { copy.contains($0.at(time)) }) else {
             throw .safety("\(database) loses writes (\(handover)): the copy has \(copy) of \(original)")
         }
         coverage.note(interest)
-        if interest != .volumeMoved { note(.copy(copy), to: database, at: now) }
+        note(.copy(copy), to: database, at: now)
     }
 
     // MARK: Rule 2
