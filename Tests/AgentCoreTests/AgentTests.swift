@@ -116,6 +116,27 @@ import Testing
         #expect(agent[leased.id]?.status.cause == .managersUnreachable)
     }
 
+    @Test mutating func aTaskGetsItsStopSignalShortlyBeforeItsLeaseEnds() {
+        let (leased, other) = (task(), task())
+        let lease = WriterLease(
+            id: LeaseID(value: 1), node: NodeID(value: 1), slot: .init(of: leased), volumes: [],
+            grantor: NodeID(value: 2), duration: .seconds(17))
+        var holder = LeaseHolder()
+        holder.onAnswer([LeaseOrder(lease: lease)], on: lease.node, sentAt: start)
+        _ = agent.onLeases(holder.standings, now: start, wallClock: clock)
+        run(leased)
+        run(other)
+        let early = agent.onLeasesKnown(until: start + .seconds(13), wallClock: clock)
+        let uninformed = agent.onTick(now: start + .seconds(14), wallClock: clock)
+        #expect(early.isEmpty && uninformed.isEmpty)
+        let due = agent.onLeasesKnown(until: start + .seconds(14), wallClock: clock)
+        let spec = leased.spec.container
+        #expect(due.last == .stop(leased.id, signal: spec.stopSignal, grace: spec.stopGracePeriod))
+        _ = agent.onExited(
+            leased.id, ContainerExit(code: 0, finishedAt: clock), now: start + .seconds(15), wallClock: clock)
+        #expect(agent[leased.id]?.status.cause == .managersUnreachable && agent[other.id]?.phase == .running)
+    }
+
     @Test mutating func aPreparationReportsEachActivityOnce() {
         let task = task()
         _ = assign([.task(task)])

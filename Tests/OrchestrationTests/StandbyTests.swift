@@ -62,6 +62,17 @@ import Testing
         #expect(standbyNodes == [2, 3])
     }
 
+    @Test mutating func theOnlyManagerGetsNoCopyThatAWorkerCanTake() throws {
+        var manager = try test.node(2)
+        manager.manager = ManagerStatus(raftID: 1, address: "192.0.2.3:2377")
+        try test.apply([.update(.node(manager), bySpec: false)])
+        let mount = TransferWorld.mount("data-{{.Task.Slot}}", [Standby.label: "30s"])
+        let members = try test.deploy("m", [mount]) {
+            ($0.mode, $0.labels) = (.replicated(2), [SlotHomes.label: "true"])
+        }
+        #expect(Set(test.places(members)) == [0, 1] && Set(standbyNodes) == [0, 1])
+    }
+
     enum Loss: CaseIterable { case down, drained, removed }
 
     @Test(arguments: Loss.allCases) mutating func aLostTargetIsReplaced(_ loss: Loss) throws {

@@ -233,15 +233,16 @@ private struct LeaseWorld {
             id: TaskID(value: 1), serviceID: LeaseWorld.slot.service, slot: 1, nodeID: LeaseWorld.nodes[2],
             name: "db.1",
             serviceName: "db", serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "db")),
-            status: TaskStatus(state: .assigned))
+            status: TaskStatus(state: .ready))
         world.cut = [.leader(0), .leader(1), .peer(1)]
         try world.run(120)
         #expect(world.fence == .unreachable(LeaseWorld.nodes[1]) && world.tables.awaitsLease(successor))
+        #expect(world.tables.leaseWait(of: successor)?.contains("`swarmctl node rm n1`") == true)
         try world.change { $0.overruleLeases(of: LeaseWorld.nodes[0], in: $1) }
         try world.run(20)
         #expect(world.tables.awaitsLease(successor))
         try world.run(5)
-        #expect(!world.tables.awaitsLease(successor))
+        #expect(!world.tables.awaitsLease(successor) && world.tables.leaseWait(of: successor) == nil)
         try world.change { cluster, _ in cluster.reopenLeases() }
         #expect(world.tables.awaitsLease(successor))
     }

@@ -387,7 +387,7 @@ public struct Agent: Sendable {
         } else if record.isWantedRunning, record.phase == .stopping {
             (status.error, status.statedCause) = (record.status.error, record.status.statedCause)
         } else if record.isWantedRunning, wasFenced(record.task, exit, now: now) {
-            status.error = "killed: its lease was not renewed, and its standby copy might have taken over"
+            status.error = "killed: \(Agent.unrenewed)"
             status.cause = .managersUnreachable
         } else if record.isWantedRunning {
             status.state = exit.code == 0 ? .complete : .failed
@@ -426,12 +426,8 @@ public struct Agent: Sendable {
                 directives += move(id, to: .stopping, record.status) + [stopDirective(record)]
             }
             if let end = endWithoutManagers(of: record), end <= now {
-                var status = record.status
-                status.isServing = false
-                status.timestamp = wallClock
-                status.error = "stopped: no manager was heard of for \(record.task.stopsAfter?.description ?? "long")"
-                status.cause = .managersUnreachable
-                directives += move(id, to: .stopping, status) + [stopDirective(record)]
+                let reason = "no manager was heard of for \(record.task.stopsAfter?.description ?? "long")"
+                directives += stopCutOff(record, because: reason, wallClock: wallClock)
             }
             if let end = killTime(of: record), end <= now {
                 killed.insert(id)
@@ -527,6 +523,16 @@ extension Agent {
         guard isReachable else { return move(id, to: .stopping, status) + [stopDirective(record)] }
         if !status.lacksPort { status.message = "withdrawn, draining" }
         return move(id, to: .draining(until: now + .seconds(AgentLimits.drainSeconds)), status)
+    }
+
+    /// Stops a task that may not run on without the managers. It does not drain.
+    mutating func stopCutOff(_ record: TaskRecord, because reason: String, wallClock: Timestamp) -> [Directive] {
+        var status = record.status
+        status.isServing = false
+        status.timestamp = wallClock
+        status.error = "stopped: \(reason)"
+        status.cause = .managersUnreachable
+        return move(record.task.id, to: .stopping, status) + [stopDirective(record)]
     }
 
     /// Whether DNS and published ports route to the task, according to the managers.

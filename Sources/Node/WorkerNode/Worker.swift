@@ -194,8 +194,13 @@ public actor Worker {
     }
 
     func followLeases() {
+        let time = Clock.now
+        leases.takeRenewalsOfFence()
         let standings = leases.standings
         if standings != agent.leases { act { $0.onLeases(standings, now: $1, wallClock: $2) } }
+        guard !standings.isEmpty else { return }
+        let stops = agent.onLeasesKnown(until: time, wallClock: Clock.wallTime)
+        if !stops.isEmpty { perform(stops) }
     }
 
     private func report(_ report: AgentReport) {

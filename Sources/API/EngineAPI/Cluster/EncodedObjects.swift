@@ -90,6 +90,8 @@ extension EngineAPI {
     }
 
     func json(_ task: ClusterTask, _ tables: ClusterTables) throws -> [UInt8] {
+        var task = task
+        if task.status.error.isEmpty, let wait = tables.leaseWait(of: task) { task.status.error = wait }
         let networkVersions = task.networks.map { tables.networks[$0.network]?.meta.version }
         return try encoded.text(
             EncodedObjects.Key(object: .task(task.id)),

@@ -39,10 +39,26 @@ extension ClusterTables {
 
     /// Whether a task must not start yet, because a lost node may still write to its data under a lease. This holds
     /// however the task got its volumes. A node that is up reports the end of its tasks instead.
-    public func awaitsLease(_ task: ClusterTask) -> Bool {
-        guard task.slot > 0, task.status.state < .starting else { return false }
+    public func awaitsLease(_ task: ClusterTask) -> Bool { awaitedLease(of: task) != nil }
+
+    /// Why a prepared task does not start; nil unless it waits for a lease. Its own node does not know that.
+    public func leaseWait(of task: ClusterTask) -> String? {
+        guard task.desiredState == .running, task.status.state == .ready, let lease = awaitedLease(of: task) else {
+            return nil
+        }
+        let holder = nodes[lease.node].map { "node \($0.hostname)" } ?? "a removed node"
+        let text = "waiting for the lease of \(holder) to end: the former task may still write there"
+        guard let grantor = lease.grantor, isOutOfReach(grantor), let name = nodes[grantor]?.hostname else {
+            return text
+        }
+        return text
+            + ". Node \(name) may be renewing it: bring it back, or run `swarmctl node rm \(name)` if it is gone"
+    }
+
+    private func awaitedLease(of task: ClusterTask) -> WriterLease? {
+        guard task.slot > 0, task.status.state < .starting else { return nil }
         let slot = VolumeTransfer.Slot(of: task)
-        return leases.contains { lease in
+        return leases.first { lease in
             guard lease.phase != .ended, lease.node != task.nodeID,
                 lease.phase == .revoked || nodes[lease.node]?.status.state != .ready
             else { return false }

@@ -60,15 +60,13 @@ struct TargetChoice {
         for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>, isForStandby: Bool = false
     ) -> NodeID? {
         guard let first = group.tasks.first else { return nil }
-        var ranked: [(node: Node, rank: (Vacancy, Int, Candidate))] = []
+        var ranked: [(node: Node, rank: (Vacancy, Fitness, Candidate))] = []
         for candidate in scheduling().outlook(for: first).compactMap(\.candidate) {
             guard candidate.node != source.id, !excluded.contains(candidate.node),
                 let node = tables.nodes[candidate.node], node.isHeard,
                 let vacancy = vacancy(for: group, from: source, on: node)
             else { continue }
-            let isSecondChoice =
-                isForStandby && (node.manager != nil || candidate.isFailing || candidate.serviceTasks > 0)
-            ranked.append((node, (vacancy, isSecondChoice ? 1 : 0, candidate)))
+            ranked.append((node, (vacancy, isForStandby ? fitness(of: node, candidate) : .good, candidate)))
         }
         for (node, _) in ranked.sorted(by: { $0.rank < $1.rank })
         where obstacle(to: group, from: source, on: node) == nil {
@@ -77,6 +75,17 @@ struct TargetChoice {
             return node.id
         }
         return nil
+    }
+
+    private enum Fitness: Comparable { case good, fair, poor }
+
+    /// How well a node suits a standby copy. If its loss also loses the majority, nobody renews the source's lease.
+    private func fitness(of node: Node, _ candidate: Candidate) -> Fitness {
+        if candidate.isFailing { return .poor }
+        if node.manager == nil { return candidate.serviceTasks > 0 ? .fair : .good }
+        var managers = 0
+        tables.nodes.forEachUnordered { if $0.manager != nil { managers += 1 } }
+        return managers - 1 > managers / 2 ? .fair : .poor
     }
 
     private enum Vacancy: Comparable { case hasBase, free, hasLeftover }

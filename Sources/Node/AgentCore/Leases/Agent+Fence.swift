@@ -5,6 +5,9 @@ public import Primitives
 /// daemon.
 extension Agent {
     private static let killedCode: Int32 = 137
+    /// How long before the end of its lease a task gets its stop signal.
+    private static let leaseNotice = Duration.seconds(3)
+    static let unrenewed = "its lease was not renewed, and its standby copy might have taken over"
 
     /// Takes the node's leases, and starts the tasks that have waited for a renewal.
     public mutating func onLeases(
@@ -13,6 +16,21 @@ extension Agent {
         leases = standings
         let waiting = records.filter { $0.value.phase == .prepared }.keys.sorted()
         return waiting.flatMap { reconcile($0, now: now, wallClock: wallClock) }
+    }
+
+    /// Stops the tasks whose leases are about to end, so that they can close their files before the kill.
+    ///
+    /// No timer of the agent does this: while the daemon is locked or hangs, the fence renews without its knowledge.
+    ///
+    /// - Parameter time: the agent has been told of all renewals before it.
+    public mutating func onLeasesKnown(until time: Instant, wallClock: Timestamp) -> [Directive] {
+        let ending = records.values.filter {
+            $0.phase == .running && hasLeaseExpired($0.task, now: time + Self.leaseNotice)
+                && !hasLeaseExpired($0.task, now: time)
+        }
+        return ending.sorted { $0.task.id < $1.task.id }.flatMap {
+            stopCutOff($0, because: Self.unrenewed, wallClock: wallClock)
+        }
     }
 
     func hasLeaseExpired(_ task: ClusterTask, now: Instant) -> Bool {

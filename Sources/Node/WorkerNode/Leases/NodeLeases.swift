@@ -147,6 +147,11 @@ public final class NodeLeases: Sendable {
         if let task = tasks.records[id]?.task, standings[.init(of: task)] != nil { try enforce() }
     }
 
+    func takeRenewalsOfFence() {
+        guard !standings.isEmpty, let state = FenceState.read(of: .fence, in: runFolder) else { return }
+        client.holder.withLock { $0.merge(state.holder.deadlines) }
+    }
+
     /// Tells the fence process about leases and containers. It also kills, in case that process is missing.
     private func enforce() throws {
         try fence.withLock { fence in
@@ -154,11 +159,8 @@ public final class NodeLeases: Sendable {
                 complaining { throw Failure(.internal, "the fence process exited with \(code)") }
             }
             guard fence.isInUse || !standings.isEmpty else { return }
-            let renewed = FenceState.read(of: .fence, in: runFolder)?.holder.deadlines ?? [:]
-            let holder = client.holder.withLock { holder in
-                holder.merge(renewed)
-                return holder
-            }
+            takeRenewalsOfFence()
+            let holder = client.holder.withLock { $0 }
             var state = FenceState(holder)
             state.managers = client.managers.withLock { $0 }
             state.containers = containers(in: Set(holder.standings.keys))
