@@ -70,6 +70,39 @@ import Testing
         #expect(volumes.data(of: "data") == VolumeData(identity: identity, origin: .task, isWritten: true))
     }
 
+    @Test(arguments: ["nobody", "a task", "a task that outlives swarmd"])
+    func onlyAContainerMayEmptyAVolumeWithAStandbyCopy(remover: String) async throws {
+        var volumes = try fixture.start()
+        let identity = try await written("data", in: volumes)
+        let user = VolumeUser.task("db.1.old")
+        try await volumes.claim([request(identity)], for: user)
+        _ = try await volumes.mount(for: user.id)
+        volumes.identities.noteStandbyCopy(of: "data")
+        try File.remove(path("data/_data/f"))
+        let isLost = remover == "nobody"
+        if remover != "a task" {
+            volumes = try fixture.start()
+            await volumes.settle(.task, [user.id: !isLost])
+        }
+        await volumes.unmount(for: user.id)
+        volumes = try fixture.start()
+        #expect(try await isRefused(request(identity), by: volumes) == isLost)
+        #expect(((try? volumes.original("data")) == nil) == isLost)
+        try fixture.write("back", to: path("data/_data/f"))
+        #expect(try await !isRefused(request(identity), by: volumes))
+    }
+
+    @Test(arguments: [false, true]) func anEmptiedVolumeMayGoToAnotherDisk(isFilledAgain: Bool) async throws {
+        let volumes = try fixture.start()
+        let identity = try await written("data", in: volumes)
+        try File.remove(path("data/_data/f"))
+        #expect(volumes.reported.count == 1)
+        if isFilledAgain { _ = try await written("data", in: volumes) }
+        #expect(rename(path("data/_data"), fixture.folder + "/away") == 0)
+        try File.createFolders(path("data/_data"))
+        #expect(try await isRefused(request(identity), by: fixture.start()) == isFilledAgain)
+    }
+
     @Test(arguments: ["", "x", "x\n", "garbage\n", "\0\0\0"])
     func aDamagedMarkerHidesNoData(text: String) async throws {
         let identity = try await written("data", in: fixture.start())

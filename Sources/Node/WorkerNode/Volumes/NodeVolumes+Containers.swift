@@ -146,6 +146,7 @@ extension NodeVolumes {
                 }
             } else {
                 bound.withLock { _ = $0.insert(BoundFolder(user: user.id, target: claim.target)) }
+                identities.noteMount(of: volume.name, by: user.id)
             }
             report("mount", volume, attributes, of: user)
             return data
@@ -182,6 +183,7 @@ extension NodeVolumes {
 
     /// Undoes ``mount(for:filling:)`` after the container has exited. Idempotent.
     public func unmount(for container: String) async {
+        identities.noteUnmount(by: container)
         guard let record = claims[container] else { return }
         for claim in record.claims {
             let folder = BoundFolder(user: container, target: claim.target)
@@ -310,6 +312,7 @@ extension NodeVolumes {
                 let folders = record.claims.filter { $0.mount == nil }
                 bound.withLock { $0.formUnion(folders.map { BoundFolder(user: record.user.id, target: $0.target) }) }
                 for claim in record.claims {
+                    identities.noteMount(of: claim.volume, by: record.user.id)
                     if let volume = try? self.folders.find(claim.volume) { noteUse(of: volume, by: record.user) }
                 }
             case false: await unmount(for: record.user.id)

@@ -14,6 +14,10 @@ struct IdentityMarker: Equatable, StructMessage {
     var isWritten = false
     /// The ``stamp(of:)`` of `_data` when the data was last seen there.
     var directory = ""
+    /// The volume was written, but had no files when it was last seen. An empty directory in its place lacks nothing.
+    var isEmptied = false
+    /// Its files went to a standby copy, and no container has emptied it since.
+    var expectsFiles = false
 
     static let blank = IdentityMarker(identity: .blank, origin: .task)
 
@@ -22,6 +26,8 @@ struct IdentityMarker: Equatable, StructMessage {
         try coder.field(2, "origin", &origin)
         try coder.field(3, "is_written", &isWritten)
         try coder.field(4, "directory", &directory)
+        try coder.field(5, "is_emptied", &isEmptied)
+        try coder.field(6, "expects_files", &expectsFiles)
     }
 
     /// FS_IOC_GETVERSION on 64-bit Linux: the generation of an inode, which changes when its number is reused.

@@ -12,7 +12,8 @@ final class VolumeIdentities: Sendable {
         case present(VolumeData)
         /// The copy of a volume that has neither an identity nor a creation time.
         case unidentified
-        /// `_data` is gone, or is another directory than the written one and empty.
+        /// `_data` is gone, is another directory than the written one and empty, or has lost the files of its standby
+        /// copy while no container had it.
         case missing(VolumeIdentity?)
         /// The marker cannot be read now, or has a newer version.
         case unreadable(Failure)
@@ -34,6 +35,8 @@ final class VolumeIdentities: Sendable {
     private let writes: VolumeWrites
     private let log: Logger
     private let entries = Mutex<[String: Entry]>([:])
+    /// The volumes that each container has mounted.
+    private let mounts = Mutex<[String: Set<String>]>([:])
 
     init(_ folders: VolumeFolders, _ writes: VolumeWrites, log: Logger) {
         self.folders = folders
@@ -52,13 +55,19 @@ final class VolumeIdentities: Sendable {
             let data = folders.data(name)
             guard let stamp = IdentityMarker.stamp(of: data) else { return .missing(entries[name]?.marker.identity) }
             guard var entry = entries[name] else { return .unidentified }
+            guard let isEmpty = isEmpty(name) else { return .missing(entry.marker.identity) }
             if entry.marker.directory != stamp {
-                if entry.marker.isWritten, !hasFiles(name) { return .missing(entry.marker.identity) }
+                if entry.marker.isWritten, !entry.marker.isEmptied, isEmpty { return .missing(entry.marker.identity) }
                 writes.forget(data)
                 entry.marker.directory = stamp
             }
+            if entry.marker.expectsFiles, isEmpty {
+                guard hasWriter(name) else { return .missing(entry.marker.identity) }
+                entry.marker.expectsFiles = false
+            }
+            entry.marker.isEmptied = entry.marker.isWritten && isEmpty
             let isRecent = entry.comparedAt.map { Clock.now < $0 + VolumeLimits.comparisonInterval } ?? false
-            if !entry.marker.isWritten, isExact || !isRecent, hasFiles(name) {
+            if !entry.marker.isWritten, isExact || !isRecent, !isEmpty {
                 entry.marker.isWritten = writes.content(of: data, filledAt: folders.fillMarker(name)) == .written
                 entry.comparedAt = Clock.now
             }
@@ -77,6 +86,30 @@ final class VolumeIdentities: Sendable {
     func noteUseByTask(_ name: String) {
         entries.withLock { $0[name]?.marker.origin = .task }
         _ = state(of: name)
+    }
+
+    /// From now on only a container may empty the volume: otherwise the next refresh would empty its copy too.
+    func noteStandbyCopy(of name: String) {
+        entries.withLock { entries in
+            guard let marker = entries[name]?.marker, marker.isWritten, isEmpty(name) == false else { return }
+            entries[name]?.marker.expectsFiles = true
+        }
+        _ = state(of: name, isExact: false)
+    }
+
+    func noteMount(of name: String, by container: String) {
+        mounts.withLock { _ = $0[container, default: []].insert(name) }
+    }
+
+    /// Records whether the container has left its volumes empty.
+    func noteUnmount(by container: String) {
+        for name in mounts.withLock({ $0[container] ?? [] }) where wasWritten(name) { _ = state(of: name) }
+        mounts.withLock { $0[container] = nil }
+    }
+
+    /// A copy is written by its transfer.
+    private func hasWriter(_ name: String) -> Bool {
+        mounts.withLock { $0.values.contains { $0.contains(name) } } || (try? folders.copy(name)) != nil
     }
 
     /// Durably declares the present content of `_data` to be that data.
@@ -118,9 +151,20 @@ final class VolumeIdentities: Sendable {
         }
     }
 
-    /// A new file system has `lost+found`.
-    private func hasFiles(_ name: String) -> Bool {
-        (try? File.names(in: folders.data(name)))?.contains { $0 != "lost+found" } ?? false
+    /// A new file system has `lost+found`. Every report asks, so this reads only the first entries.
+    ///
+    /// - Returns: nil if the directory cannot be read.
+    private func isEmpty(_ name: String) -> Bool? {
+        guard let stream = opendir(folders.data(name)) else { return nil }
+        defer { closedir(stream) }
+        while true {
+            errno = 0
+            guard let entry = readdir(stream) else { return errno == 0 ? true : nil }
+            let file = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
+                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
+            }
+            if ![".", "..", "lost+found"].contains(file) { return false }
+        }
     }
 
     /// A failure stops no task, and the next query tries again.
@@ -141,7 +185,7 @@ final class VolumeIdentities: Sendable {
             guard error.code == .dataLoss else { throw error }
             log.error("\(error.message): the volume \(name) has lost its history")
             // Nothing tells whether the volume was always empty.
-            if !hasFiles(name) { identity = .random() }
+            if isEmpty(name) != false { identity = .random() }
         }
         let isCopy = (try? folders.copy(name)) != nil
         if stored == nil, identity == nil, isCopy { return nil }

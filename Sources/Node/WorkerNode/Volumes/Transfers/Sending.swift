@@ -84,6 +84,9 @@ final class Sending: Sendable {
         guard try originals() == read({ $0.originals }) else {
             throw Failure(.conflict, "the volume was replaced while it was copied")
         }
+        let transfer = order.transfer
+        guard transfer.phase == .standby else { return }
+        for name in transfer.volumes { freezer.volumes.identities.noteStandbyCopy(of: name) }
     }
 
     func run(_ connections: NodeConnections) async {
