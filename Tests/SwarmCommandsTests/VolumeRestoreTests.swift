@@ -57,6 +57,21 @@ import Testing
         }
     }
 
+    @Test(arguments: [("n2", 20, true), ("n2", 5_000, false), ("n3", 20, false)] as [(String, UInt64, Bool)])
+    func aNewVolumeThatWasAlwaysEmptyIsPassedOver(host: String, bytes: UInt64, isPassed: Bool) async throws {
+        let saved: [Saved] = [(host, 10, 1_000_000), ("n2", 20, bytes), ("n2", 30, 20)]
+        func tag(_ index: Int, _ backup: inout StoredBackup) {
+            backup.identity = VolumeIdentity(lineage: LineageID(value: index == 0 ? 1 : 2))
+            backup.bytes = saved[index].bytes
+        }
+        try await serve(saved, adjust: tag) { engine in
+            let output = try await plan("data", on: engine)
+            #expect(output.status == (isPassed ? 0 : 1) && output.stderr.contains("--at aaaaaaa2"), "\(output)")
+            #expect(output.stdout.contains("from the backup aaaaaaa0") == isPassed, "\(output)")
+            #expect(try await plan("data", "--at", "aaaaaaa2", on: engine).stdout.contains("from the backup aaaaaaa2"))
+        }
+    }
+
     @Test func aVolumeThatWasEmptiedOnItsNodeIsNoticed() async throws {
         try await serve([("n2", 10, 1000), ("n2", 20, 0)]) { engine in
             let refused = try await plan("data", on: engine)

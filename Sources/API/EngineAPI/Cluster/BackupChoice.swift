@@ -45,6 +45,20 @@ struct BackupChoice {
         }
     }
 
+    /// The choice among the host's earlier volumes of the name, if this one is of a new volume that has always been
+    /// next to empty.
+    func passingOverEmptyVolume(among all: [StoredBackup]) -> BackupChoice? {
+        let own = all.filter { !$0.isUnrelated(to: backup) }
+        guard var former = try? BackupChoice(among: all.filter(backup.isUnrelated), replacing: nil),
+            former.backup.host == backup.host, former.backup.time < backup.time, let bytes = former.backup.bytes,
+            own.allSatisfy({ ($0.bytes ?? .max) < bytes / BackupRequestLimits.emptyShrinkFactor })
+        else { return nil }
+        former.warnings.append(
+            "\(backup.summary) is later, but shows a new, almost empty volume of this name: --at \(backup.shortID) "
+                + "restores that one")
+        return former
+    }
+
     /// Sequence numbers are comparable only within a repository.
     static func latest(of backups: [StoredBackup]) -> StoredBackup? {
         guard let last = backups.last, last.sequence != nil else { return backups.last }

@@ -102,9 +102,16 @@ extension BackupRequests {
             found = found.filter { $0.time <= until }
             wanted += " from before \(until.rfc3339)"
         }
-        guard let choice = try BackupChoice(among: found, replacing: present) else {
+        guard var choice = try BackupChoice(among: found, replacing: present) else {
             throw Failure(
                 .notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
+        }
+        // Only a plan can carry the warning. Data that a slot runs on is passed over only by a user.
+        let bound = tables.services.sorted.flatMap(\.volumeBindings).map(\.identity.lineage)
+        if query.flag("dry-run"), query["until"] == nil, let lineage = choice.backup.identity?.lineage,
+            !bound.contains(lineage)
+        {
+            choice = choice.passingOverEmptyVolume(among: found) ?? choice
         }
         let chosen = choice.backup
         let earlier = found.filter { other in

@@ -50,6 +50,8 @@ enum BackupRequestLimits {
     static let shortIDCharacters = 8
     /// A backup that is this many times smaller than an earlier one is restored only if the user chooses it.
     static let suspiciousShrinkFactor: UInt64 = 2
+    /// A new volume whose backups are all this many times smaller than its predecessor's counts as empty.
+    static let emptyShrinkFactor: UInt64 = 1_000
     /// How many backups before the chosen one show whether two nodes take turns. On one schedule, either may be first.
     static let overlapBackups = 2
     /// How many earlier volumes of a name a restore compares its backup with.
