@@ -73,6 +73,19 @@ import Testing
         #expect(Set(test.places(members)) == [0, 1] && Set(standbyNodes) == [0, 1])
     }
 
+    @Test mutating func aCopyFollowsConstraintsThatLeaveItsTaskRunning() throws {
+        let db = try test.deploy("db", Self.mounts) {
+            $0.task.placement.constraints = [Constraint(key: .hostname, .equal("n1"))]
+        }
+        let tasks = test.world.active(db).map(\.id)
+        #expect(test.phases == [])
+        for (excluded, target) in [("n3", 1), ("n2", 2)] {
+            try test.update(db) { $0.task.placement.constraints = [Constraint(key: .hostname, .notEqual(excluded))] }
+            try test.play(for: 10, step: 10)
+            #expect(standbyNodes == [target] && test.world.active(db).map(\.id) == tasks)
+        }
+    }
+
     enum Loss: CaseIterable { case down, drained, removed }
 
     @Test(arguments: Loss.allCases) mutating func aLostTargetIsReplaced(_ loss: Loss) throws {

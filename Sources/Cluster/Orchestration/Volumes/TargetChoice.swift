@@ -20,7 +20,7 @@ struct TargetChoice {
         // The round needs one task of each service whose affinities it is to know.
         tables.services.forEachUnordered { service in
             if service.spec.localVolumeTie != .none, let task = tables.activeTasks(of: service.id).first {
-                tied.append(task)
+                tied.append(tables.withCurrentPlacement(task))
             }
         }
         let fresh = SchedulingRound(tables, for: tied, now: now)
@@ -36,7 +36,7 @@ struct TargetChoice {
         }
         var round = scheduling()
         var seen: Set<VolumeTransfer.Slot> = []
-        for task in group.tasks where seen.insert(.init(of: task)).inserted {
+        for task in group.tasks.map(tables.withCurrentPlacement) where seen.insert(.init(of: task)).inserted {
             if let name = task.nodeSpecificVolume(between: source, and: target) {
                 return "the volume \(name) of \(task.serviceName) has another name on each node"
             }
@@ -59,7 +59,7 @@ struct TargetChoice {
     mutating func best(
         for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>, isForStandby: Bool = false
     ) -> NodeID? {
-        guard let first = group.tasks.first else { return nil }
+        guard let first = group.tasks.first.map(tables.withCurrentPlacement) else { return nil }
         var ranked: [(node: Node, rank: (Vacancy, Fitness, Candidate))] = []
         for candidate in scheduling().outlook(for: first).compactMap(\.candidate) {
             guard candidate.node != source.id, !excluded.contains(candidate.node),
@@ -123,6 +123,18 @@ struct TargetChoice {
                 $0.phase != .cancelled && $0.source == node.id && $0.volumes.contains(volume.name)
             }
             && !Residents(of: node, tables).tasks.contains { $0.volumes.contains(volume.name) }
+    }
+}
+
+extension ClusterTables {
+    /// The task with the placement of its successor. An update leaves a task as it is if its node still fits.
+    func withCurrentPlacement(_ task: ClusterTask) -> ClusterTask {
+        guard let placement = services[task.serviceID]?.spec.task.placement, placement != task.spec.placement,
+            let node = task.nodeID, nodes[node]?.satisfies(placement) == true
+        else { return task }
+        var next = task
+        next.spec.placement = placement
+        return next
     }
 }
 

@@ -319,7 +319,8 @@ struct TransferPass {
 
     /// Whether a standby copy should stay on its node. A restart of that node is no reason to copy everything again.
     private mutating func isOfUse(_ target: Node, for group: VolumeGroup) -> Bool {
-        target.spec.availability != .drain && group.tasks.allSatisfy { target.satisfies($0.spec.placement) }
+        target.spec.availability != .drain
+            && group.tasks.map(tables.withCurrentPlacement).allSatisfy { target.satisfies($0.spec.placement) }
             && (target.status.state == .ready
                 || !hasPassed(OrchestrationLimits.targetAbsence, since: target.status.since))
     }
