@@ -16,18 +16,36 @@ struct BeforeCommand {
         $0 + ["-o", "pipefail"]
     }
 
-    /// - Returns: a warning if no shell of the container can notice a failing pipeline.
+    /// Whether a `grep` feeds a pipe, so that the exit code 1 may only mean that nothing matched. `grep -v` filters
+    /// dumps, which are never empty.
+    static func pipesSearch(_ text: String) -> Bool {
+        // Quoted patterns may hold any separator.
+        let bare = text.replacing(#/'[^']*'|"[^"]*"|\\./#, with: "").replacing(#/&&|\|\||\n/#, with: ";")
+        return bare.split(separator: ";").flatMap { $0.split(separator: "|").dropLast() }.contains { command in
+            let words = command.split { " \t/(`".contains($0) }
+            return words.contains { $0.hasSuffix("grep") } && !words.contains { $0.hasPrefix("-") && $0.contains("v") }
+        }
+    }
+
+    /// - Returns: a warning if it is unknown whether a pipeline has failed.
     func run() async throws -> String? {
         let hasPipeline = text.replacing("||", with: "").contains("|")
         let strict = hasPipeline ? await strictShell() : nil
         var result = try await run(text, with: strict ?? Self.plainShell)
+        let isInDoubt = strict != nil && result.exitCode == 1 && Self.pipesSearch(text)
         // A writer whose reader has had enough, as in `ls | head`, has not failed.
-        if strict != nil, result.exitCode == 128 + SIGPIPE { result = try await run(text, with: Self.plainShell) }
+        if strict != nil, isInDoubt || result.exitCode == 128 + SIGPIPE {
+            result = try await run(text, with: Self.plainShell)
+        }
         let subject = "the command before the backup, in \(name)"
         if let fault = result.fault(of: subject, within: BackupLimits.beforeTimeout) {
             let hint =
                 strict == nil ? "" : " (each command of a pipeline counts, unless `set +o pipefail;` comes first)"
             throw Failure(.failedPrecondition, fault + hint)
+        }
+        if isInDoubt {
+            return "\(subject), has a pipeline that failed, or whose grep found nothing: "
+                + "if that is fine, write `{ grep PATTERN || true; }`"
         }
         guard hasPipeline, strict == nil else { return nil }
         return "\(subject), has a pipeline whose failure its shell cannot notice: join the commands with && instead"
