@@ -43,7 +43,7 @@ extension ClusterTables {
 
     /// Why a prepared task does not start; nil unless it waits for a lease. Its own node does not know that.
     public func leaseWait(of task: ClusterTask) -> String? {
-        guard task.desiredState == .running, task.status.state == .ready, let lease = awaitedLease(of: task) else {
+        guard task.desiredState <= .running, task.status.state == .ready, let lease = awaitedLease(of: task) else {
             return nil
         }
         let holder = nodes[lease.node].map { "node \($0.hostname)" } ?? "a removed node"
