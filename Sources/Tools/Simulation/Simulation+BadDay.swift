@@ -28,6 +28,7 @@ extension Simulation {
         if badDay.hasBegun { answerWaitingTasks(through: process) }
         guard options.isBadDay, tables.cluster != nil else { return }
         finishRemovals(through: process)
+        removeTwins(through: process)
         if isDue(Self.backupsPerMinute) { backUp(tables) }
         if isDue(options.clusterRestores) { return try restoreCluster() }
         if isDue(options.departures), let agent = chance.pick(agents) { dismiss(agent, through: process) }
@@ -113,7 +114,9 @@ extension Simulation {
             begin("rename \(service.spec.name) of \(database) to \(spec.name)")
             let renamed = Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
             let removal = Change.delete(.service(service.id), version: service.meta.version)
-            propose([removal, .create(.service(renamed))], through: process, as: .serviceRenamed)
+            // `docker stack deploy` leaves the former service, and `removeTwins` follows later.
+            let isPruned = own.volumeName == nil || chance.percent(50)
+            propose((isPruned ? [removal] : []) + [.create(.service(renamed))], through: process, as: .serviceRenamed)
         } else if case .volume(_, _, let definition) = own.container.mounts[0].source,
             tables.services.sorted.count(where: { $0.spec.task.database == database }) == 1
         {
@@ -125,6 +128,14 @@ extension Simulation {
                     name: name, copiesImageContent: true, definition: definition)
             }
             propose(changes, through: process, as: .volumeRenamed)
+        }
+    }
+
+    private func removeTwins(through process: ManagerProcess) {
+        let servers = process.tables.services.sorted.filter(\.spec.task.isServer)
+        for old in servers
+        where servers.contains(where: { $0.id > old.id && $0.spec.task.database == old.spec.task.database }) {
+            if isCalm || chance.percent(10) { propose([.delete(.service(old.id), version: nil)], through: process) }
         }
     }
 
