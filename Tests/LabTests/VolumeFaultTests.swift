@@ -114,7 +114,15 @@ struct BackupFaultTests {
             until [ -s \(Lab.volumesFolder)/.frozen ] && pid=$(pgrep -f '^[^ ]*restic backup '); do sleep 0.01; done
             kill -STOP $pid
             """)
-        try #require(try lab.on("n1", "ps").contains("(Paused)"))
+        // The API shows only users' pauses, so ask the kernel: cgroup v1, then v2.
+        let state = try lab.script(
+            "n1",
+            """
+            groups=/proc/$(swarmctl inspect --format '{{.State.Pid}}' $(swarmctl ps --quiet))/cgroup
+            cat /sys/fs/cgroup/freezer$(sed -n 's/.*:freezer://p' $groups)/freezer.state ||
+                cat /sys/fs/cgroup$(sed -n 's/^0:://p' $groups)/cgroup.freeze
+            """)
+        try #require(["FROZEN", "1"].contains(state))
         try lab.lab("kill", "n1")
         let thawing = Result { try awaitWriting(seconds: 10) }
         try lab.lab("start", "n1")
