@@ -47,6 +47,19 @@ import Testing
             restarted.catalog.copy(of: "data") == complete(2) && restarted.data(of: "data")?.identity == moved.identity)
     }
 
+    @Test(arguments: [true, false]) func aTakeoverLeavesNoDataThatLooksNewer(hasOlderNodes: Bool) async throws {
+        let fixture = try Fixture()
+        let volumes = try await target(fixture)
+        try await volumes.endCopies(of: order(1).id, named: ["data"], .promote)
+        var takeover = order(2)
+        (takeover.phase, takeover.dataTime) = (.takenOver, Timestamp.zero)
+        if hasOlderNodes { takeover.sender = nil }
+        try await volumes.giveUp("data", after: takeover)
+        let aside = try #require(volumes.reported.first { $0.data?.asideOf == "data" })
+        #expect(aside.data?.identity == (hasOlderNodes ? identity : identity.after(order(1).id)))
+        #expect(File.exists("\(fixture.data(aside.name))/rows"))
+    }
+
     @Test func otherDataNeverReplacesIt() async throws {
         let fixture = try Fixture()
         let volumes = try await target(fixture)

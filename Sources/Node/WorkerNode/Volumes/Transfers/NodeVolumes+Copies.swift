@@ -218,7 +218,14 @@ extension NodeVolumes {
             // A restored cluster may repeat the order for a volume that has moved back since.
             if data(of: name)?.identity.handovers.contains(transfer.id) == true { return }
             if transfer.phase != .finished || !catalog.isLocked(name) {
-                try keepAside(volume)
+                let kept = try keepAside(volume)
+                // An older node takes over without the history, so this data would later pass for the newer one.
+                if transfer.phase == .takenOver, transfer.dataTime != nil, transfer.sender == nil,
+                    let former = data(of: kept), former.identity.generation > 0
+                {
+                    let first = VolumeIdentity(lineage: former.identity.lineage)
+                    try identities.assign(first, former.origin, isWritten: former.isWritten, to: kept)
+                }
             } else if let copy = transfer.keptAs {
                 try checkUnused(name)
                 // The lock ends with the order.
