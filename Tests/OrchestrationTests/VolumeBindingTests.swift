@@ -198,6 +198,7 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(isWritten ? .waits(.volumeRenamed) : .startsEmpty)
         #expect(try world.stored(old).isActive)
         guard isWritten else { return }
+        #expect(world.tables.isBound("data", on: nodes[0]) && !world.tables.isBound("data", on: nodes[1]))
         try report(2, [volume(foreign, .user, name: "other")])
         try expect(.runs(2, foreign))
     }
@@ -223,6 +224,7 @@ private func mounts(_ name: String) -> [Mount] {
         }
         try world.apply([.delete(.service(old.id), version: nil)])
         try expect(image == "other" ? .startsEmpty : .waits(.volumeRenamed))
+        #expect(world.tables.isBound("0a1b", on: nodes[0]) == (image != "other"))
         try report([1: volume(moved, name: "0a1b")])
         try expect(image == "other" ? .startsEmpty : .waits(.volumeRenamed))
     }

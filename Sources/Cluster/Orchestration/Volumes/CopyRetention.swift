@@ -1,6 +1,6 @@
 public import ClusterModel
 public import ClusterState
-import Primitives
+public import Primitives
 
 /// The fate of complete data that no transfer refreshes any more.
 enum CopyRetention {
@@ -61,6 +61,13 @@ extension ClusterTables {
             return (node, other)
         }
         return heirs.max { ($0.1.data?.identity.generation ?? 0) < ($1.1.data?.identity.generation ?? 0) }
+    }
+
+    /// Whether a slot is bound to the node's volume, or a user has chosen it. After a rename, no spec names it.
+    public func isBound(_ volume: String, on node: NodeID) -> Bool {
+        services.sorted.filter { $0.spec.localVolumeTie == .firm }.flatMap(\.volumeBindings).contains {
+            $0.node == node && ($0.volume == volume || $0.choice?.source == volume)
+        }
     }
 
     /// Whether the volume has data of a slot whose own volume is out of reach. `volume prune` leaves it alone.

@@ -47,6 +47,7 @@ struct ControlService: RegistrableRPCService {
         return (node.description?.volumes ?? [])
             .filter {
                 sent.contains($0.name) || !tables.services(naming: $0, on: node).isEmpty || tables.isLastResort($0)
+                    || tables.isBound($0.name, on: id)
             }.map(\.name)
     }
 
