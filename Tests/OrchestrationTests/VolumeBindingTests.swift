@@ -203,6 +203,18 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(.runs(2, foreign))
     }
 
+    @Test mutating func theAdviceForOneOfSeveralReplicasNamesItsSlot() throws {
+        try start(on: volume(first))
+        try world.update(db) { $0.task.container.mounts = mounts("other") }
+        try expect(.waits(.volumeRenamed))
+        let waiting = try newest()
+        try world.update(db) {
+            $0.mode = .replicated(2)
+            $0.labels["swarm.sticky"] = "true"
+        }
+        #expect(world.tables.volumeWait(of: waiting)?.text.contains("`swarmctl volume use db.1 data`") == true)
+    }
+
     @Test mutating func anAnonymousVolumeKeepsItsDataWithANameAndWithout() throws {
         try startAnonymous()
         let carried = try #require(world.tables.services[db.id]?.volumeBindings.first).carriedIdentity

@@ -221,7 +221,9 @@ private struct SlotPass {
     }
 
     private mutating func wait(_ volume: String, _ reason: VolumeWait.Reason) {
-        if data.wait == nil { data.wait = VolumeWait(service: service.spec.name, volume: volume, reason: reason) }
+        // With several replicas, `volume use` needs the slot.
+        let name = service.spec.mode == .replicated(1) ? service.spec.name : "\(service.spec.name).\(task.slot)"
+        if data.wait == nil { data.wait = VolumeWait(service: name, volume: volume, reason: reason) }
     }
 
     /// The slot's written ones, the most recently used first.
