@@ -172,14 +172,15 @@ extension Simulation {
         }
     }
 
-    /// Half of the shutdowns find the nodes of their copies out of reach.
+    /// Half of the shutdowns hit the source of a standby copy instead, while the copy's daemon is down.
     private func shutDown(_ agent: SimulatedAgent) {
-        if chance.percent(50) {
-            for transfer in leader?.tables.cluster?.transfers ?? [] where transfer.source == agent.id {
-                self.agent(transfer.target)?.cutOff(until: now + chance.pick(5_000_000...20_000_000))
-            }
+        let standbys = leader?.tables.cluster?.transfers.filter { $0.phase == .standby } ?? []
+        guard chance.percent(50), let transfer = chance.pick(standbys), let target = self.agent(transfer.target) else {
+            return agent.shutDown(for: chance.pick(5_000_000...90_000_000))
         }
-        agent.shutDown(for: chance.pick(5_000_000...90_000_000))
+        target.crash(isReboot: false)
+        scheduler.after(chance.pick(8_000_000...20_000_000)) { target.start() }
+        self.agent(transfer.source)?.shutDown(for: chance.pick(40_000_000...90_000_000))
     }
 
     private func crash(_ agent: SimulatedAgent, isReboot: Bool) {
