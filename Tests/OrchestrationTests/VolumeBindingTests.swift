@@ -17,9 +17,9 @@ private func volume(
     return NodeVolume(name: name, usedAt: .zero, usedBy: origin == .task ? "db.1" : "", data: data)
 }
 
-private func aside(_ identity: VolumeIdentity) -> NodeVolume {
-    var result = volume(identity, name: "data-aside")
-    result.data?.asideOf = "data"
+private func aside(_ identity: VolumeIdentity, of name: String = "data") -> NodeVolume {
+    var result = volume(identity, name: "\(name)-aside")
+    result.data?.asideOf = name
     return result
 }
 
@@ -157,6 +157,7 @@ private func mounts(_ name: String) -> [Mount] {
     static let removals: [Row] = [
         Row([:], .startsEmpty), Row([1: aside(first), 2: volume(foreign)], .waits(.volumeMissing)),
         Row([1: volume(foreign), 2: volume(first)], .runs(2, first)), Row([1: volume(foreign)], .runs(1, foreign)),
+        Row([1: aside(first, of: "former")], .waits(.volumeMissing)),
     ]
 
     @Test(arguments: removals) mutating func removingTheNodeGivesUpOnlyItsOwnData(_ row: Row) throws {

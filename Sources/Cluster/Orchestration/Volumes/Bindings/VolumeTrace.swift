@@ -95,7 +95,8 @@ struct VolumeTrace {
             return newest(of: namesakes.filter { $0.hasData && fits($0.node) }, for: binding) ?? .wait(.onlyInBackup)
         }
         // After `node rm`, an earlier state of the volume will do, but no empty one while data is left.
-        let left = relatives.filter { $0.mountName == binding.volume }
+        // Copies and aside volumes may have a name from before a rename.
+        let left = relatives.filter { $0.mountName == binding.volume || !isUsable($0) }
         return newest(of: left.filter(isUsable), for: binding) ?? leftover(among: left).map(Outcome.wait) ?? .released
     }
 
