@@ -70,7 +70,12 @@ import Testing
         let nodes = try makeNodes(600, heartbeat: .seconds(5))
         try register(nodes, sessions: 1_000)
         #expect(count(.ready) == 600)
-        try wait(16)
+        // So many silent nodes are an outage: they get 30 s more, and then 20 go down every 10 s.
+        try wait(44)
+        #expect(count(.down) == 0)
+        try wait(1)
+        #expect(count(.down) == 20)
+        try wait(290)
         #expect(count(.down) == 600)
         try register(nodes, sessions: 2_000)
         #expect(count(.ready) == 600)
