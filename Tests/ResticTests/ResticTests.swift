@@ -121,6 +121,24 @@ final class ResticTests {
         #expect(try await restic.hasDoubtfulLock() == (age == 3600))
     }
 
+    /// No process has the highest id.
+    @Test(arguments: [(true, 60, false), (true, 3600, true), (false, 60, true)])
+    func unlockSignalsNoProgramThatHasALocksProcessID(isReused: Bool, age: Int, unlocks: Bool) async throws {
+        let time = (Clock.wallTime - .seconds(age)).rfc3339
+        var restic = try restic(
+            script: """
+                case $1 in
+                list) echo abcd1234;;
+                cat) printf '{"time":"\(time)","hostname":"%s","pid":\(isReused ? getpid() : .max)}\\n' "$(uname -n)";;
+                unlock) touch \(folder)/unlocked;;
+                backup) echo 'repository is already locked' >&2; exit 1;;
+                esac
+                """)
+        restic.timeouts.lockRetry = .zero
+        #expect(await failure { try await restic.run(["backup"]) }?.code == .conflict)
+        #expect(File.exists("\(folder)/unlocked") == unlocks)
+    }
+
     @Test(.enabled(if: geteuid() == 0, "needs root")) func eachNodesResticHasAHostNameOfItsOwn() async throws {
         _ = try restic(script: #"echo "{\"snapshot_id\":\"$(uname -n)\"}""#)
         var names: Set<String> = []

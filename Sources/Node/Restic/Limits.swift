@@ -15,7 +15,9 @@ public struct ResticTimeouts: Hashable, Sendable {
 
 enum ResticLimits {
     static let lockAttempts = 5
-    /// restic takes a lock for expired after 30 minutes; the rest is a margin for the time until it looks.
+    /// The age from which restic takes a lock for expired, without looking for its process.
+    static let lockExpiry = Duration.seconds(30 * 60)
+    /// Less than ``lockExpiry`` by a margin for the time until restic looks.
     static let doubtfulLockAge = Duration.seconds(25 * 60)
     /// How long a lock must keep its id to count as dead: twice restic's refresh interval.
     static let lockObservation = Duration.seconds(600)

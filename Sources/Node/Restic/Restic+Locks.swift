@@ -45,6 +45,21 @@ extension Restic {
         return (lock, Clock.wallTime - time)
     }
 
+    /// Runs `restic unlock`, unless another program has got the process id of a lock, as after a reboot. restic looks
+    /// for a lock's process by sending it SIGHUP, which ends most programs, and then leaves the lock in place.
+    func removeStaleLocks(with unlock: ResticProcess) async throws {
+        let host = unlock.hostname ?? Self.machineName
+        for id in try await lockIDs() {
+            guard let (lock, age) = try await lock(id), lock.hostname == host, age <= ResticLimits.lockExpiry,
+                let pid = lock.pid
+            else { continue }
+            // A negative id means a process group. That of a thread is in /proc too, and reaches its process.
+            if pid < 0 { return }
+            if let name = try? File.readText("/proc/\(pid)/comm"), !name.hasPrefix("restic") { return }
+        }
+        _ = try await unlock.run()
+    }
+
     /// Whether the only lock is that of a dead restic which a user has run on this machine.
     func hasOnlyDeadLocalLock() async throws -> Bool {
         let ids = try await lockIDs()

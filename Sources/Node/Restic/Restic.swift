@@ -264,9 +264,9 @@ public struct Restic: Sendable {
                 // A backup deletes nothing, and must not wait for the exclusive lock of a dead restic.
                 var unlock = process(["unlock"])
                 if try await hasOnlyDeadLocalLock() { unlock.hostname = nil }
-                _ = try await unlock.run()
+                try await removeStaleLocks(with: unlock)
             } else if attempt == 1 {
-                if try await !hasDoubtfulLock() { _ = try await process(["unlock"]).run() }
+                if try await !hasDoubtfulLock() { try await removeStaleLocks(with: process(["unlock"])) }
             } else {
                 try await Task.sleep(for: timeouts.lockRetry)
             }
