@@ -54,7 +54,7 @@ final class FenceProgram: Sendable {
 
     private func renewAtLeader() async {
         guard isDaemonAway.load(ordering: .relaxed) else { return }
-        let sentAt = Clock.now
+        let sentAt = LeaseClock.now
         guard case .orders(let orders, _) = await client.askLeader(LeaseRequest(), connections) else { return }
         client.holder.withLock { $0.onRenewal(by: orders, sentAt: sentAt) }
     }

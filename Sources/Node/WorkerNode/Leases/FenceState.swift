@@ -29,6 +29,7 @@ struct FenceState: StructMessage {
     static let thisBoot = (try? File.readText("/proc/sys/kernel/random/boot_id")) ?? ""
 
     private var boot = ""
+    /// This and the deadlines are on ``LeaseClock``.
     private var writtenAt: UInt64 = 0
     private var orders: [LeaseOrder] = []
     private var deadlines: [LeaseID: UInt64] = [:]
@@ -44,7 +45,7 @@ struct FenceState: StructMessage {
 
     init(_ holder: LeaseHolder) {
         boot = Self.thisBoot
-        writtenAt = Clock.now.nanoseconds
+        writtenAt = LeaseClock.now.nanoseconds
         orders = holder.orders
         deadlines = holder.deadlines.mapValues(\.nanoseconds)
     }
@@ -61,7 +62,7 @@ struct FenceState: StructMessage {
         try File.replace("\(folder)/\(author.rawValue)", with: serialized(after: [Self.version]), isDurable: false)
     }
 
-    var age: Duration { Clock.now - Instant(nanoseconds: writtenAt) }
+    var age: Duration { LeaseClock.now - Instant(nanoseconds: writtenAt) }
 
     var holder: LeaseHolder {
         var holder = LeaseHolder(orders: orders)

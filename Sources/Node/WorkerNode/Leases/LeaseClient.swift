@@ -8,6 +8,7 @@ import Synchronization
 
 /// The calls that renew a node's leases, in swarmd and in the fence process.
 final class LeaseClient: Sendable {
+    /// Its deadlines are on ``LeaseClock``.
     let holder = Mutex(LeaseHolder())
     let managers = Mutex<[String]>([])
     private let leader = Mutex<String?>(nil)
@@ -78,7 +79,7 @@ final class LeaseClient: Sendable {
     }
 
     private func renew(at grantor: NodeID, _ address: String, _ connections: NodeConnections) async {
-        let sentAt = Clock.now
+        let sentAt = LeaseClock.now
         guard let client = try? connections.client(to: address, of: grantor),
             let answer = try? await client.ask(NodeCalls.renewLeases, EmptyMessage(), options: Self.options)
         else { return }

@@ -29,7 +29,9 @@ public final class NodeLeases: Sendable {
     private let complaints = RepeatedLogFilter()
 
     private var node: NodeID { tasks.identity.id }
-    var standings: [VolumeTransfer.Slot: LeaseHolder.Standing] { client.holder.withLock { $0.standings } }
+    var standings: [VolumeTransfer.Slot: LeaseHolder.Standing] {
+        LeaseClock.standings(of: client.holder.withLock { $0 })
+    }
 
     init(tasks: ContainerTasks, stateFolder: String) {
         self.tasks = tasks
@@ -104,7 +106,7 @@ public final class NodeLeases: Sendable {
 
     private func askLeader(_ connections: NodeConnections) async {
         guard isRequestDue.exchange(false, ordering: .relaxed) || hasTransfers.load(ordering: .relaxed) else { return }
-        let sentAt = Clock.now
+        let sentAt = LeaseClock.now
         let answer = await client.askLeader(request, connections)
         take(answer, sentAt: sentAt)
     }
