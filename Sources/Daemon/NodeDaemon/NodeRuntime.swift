@@ -203,6 +203,7 @@ final class NodeRuntime: Sendable {
                     await worker.leases.run(worker, credentials, connections, address: membership.listenAddress)
                 }
                 group.addTask { await self.followVolumeOrders() }
+                group.addTask { await self.tasks.volumes.expireAbandoned { try await self.namedVolumes() } }
                 defer { group.cancelAll() }
                 try await group.next()
             }

@@ -149,19 +149,48 @@ import Testing
         await volumes.unmount(for: id("a"))
         try await volumes.release(id("a"), isSlotGone: true)
         age(6)
+        try await volumes.removeAbandoned { [] }
+        #expect(File.exists(fixture.data("of-a")))
         try await start("b", volumes)
         #expect(!File.exists(mark), "it is wanted again")
         await volumes.unmount(for: id("b"))
         try await volumes.release(id("b"), isSlotGone: true)
         age(8)
-        _ = try await volumes.claim([VolumeRequest(name: "x", target: "/x")], for: .task("other.1.x"))
-        try await volumes.release(VolumeUser.task("other.1.x").id)
+        try await volumes.removeAbandoned { ["other"] }
         #expect(!File.exists(fixture.data("of-a")))
         // An empty volume is removed immediately.
         try await start("c", volumes)
         await volumes.unmount(for: id("c"))
         try await volumes.release(id("c"), isSlotGone: true)
         #expect(!File.exists(fixture.data("of-c")))
+    }
+
+    @Test(arguments: ["a renamed service waits", "no manager answers", "the disk is away"])
+    func anAbandonedVolumeThatMayBeWantedOutlastsItsWeek(reason: String) async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        let (data, away) = (fixture.data("of-a"), fixture.folder + "/away")
+        try await start("a", volumes)
+        try fixture.write("row", to: data + "/file")
+        await volumes.unmount(for: id("a"))
+        try await volumes.release(id("a"), isSlotGone: true)
+        let time = timespec(tv_sec: Int(Clock.wallTime.nanoseconds / 1_000_000_000) - 8 * 86_400, tv_nsec: 0)
+        #expect(utimensat(AT_FDCWD, "\(fixture.folder)/volumes/of-a/abandoned", [time, time], 0) == 0)
+        switch reason {
+        case "no manager answers":
+            await #expect(throws: Failure.self) {
+                try await volumes.removeAbandoned { throw Failure(.unavailable, reason) }
+            }
+        case "the disk is away":
+            #expect(rename(data, away) == 0)
+            try await volumes.removeAbandoned { [] }
+            #expect(rename(away, data) == 0)
+        default: try await volumes.removeAbandoned { ["of-a"] }
+        }
+        #expect(File.exists(data + "/file") && volumes.removed.isEmpty)
+        // In the other cases the week has begun anew.
+        try await volumes.removeAbandoned { [] }
+        #expect(File.exists(data + "/file") == (reason != "no manager answers"))
     }
 
     @Test func aSlotGetsTheVolumeOfAnEarlierVersionsTask() async throws {

@@ -9,9 +9,6 @@ import Primitives
 struct ClusterVolumeAdapter: ClusterVolumePort {
     let daemon: Daemon
 
-    /// Timeout for one manager to tell which volumes the services name.
-    private static let managerTimeout = Duration.seconds(10)
-
     func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading] {
         guard let runtime = daemon.runtime else { throw Failure(.unavailable, "this node is no longer a manager") }
         guard let address = node.agentAddress else { throw Failure(.unavailable, "its address is unknown") }
@@ -36,18 +33,28 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
         case .outside: return .named([])
         case .locked: return .unknown(reason: "this manager is locked")
         case .member(let runtime, _, _):
-            let managers = AnyManager(
-                runtime: runtime, subject: "the volumes of services", timeout: Self.managerTimeout)
             do {
-                let names = try await managers.ask { client, options in
-                    try await client.ask(NodeCalls.namedVolumes, EmptyMessage(), options: options)
-                }
-                return .named(Set(names.elements))
-            } catch let failure as Failure where failure.code == .unimplemented {
-                return .named([])
+                return .named(Set(try await runtime.namedVolumes()))
             } catch {
                 return .unknown(reason: (error as? Failure)?.message ?? "\(error)")
             }
+        }
+    }
+}
+
+extension NodeRuntime {
+    /// Timeout for one manager to tell which volumes the services name.
+    private static let namedVolumesTimeout = Duration.seconds(10)
+
+    /// The node's volumes that services name or wait for; none if the managers are too old to tell.
+    func namedVolumes() async throws -> [String] {
+        let managers = AnyManager(runtime: self, subject: "the volumes of services", timeout: Self.namedVolumesTimeout)
+        do {
+            return try await managers.ask { client, options in
+                try await client.ask(NodeCalls.namedVolumes, EmptyMessage(), options: options)
+            }.elements
+        } catch let failure as Failure where failure.code == .unimplemented {
+            return []
         }
     }
 }

@@ -258,7 +258,6 @@ extension NodeVolumes {
                 }
             }
         }
-        if record.user.kind == .task { await removeAbandoned() }
     }
 
     /// Mounts volumes temporarily, without a container. Plain directory volumes need no mount.

@@ -93,17 +93,36 @@ extension NodeVolumes {
         }
     }
 
-    /// Removes abandoned volumes whose retention period has expired.
-    func removeAbandoned() async {
+    /// Removes expired abandoned volumes at intervals, until cancelled.
+    ///
+    /// - Parameter wanted: asks the managers for the node's volumes that services name or wait for.
+    public func expireAbandoned(sparing wanted: @Sendable () async throws -> [String]) async {
+        while (try? await Task.sleep(for: VolumeLimits.abandonedInterval)) != nil {
+            do { try await removeAbandoned(sparing: wanted) } catch {
+                log.info("the volumes of removed services stay for now: \(error)")
+            }
+        }
+    }
+
+    /// Removes abandoned volumes whose retention period has expired. Only the managers know that a renamed service
+    /// waits for one, which then begins its period anew.
+    ///
+    /// - Throws: the error of `wanted`; nothing is removed then.
+    func removeAbandoned(sparing wanted: @Sendable () async throws -> [String]) async throws {
+        let abandoned = catalog.ofSlots.filter { folders.abandonedAt($0) != nil }
+        if abandoned.isEmpty { return }
+        let spared = Set(try await wanted())
         let limit = Clock.wallTime - VolumeLimits.abandonedRetention
-        for name in catalog.ofSlots {
-            guard let time = folders.abandonedAt(name), time < limit else { continue }
+        for name in abandoned {
             do {
                 try await turns.take(name) { [self] in
-                    guard folders.abandonedAt(name) != nil, claims.users(of: name).isEmpty,
-                        let volume = try folders.find(name)
-                    else { return }
-                    try await removeHere(volume, force: false)
+                    guard let time = folders.abandonedAt(name) else { return }
+                    // The managers cannot name a volume whose disk is away, because the node does not report it.
+                    if spared.contains(name) || (try? checkData(of: name)) == nil {
+                        try folders.renewAbandonment(name)
+                    } else if time < limit, claims.users(of: name).isEmpty, let volume = try folders.find(name) {
+                        try await removeHere(volume, force: false)
+                    }
                 }
             } catch { log.error("the volume \(name), which no task wants any more: \(error)") }
         }

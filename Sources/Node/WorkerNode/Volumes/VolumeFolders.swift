@@ -139,11 +139,15 @@ struct VolumeFolders: Sendable {
 
     // MARK: Abandoned slot volumes
 
-    /// A marker file whose mtime is when the volume was abandoned.
+    /// A marker file whose mtime is when the volume was abandoned, or last wanted by a service.
     private func abandonment(_ name: String) -> String { "\(path)/\(name)/abandoned" }
 
     func abandon(_ name: String) throws(Errno) {
-        if !File.exists(abandonment(name)) { try File.replace(abandonment(name), with: [], isDurable: false) }
+        if !File.exists(abandonment(name)) { try renewAbandonment(name) }
+    }
+
+    func renewAbandonment(_ name: String) throws(Errno) {
+        try File.replace(abandonment(name), with: [], isDurable: false)
     }
 
     func reclaim(_ name: String) throws(Errno) { try File.remove(abandonment(name)) }
