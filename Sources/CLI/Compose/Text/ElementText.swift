@@ -63,7 +63,7 @@ extension Element {
     private static func quoted(_ text: String) -> String { quotedKey(text.replacing("$", with: "$$")) }
 
     /// Does not escape dollar signs, because keys are not interpolated.
-    private static func quotedKey(_ text: String) -> String {
+    static func quotedKey(_ text: String) -> String {
         var result = "\""
         for scalar in text.unicodeScalars {
             switch scalar {

@@ -7,7 +7,7 @@ struct StackCommand: AsyncParsableCommand {
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
         subcommands: [
             StackDeploy.self, StackDiff.self, StackHistory.self, StackRollbackCommand.self, StackList.self,
-            StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self,
+            StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,
         ])
 }
 

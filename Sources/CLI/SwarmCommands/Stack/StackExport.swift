@@ -1,0 +1,130 @@
+import ArgumentParser
+import ClusterModel
+import Compose
+import DockerSchema
+
+struct StackExport: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "export", abstract: "Write a running stack as a compose file or as Kubernetes manifests",
+        discussion: """
+            Standard error names all that the output lacks. The output has the services' variables, but neither the \
+            content of secrets nor the data of volumes.
+
+            EXAMPLES
+              swarmctl stack export shop > compose.yml
+              swarmctl stack export --format kubernetes shop > shop.yaml
+            """)
+
+    enum Format: String, CaseIterable, ExpressibleByArgument {
+        case compose
+        case kubernetes
+    }
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var stack: StackArgument
+    @Option(help: "Format of the output") var format = Format.compose
+
+    func run(_ engine: EngineClient) async throws {
+        let name = try await stack.resolved(engine)
+        let objects = try await engine.stackObjects()
+        let services = objects.services(of: name).filter { !$0.isPreDeploy }
+        guard !services.isEmpty else { throw CommandFailure("stack \(name) has no services") }
+        let exported: ExportedStack
+        switch format {
+        case .compose: exported = try ExportedStack(composeFileOf: name, objects)
+        case .kubernetes:
+            let specs = try services.map { try ServiceSpec($0.Spec, resolving: objects.references) }
+            let ports = try await Self.exposedPorts(of: specs, engine)
+            exported = ExportedStack(manifestsOf: name, specs, objects, exposedPorts: ports)
+        }
+        Console.write(bytes: exported.text.utf8)
+        for note in exported.notes { Console.error("NOTE: " + note) }
+    }
+
+    /// The ports of routes that name none, by service, as far as this node has the images.
+    private static func exposedPorts(of specs: [ServiceSpec], _ engine: EngineClient) async throws -> [String: UInt16] {
+        var found: [String: UInt16] = [:]
+        for spec in specs where spec.task.httpPorts.contains(HTTPRoute.exposedPort) {
+            do {
+                let image = try await engine.get(["images", spec.task.container.image, "json"], as: Docker.Image.self)
+                let ports = (image.Config.ExposedPorts ?? [:]).keys.compactMap {
+                    UInt16($0.replacing("/tcp", with: ""))
+                }
+                if ports.count == 1 { found[spec.name] = ports[0] }
+            } catch let failure as CommandFailure where failure.httpStatus == 404 {
+                continue
+            }
+        }
+        return found
+    }
+}
+
+/// The output of `stack export`. Both formats find their omissions by comparing specs, not from a list of settings.
+struct ExportedStack {
+    var text: String
+    var notes: [String]
+
+    init(composeFileOf stack: String, _ objects: StackObjects) throws {
+        let source = try DashboardStackSource(stack, objects)
+        (text, notes) = (source.compose, source.notes)
+        do {
+            let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))
+            notes += try Self.omissions(of: try ComposeLoader.load(standalone: file, stack: stack), objects)
+        } catch {
+            notes.append("The file cannot be deployed as it is: \(CommandFailure.text(of: error))")
+        }
+    }
+
+    init(manifestsOf stack: String, _ specs: [ServiceSpec], _ objects: StackObjects, exposedPorts: [String: UInt16]) {
+        let export = KubernetesExport(
+            stack: stack, services: specs,
+            in: KubernetesExport.Surroundings(
+                networks: objects.networks, secrets: objects.secrets, configs: objects.configs,
+                exposedPorts: exposedPorts))
+        (text, notes) = (export.text, export.notes)
+        for (service, rest) in export.remainders {
+            notes += Self.differences(Docker.ServiceSpec(rest), from: KubernetesExport.converted, objects).map {
+                "service \(service): no equivalent for \($0)"
+            }
+        }
+    }
+
+    private static func omissions(of plan: StackPlan, _ objects: StackObjects) throws -> [String] {
+        var notes: [String] = []
+        for service in plan.services {
+            guard let existing = objects.services.first(where: { $0.Spec.Name == service.spec.name }) else { continue }
+            let written = try objects.spec(of: service, existing: existing, resolution: .always)
+            notes += differences(existing.Spec, from: written, objects).map {
+                "service \(service.spec.name): deploying the file changes \($0)"
+            }
+        }
+        for case .created(let spec) in plan.networks where spec.subnet == nil {
+            let subnets = objects.networks.first { $0.Name == spec.name }?.IPAM.Config?.compactMap(\.Subnet) ?? []
+            if subnets.isEmpty { continue }
+            notes.append("network \(spec.name): the file lacks its ipam (\(subnets.joined(separator: ", ")))")
+        }
+        for (kind, payloads) in [("secret", plan.secrets), ("config", plan.configs)] {
+            notes += payloads.map { "\(kind) \($0.name): it is external, so the file lacks its content" }
+        }
+        return notes
+    }
+
+    /// The fields whose values the notes show. Others, such as labels and logging options, may contain passwords.
+    private static let shownFields = [
+        "configs.", "deploy.placement.", "deploy.restart_policy.", "deploy.update_config.", "networks.", "ports.",
+        "secrets.", "user",
+    ]
+
+    private static func differences(
+        _ spec: Docker.ServiceSpec, from other: ServiceSpec, _ objects: StackObjects
+    ) -> [String] {
+        let fields = SpecFields(spec, network: objects.networkName)
+        return SpecFields(Docker.ServiceSpec(other), network: objects.networkName).changes(to: fields).map { change in
+            if change.field.hasPrefix("volumes.") { return "the options of \(change.field)" }
+            guard let value = change.new, shownFields.contains(where: { change.field.hasPrefix($0) }) else {
+                return change.field
+            }
+            return "\(change.field) (\(value))"
+        }
+    }
+}
