@@ -7,7 +7,7 @@ import Testing
     private func export(_ text: String) throws -> KubernetesExport {
         let specs = try load(text).services.map { service in
             var spec = service.spec
-            spec.deriveHTTPPorts()
+            spec.task.httpPorts = try HTTPRoute.all(in: spec.labels).map(\.port)
             return spec
         }
         return KubernetesExport(stack: "app", services: specs, in: KubernetesExport.Surroundings())
@@ -88,7 +88,7 @@ import Testing
                 swarm.http.2.auth: users
             """
         var spec = try web(settings).spec
-        spec.deriveHTTPPorts()
+        spec.task.httpPorts = try HTTPRoute.all(in: spec.labels).map(\.port)
         var port = PortConfig(targetPort: 80)
         (port.publishedPort, port.hostAddress) = (8080, "127.0.0.1")
         spec.ports = [port]
