@@ -24,8 +24,9 @@ public struct Swarmctl: AsyncParsableCommand {
               `image ls`, `image pull` and so on, as with Docker.
 
             DAEMON
-            Commands talk to the daemon at --host, else at SWARM_HOST, else at DOCKER_HOST, else at \
-            unix:///run/swarm/swarm.sock. For tcp://HOST:PORT they use TLS, with --tlscacert, --tlscert and --tlskey, or \
+            Commands talk to the daemon at --host, else at SWARM_HOST, else at DOCKER_HOST, else at that of --context \
+            or `swarmctl context use`, else at unix:///run/swarm/swarm.sock. For ssh://[USER@]HOST[:PORT] they run ssh. \
+            For tcp://HOST:PORT they use TLS, with --tlscacert, --tlscert and --tlskey, or \
             with ca.pem, cert.pem and key.pem in the folder SWARM_CERT_PATH or DOCKER_CERT_PATH.
 
             EXIT STATUS
@@ -74,7 +75,8 @@ public struct Swarmctl: AsyncParsableCommand {
         CommandGroup(
             name: "Machine",
             subcommands: [
-                InfoCommand.self, VersionCommand.self, CheckCommand.self, SystemCommand.self, LabCommand.self,
+                InfoCommand.self, VersionCommand.self, CheckCommand.self, SystemCommand.self, ContextCommand.self,
+                LabCommand.self,
             ]),
     ]
     static let subcommands = groups.flatMap(\.subcommands)
@@ -88,7 +90,7 @@ public struct Swarmctl: AsyncParsableCommand {
         "tag": "tag",
     ]
 
-    private static let connectionOptions = ["-H", "--host", "--tlscacert", "--tlscert", "--tlskey"]
+    private static let connectionOptions = ["-H", "--host", "--context", "--tlscacert", "--tlscert", "--tlskey"]
 
     /// Normalizes the arguments. As with `docker`, connection options may come first; they are moved after the command,
     /// which parses them.
@@ -257,30 +259,32 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
 struct ConnectionOptions: ParsableArguments {
     @Option(
         name: [.customShort("H"), .long],
-        help: ArgumentHelp("Address of the daemon: unix://PATH or tcp://HOST:PORT", valueName: "address"))
+        help: ArgumentHelp("Address of the daemon: \(EngineClient.addressForms)", valueName: "address"))
     var host: String?
+    @Option(
+        name: .customLong("context"),
+        help: ArgumentHelp("Context to use, unless --host, SWARM_HOST or DOCKER_HOST is set", valueName: "name"))
+    var contextName: String?
     @Option(help: ArgumentHelp("CA certificate that the daemon's certificate is checked with (PEM)", valueName: "file"))
     var tlscacert: String?
     @Option(help: ArgumentHelp("Client certificate for TLS (PEM)", valueName: "file")) var tlscert: String?
     @Option(help: ArgumentHelp("Key of the client certificate (PEM)", valueName: "file")) var tlskey: String?
-
-    func engine() throws -> EngineClient {
-        let environment = ProcessInfo.processInfo.environment
-        let certificates = try ClientCertificates.find(
-            authority: tlscacert, certificate: tlscert, key: tlskey, environment: environment)
-        return try EngineClient(host: host, certificates: certificates, environment: environment)
-    }
 }
 
 /// A command that talks to the daemon.
 protocol EngineCommand: AsyncParsableCommand {
     var connection: ConnectionOptions { get }
+    /// Whether the choice of `swarmctl context use` applies.
+    static var usesCurrentContext: Bool { get }
     func run(_ engine: EngineClient) async throws
 }
 
 extension EngineCommand {
+    static var usesCurrentContext: Bool { true }
+
     mutating func run() async throws {
-        var engine = try connection.engine()
+        var engine = try connection.engine(
+            ProcessInfo.processInfo.environment, usesCurrentContext: Self.usesCurrentContext)
         if self is any WaitingCommand { engine.restart = DaemonRestart() }
         do {
             try await run(engine)

@@ -6,9 +6,12 @@ import Synchronization
 
 /// The PEM files for mutual TLS with a daemon.
 struct ClientCertificates: Hashable, Sendable {
-    var authority: String
-    var certificate: String
-    var key: String
+    /// Only a context may lack files. Without this one, the system's authorities are trusted.
+    var authority: String?
+    var certificate: String?
+    var key: String?
+    /// `SkipTLSVerify` of a context that Docker created.
+    var skipsVerification = false
 
     /// Finds the files as `docker` does: from the three options, or in a directory with ca.pem, cert.pem and key.pem.
     ///
@@ -34,12 +37,19 @@ struct ClientCertificates: Hashable, Sendable {
 
     func tls() throws -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
-        configuration.trustRoots = .file(
-            try read(authority, "certificates") { bytes in
-                try TrustedAuthorities.file(NIOSSLCertificate.fromPEMBytes(bytes)) {
-                    (try $0.toDERBytes(), $0.notValidAfter)
-                }
-            })
+        if skipsVerification { configuration.certificateVerification = .none }
+        if let authority {
+            configuration.trustRoots = .file(
+                try read(authority, "certificates") { bytes in
+                    try TrustedAuthorities.file(NIOSSLCertificate.fromPEMBytes(bytes)) {
+                        (try $0.toDERBytes(), $0.notValidAfter)
+                    }
+                })
+        }
+        if certificate == nil, key == nil { return configuration }
+        guard let certificate, let key else {
+            throw CommandFailure("a client certificate and its key must be used together: --tlscert and --tlskey")
+        }
         configuration.certificateChain = try read(certificate, "certificates") {
             try NIOSSLCertificate.fromPEMBytes($0).map { .certificate($0) }
         }

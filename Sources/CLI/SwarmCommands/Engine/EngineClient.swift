@@ -12,47 +12,61 @@ struct EngineClient: Sendable {
     let address: String
     /// The parsed address, for raw connections.
     let endpoint: Endpoint
+    /// The start of each URL; empty for SSH, whose socket exists only after the login.
     private let base: String
     private let http: HTTPClient
     private let certificates: ClientCertificates?
     /// Retries ``send(_:_:_:_:headers:)`` while the daemon restarts; nil fails at once. Streams are never retried.
     var restart: DaemonRestart?
 
-    enum Endpoint: Hashable, Sendable {
+    enum Endpoint: Sendable {
         case socket(String)
         case host(String, port: Int, isSecure: Bool)
+        case ssh(SSHTunnel)
     }
 
     static let defaultAddress = "unix:///run/swarm/swarm.sock"
+    static let addressForms = "unix://PATH, ssh://[USER@]HOST[:PORT] or tcp://HOST:PORT"
 
     /// - Parameters:
     ///   - host: the `--host` option, preferred to the environment.
     ///   - certificates: for a daemon that uses TLS.
     init(host: String?, certificates: ClientCertificates? = nil, environment: [String: String]) throws {
-        let named = [host, environment["SWARM_HOST"], environment["DOCKER_HOST"]].compactMap { $0 }
-        address = named.first { !$0.isEmpty } ?? EngineClient.defaultAddress
+        if case .address(let named, _) = DaemonChoice(
+            host: host, context: nil, environment: environment, current: { nil })
+        {
+            address = named
+        } else {
+            address = EngineClient.defaultAddress
+        }
         self.certificates = certificates
         let parts = address.components(separatedBy: "://")
         switch (parts.first, parts.count) {
-        case ("unix", 2):
-            var allowed = CharacterSet.urlHostAllowed
-            allowed.remove("/")
-            base = "http+unix://" + (parts[1].addingPercentEncoding(withAllowedCharacters: allowed) ?? "")
+        case ("unix", 2): base = EngineClient.base(ofSocket: parts[1])
+        case ("ssh", 2): base = ""
         case ("tcp", 2): base = (certificates == nil ? "http://" : "https://") + parts[1]
         case ("http", 2): base = address
         case ("https", 2): base = address
-        default: throw CommandFailure("host \"\(address)\" is not unix://PATH or tcp://HOST:PORT")
+        default: throw CommandFailure("host \"\(address)\" is not \(EngineClient.addressForms)")
         }
         http = try HTTPClients.client(certificates)
         if parts[0] == "unix" {
             endpoint = .socket(parts[1])
+        } else if parts[0] == "ssh" {
+            endpoint = .ssh(try SSHTunnel(address))
         } else {
             guard let url = URL(string: base), let host = url.host else {
-                throw CommandFailure("host \"\(address)\" is not unix://PATH or tcp://HOST:PORT")
+                throw CommandFailure("host \"\(address)\" is not \(EngineClient.addressForms)")
             }
             let isSecure = url.scheme == "https"
             endpoint = .host(host, port: url.port ?? (isSecure ? 443 : 80), isSecure: isSecure)
         }
+    }
+
+    private static func base(ofSocket path: String) -> String {
+        var allowed = CharacterSet.urlHostAllowed
+        allowed.remove("/")
+        return "http+unix://" + (path.addingPercentEncoding(withAllowedCharacters: allowed) ?? "")
     }
 
     /// Pings the environment's daemon from another thread, if it is at a socket. The HTTP client's first request takes
@@ -61,7 +75,10 @@ struct EngineClient: Sendable {
         let environment = ProcessInfo.processInfo.environment
         Task.detached {
             // Errors are ignored: the command's own first request reports them.
-            guard let engine = try? EngineClient(host: nil, environment: environment), case .socket = engine.endpoint
+            let store = ContextStore(environment: environment)
+            let choice = try? DaemonChoice(host: nil, context: nil, environment: environment, current: store.chosen)
+            guard choice?.contextName == StoredContext.local.Name,
+                let engine = try? EngineClient(host: nil, environment: environment), case .socket = engine.endpoint
             else { return }
             _ = try? await engine.send("GET", ["_ping"])
         }
@@ -149,6 +166,8 @@ struct EngineClient: Sendable {
         guard !path.contains(where: { $0.allSatisfy { $0 == "/" } }) else {
             throw CommandFailure("a name or ID cannot be empty")
         }
+        var base = base
+        if case .ssh(let tunnel) = endpoint { base = EngineClient.base(ofSocket: try await tunnel.socket()) }
         var request = HTTPClientRequest(url: base + EngineClient.target(path, query))
         request.method = HTTPMethod(rawValue: method)
         request.headers.add(name: "User-Agent", value: SpecClient.ownAgent)
@@ -182,6 +201,9 @@ struct EngineClient: Sendable {
         var failure = CommandFailure(
             "cannot reach the daemon at \(address): \(EngineClient.reason(error)). Is swarmd running (`systemctl status "
                 + "swarmd` shows why not), and are you allowed to use its socket?", status: .unreachable)
+        if case .ssh(let tunnel) = endpoint {
+            failure.message = "cannot reach the daemon at \(address): \(tunnel.fault ?? EngineClient.reason(error))"
+        }
         failure.disconnection = Disconnection(error)
         return failure
     }

@@ -112,6 +112,8 @@ extension EngineClient {
         let channel: NIOAsyncChannel<ByteBuffer, ByteBuffer>
         do {
             channel = try await open()
+        } catch let failure as CommandFailure where failure.status == .unreachable {
+            throw failure
         } catch {
             throw unreachable(error)
         }
@@ -127,13 +129,10 @@ extension EngineClient {
             .channelOption(.allowRemoteHalfClosure, value: true)
         let configuration = NIOAsyncChannel<ByteBuffer, ByteBuffer>.Configuration(
             isOutboundHalfClosureEnabled: true, inboundType: ByteBuffer.self, outboundType: ByteBuffer.self)
+        let path: String
         switch endpoint {
-        case .socket(let path):
-            return try await bootstrap.connect(unixDomainSocketPath: path) { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try NIOAsyncChannel(wrappingChannelSynchronously: channel, configuration: configuration)
-                }
-            }
+        case .socket(let socket): path = socket
+        case .ssh(let tunnel): path = try await tunnel.socket()
         case .host(let host, let port, let isSecure):
             let context = isSecure ? try NIOSSLContext(configuration: try tls()) : nil
             // Certificates list IP addresses in a different field than names. NIOSSL checks that field if no host name
@@ -147,6 +146,11 @@ extension EngineClient {
                     }
                     return try NIOAsyncChannel(wrappingChannelSynchronously: channel, configuration: configuration)
                 }
+            }
+        }
+        return try await bootstrap.connect(unixDomainSocketPath: path) { channel in
+            channel.eventLoop.makeCompletedFuture {
+                try NIOAsyncChannel(wrappingChannelSynchronously: channel, configuration: configuration)
             }
         }
     }

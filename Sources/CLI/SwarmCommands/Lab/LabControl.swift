@@ -55,8 +55,10 @@ struct LabControl {
     }
 
     /// A command prefix that unsets these variables, so that clients on a host use that host's daemon and not the
-    /// user's.
-    private static let ownDaemon = ["env"] + ["SWARM_HOST", "DOCKER_HOST", "DOCKER_CONTEXT"].flatMap { ["-u", $0] }
+    /// user's. It also turns off swarmctl's current context.
+    private static let ownDaemon =
+        ["env"] + ["SWARM_HOST", "DOCKER_HOST", "DOCKER_CONTEXT"].flatMap { ["-u", $0] }
+        + [DaemonChoice.localVariable + "=1"]
 
     /// Returns the command line that runs `arguments` in the supervisor's namespaces, where the lab's PIDs are valid.
     private func inLab(_ arguments: [String]) -> [String] {

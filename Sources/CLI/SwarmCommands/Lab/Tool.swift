@@ -63,6 +63,7 @@ enum Tool {
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
         if stdin == nil { posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0) }
+        if let stdin, stdin != 0 { posix_spawn_file_actions_adddup2(&actions, stdin, 0) }
         if stdout != 1 { posix_spawn_file_actions_adddup2(&actions, stdout, 1) }
         if stderr != 2 { posix_spawn_file_actions_adddup2(&actions, stderr, 2) }
         keepDescriptorsFromChildren()

@@ -1,0 +1,189 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
+
+import ByteStreams
+import DockerSchema
+import Foundation
+import LinuxSystem
+
+/// A named daemon, in the format of Docker's `meta.json`.
+struct StoredContext: Codable, Hashable {
+    struct Details: Codable, Hashable {
+        var Description: String?
+    }
+
+    struct Endpoint: Codable, Hashable {
+        var Host: String?
+        var SkipTLSVerify: Bool?
+    }
+
+    var Name: String
+    var Metadata: Details?
+    var Endpoints: [String: Endpoint]?
+
+    /// This machine's daemon. It is never stored.
+    static let local = StoredContext("default", host: EngineClient.defaultAddress, description: "This machine")
+
+    init(_ name: String, host: String, description: String?, skipsVerification: Bool = false) {
+        Name = name
+        Metadata = Details(Description: description)
+        Endpoints = ["docker": Endpoint(Host: host, SkipTLSVerify: skipsVerification)]
+    }
+
+    var host: String { Endpoints?["docker"]?.Host ?? "" }
+    var skipsVerification: Bool { Endpoints?["docker"]?.SkipTLSVerify ?? false }
+
+    /// Docker's rule, without which its client could not use the context.
+    static func isValid(name: String) -> Bool {
+        func isPlain(_ letter: Character) -> Bool { letter.isASCII && (letter.isLetter || letter.isNumber) }
+        return name.count > 1 && name.prefix(1).allSatisfy(isPlain)
+            && name.allSatisfy { isPlain($0) || "_.+-".contains($0) }
+    }
+}
+
+/// Docker's store of contexts, and swarmctl's own choice among them.
+///
+///     contexts/meta/SHA256(NAME)/meta.json
+///     contexts/tls/SHA256(NAME)/docker/{ca,cert,key}.pem
+///     swarmctl-context                      the name that `swarmctl context use` chose
+struct ContextStore {
+    /// Nil if neither DOCKER_CONFIG nor HOME is set; the store is then empty.
+    private let folder: String?
+
+    init(environment: [String: String]) {
+        let given = environment["DOCKER_CONFIG"].flatMap { $0.isEmpty ? nil : $0 }
+        folder = given ?? environment["HOME"].flatMap { $0.isEmpty ? nil : $0 + "/.docker" }
+    }
+
+    private func path(_ name: String) throws -> String {
+        guard let folder else { throw CommandFailure("contexts need a folder: neither DOCKER_CONFIG nor HOME is set") }
+        return folder + "/" + name
+    }
+
+    func folders(of name: String) throws -> (meta: String, tls: String) {
+        let digest = SHA256.hash(Array(name.utf8)).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        return (try path("contexts/meta/" + digest), try path("contexts/tls/" + digest))
+    }
+
+    /// Returns nil for a missing file.
+    private func bytes(_ path: String) throws -> [UInt8]? {
+        // A home folder that this user cannot enter, as after `su`, has no contexts.
+        guard File.exists(path) else { return nil }
+        do { return try InputFile.bytes(path, limit: CommandLimits.dockerConfigBytes) } catch {
+            throw CommandFailure("cannot read \(path): \(error)")
+        }
+    }
+
+    private func write(_ bytes: [UInt8], to path: String, mode: UInt32 = 0o600) throws {
+        do throws(Errno) {
+            if let slash = path.lastIndex(of: "/") { try File.createFolders(String(path[..<slash]), mode: 0o700) }
+            try File.replace(path, with: bytes, mode: mode)
+        } catch { throw CommandFailure("cannot write \(path): \(error)") }
+    }
+
+    private func context(in folder: String) throws -> StoredContext? {
+        let file = folder + "/meta.json"
+        guard let bytes = try bytes(file) else { return nil }
+        do { return try DockerJSON.decode(StoredContext.self, from: bytes) } catch {
+            throw CommandFailure("cannot read \(file): it is not a context")
+        }
+    }
+
+    func find(_ name: String) throws -> StoredContext? {
+        name == StoredContext.local.Name ? .local : try context(in: try folders(of: name).meta)
+    }
+
+    func context(_ name: String) throws -> StoredContext {
+        guard let context = try find(name) else { throw ContextStore.missing(name) }
+        return context
+    }
+
+    static func missing(_ name: String) -> CommandFailure {
+        CommandFailure("context \"\(name)\" not found: `swarmctl context ls` lists the contexts")
+    }
+
+    /// Sorted by name. An unreadable context is left out with a warning.
+    func all() throws -> [StoredContext] {
+        guard let parent = try? path("contexts/meta"), File.exists(parent) else { return [.local] }
+        let names: [String]
+        do { names = try File.names(in: parent) } catch { throw CommandFailure("cannot read \(parent): \(error)") }
+        var contexts = [StoredContext.local]
+        for name in names {
+            do {
+                if let context = try context(in: parent + "/" + name) { contexts.append(context) }
+            } catch { Console.error("WARNING: \(error)") }
+        }
+        return contexts.sorted { $0.Name < $1.Name }
+    }
+
+    /// The paths of the context's TLS files, by their names.
+    func tlsFiles(of context: StoredContext) throws -> [String: String] {
+        guard context != .local else { return [:] }
+        let folder = try folders(of: context.Name).tls
+        let paths = ["ca.pem", "cert.pem", "key.pem"].map { ($0, "\(folder)/docker/\($0)") }
+        return Dictionary(uniqueKeysWithValues: paths.filter { File.exists($0.1) })
+    }
+
+    /// Returns nil for a context without TLS.
+    func certificates(of context: StoredContext) throws -> ClientCertificates? {
+        let files = try tlsFiles(of: context)
+        guard !files.isEmpty || context.skipsVerification else { return nil }
+        return ClientCertificates(
+            authority: files["ca.pem"], certificate: files["cert.pem"], key: files["key.pem"],
+            skipsVerification: context.skipsVerification)
+    }
+
+    /// Stores the context with copies of the TLS files.
+    func add(_ context: StoredContext, _ certificates: ClientCertificates) throws {
+        guard StoredContext.isValid(name: context.Name) else {
+            throw CommandFailure(
+                "\"\(context.Name)\" is not a name for a context: use two or more letters, digits and _.+-, beginning "
+                    + "with a letter or digit")
+        }
+        guard try find(context.Name) == nil else { throw CommandFailure("context \"\(context.Name)\" already exists") }
+        let (meta, tls) = try folders(of: context.Name)
+        let sources = [
+            ("ca.pem", certificates.authority), ("cert.pem", certificates.certificate), ("key.pem", certificates.key),
+        ]
+        // Files of an interrupted command must not become this context's.
+        try removeTree(tls)
+        for case (let name, let source?) in sources {
+            guard let content = try bytes(source) else { throw CommandFailure("cannot read \(source): it is missing") }
+            try write(content, to: "\(tls)/docker/\(name)")
+        }
+        // The context exists from this write on, so it never lacks its files.
+        try write(try DockerJSON.encode(context), to: meta + "/meta.json", mode: 0o644)
+    }
+
+    func remove(_ name: String) throws {
+        let (meta, tls) = try folders(of: name)
+        try removeTree(meta)
+        try removeTree(tls)
+    }
+
+    private func removeTree(_ path: String) throws {
+        do { try File.removeTree(path) } catch { throw CommandFailure("cannot remove \(path): \(error)") }
+    }
+
+    /// The name that `swarmctl context use` chose; nil for this machine.
+    func chosen() throws -> String? {
+        guard let file = try? path("swarmctl-context"), let bytes = try bytes(file) else { return nil }
+        let name = String(decoding: bytes, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
+        return name.isEmpty ? nil : name
+    }
+
+    func choose(_ name: String) throws {
+        let file = try path("swarmctl-context")
+        if name == StoredContext.local.Name {
+            try removeTree(file)
+        } else {
+            try write(Array("\(name)\n".utf8), to: file)
+        }
+    }
+
+    /// The name that `docker context use` chose. It never selects swarmctl's daemon.
+    var chosenByDocker: String? {
+        struct Configuration: Decodable { var currentContext: String? }
+        guard let bytes = try? bytes(try path("config.json")) else { return nil }
+        return try? DockerJSON.decode(Configuration.self, from: bytes).currentContext
+    }
+}

@@ -1,0 +1,122 @@
+import Foundation
+import Synchronization
+
+/// A local socket that leads to a node's daemon through the system's `ssh`. It lives until the process ends.
+final class SSHTunnel: Sendable {
+    /// The node's first answer to ``SharedLink/offer``.
+    enum Greeting: Hashable {
+        case shared
+        /// The node's swarmctl only copies bytes, so each connection needs its own `ssh`.
+        case plain
+
+        /// Returns nil if more output is needed. Output of the shell's startup files is skipped.
+        init?(_ output: [UInt8]) {
+            if output.firstRange(of: SharedLink.acceptance) != nil {
+                self = .shared
+            } else if output.firstRange(of: Array("HTTP/1.1 ".utf8)) != nil {
+                self = .plain
+            } else {
+                return nil
+            }
+        }
+    }
+
+    private let address: String
+    private let destination: SSHDestination
+    private let login = Mutex<Task<String, any Error>?>(nil)
+    private let link = Mutex<SharedLink?>(nil)
+
+    init(_ address: String) throws {
+        self.address = address
+        destination = try SSHDestination(address)
+    }
+
+    /// Returns the socket's path. The first call logs in; a failed login is not repeated.
+    func socket() async throws -> String {
+        let task = login.withLock { login in
+            let task = login ?? Task.detached { try await BlockingIO.run { try self.open() } }
+            login = task
+            return task
+        }
+        do {
+            let path = try await task.value
+            guard link.withLock({ $0 })?.hasEnded != true else { throw CommandFailure(SSHTunnel.loss) }
+            return path
+        } catch {
+            throw CommandFailure("cannot reach the daemon at \(address): \(error)", status: .unreachable)
+        }
+    }
+
+    private static let loss = "the SSH connection was lost"
+
+    /// Why a connection has just failed, if the tunnel knows.
+    var fault: String? {
+        guard let link = link.withLock({ $0 }) else { return nil }
+        if link.hasEnded { return SSHTunnel.loss }
+        return link.refusal.map { "\($0). Is swarmd running there (`systemctl status swarmd` shows why not)?" }
+    }
+
+    private func open() throws -> String {
+        signal(SIGPIPE, SIG_IGN)
+        let (listener, path) = try BlockingIO.listenPrivately()
+        let (stream, other) = try SSHProcess.socketPair()
+        let ssh = try SSHProcess(destination, socket: other)
+        let greeting: Greeting?
+        do {
+            greeting = try ssh.duringLogin { try greet(stream) }
+        } catch {
+            ssh.terminate()
+            throw error
+        }
+        guard let greeting else {
+            let (status, errors) = ssh.waitForEnd()
+            throw CommandFailure(destination.fault(status: status, errors: errors))
+        }
+        let shared = greeting == .shared ? SharedLink(input: stream, output: stream) : nil
+        link.withLock { $0 = shared }
+        Thread.detachNewThread {
+            if let shared { shared.run() } else { while BlockingIO.read(upTo: 1024, from: stream) != nil {} }
+            shutdown(stream, Int32(SHUT_RDWR))
+            ssh.waitForEnd()
+        }
+        Thread.detachNewThread { self.serve(listener, shared) }
+        return path
+    }
+
+    /// Returns nil if ssh has ended.
+    private func greet(_ stream: Int32) throws -> Greeting? {
+        _ = BlockingIO.write(SharedLink.offer, to: stream)
+        let deadline = ContinuousClock.now + .seconds(SSHLimits.loginSeconds)
+        var output: [UInt8] = []
+        while output.count < SSHLimits.greetingBytes {
+            let left = Int32(max(0, (deadline - .now) / .milliseconds(1)))
+            guard BlockingIO.wait(for: POLLIN, of: stream, milliseconds: left) else {
+                throw CommandFailure("the SSH login was not complete within \(SSHLimits.loginSeconds) s")
+            }
+            guard let bytes = BlockingIO.read(upTo: SSHLimits.greetingBytes, from: stream) else { return nil }
+            output += bytes
+            if let greeting = Greeting(output) { return greeting }
+        }
+        throw CommandFailure(
+            "the login printed more than the limit of \(SSHLimits.greetingBytes) bytes: make the startup files of the "
+                + "user's shell on \(destination.host) silent")
+    }
+
+    private func serve(_ listener: Int32, _ shared: SharedLink?) {
+        defer { close(listener) }
+        while true {
+            let socket = accept(listener, nil, nil)
+            if socket < 0, errno == EINTR || errno == ECONNABORTED { continue }
+            guard socket >= 0 else { return Console.error("swarmctl: \(address): \(Tool.errorText())") }
+            _ = fcntl(socket, F_SETFD, FD_CLOEXEC)
+            if let shared {
+                shared.carry(socket)
+                continue
+            }
+            do {
+                let ssh = try SSHProcess(destination, socket: socket)
+                Thread.detachNewThread { ssh.waitForEnd() }
+            } catch { Console.error("swarmctl: \(address): \(error)") }
+        }
+    }
+}
