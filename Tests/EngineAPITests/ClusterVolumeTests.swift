@@ -175,10 +175,11 @@ import Testing
         #expect(record.status?["DataTime"] == .string(Timestamp.zero.rfc3339))
     }
 
-    @Test(arguments: [NamedVolumes.named(["data"]), .unknown(reason: "no manager has answered")])
-    func pruningKeepsWhatServicesMayName(named: NamedVolumes) async throws {
+    @Test(arguments: [NamedVolumes.named(["data"]), .unknown(reason: "no manager has answered")], [false, true])
+    func pruningKeepsWhatServicesMayName(named: NamedVolumes, isAnonymous: Bool) async throws {
         try await FakeEngine.serve(clusterVolumes: FakeClusterVolumes(named: named)) { engine in
-            for name in ["data", "scratch"] { _ = try await engine.volumes.create(name, VolumeDefinition()) }
+            let definition = VolumeDefinition(labels: isAnonymous ? ["com.docker.volume.anonymous": ""] : [:])
+            for name in ["data", "scratch"] { _ = try await engine.volumes.create(name, definition) }
             await engine.volumes.noteTask(in: "data")
             let path = "/volumes/prune?filters=" + TestClient.escaped(#"{"all":["true"]}"#)
             let pruned: Docker.VolumesPruned = try await TestClient(engine: engine).send("POST", path).decoded()

@@ -126,10 +126,8 @@ extension EngineAPI {
         switch claims {
         case .named(let names): return split("kept, since services name them") { names.contains($0.name) }
         case .unknown(let reason):
-            return split("kept, since tasks have used them and \(reason)") { volume in
-                let isAnonymous = volume.definition.labels["com.docker.volume.anonymous"] != nil
-                return volume.isAwaited || volume.wasUsedByTask && !isAnonymous
-            }
+            // Anonymous volumes of removed services too: a renamed service may wait for one.
+            return split("kept, since tasks have used them and \(reason)") { $0.isAwaited || $0.wasUsedByTask }
         }
     }
 
