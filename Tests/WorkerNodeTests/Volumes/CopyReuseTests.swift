@@ -60,6 +60,16 @@ import Testing
         #expect(File.exists("\(fixture.data(aside.name))/rows"))
     }
 
+    @Test func keptAsideItHasTheTimeOfItsData() async throws {
+        let fixture = try Fixture()
+        let volumes = try await target(fixture)
+        let time = Timestamp(nanoseconds: 1_700_000_000_000_000_000)
+        try await volumes.note(VolumeCopy(transfer: order(1).id, stage: .consistent, dataTime: time), of: ["data"])
+        try await volumes.endCopies(of: order(1).id, named: ["data"], .abandon)
+        let restarted = try fixture.start()
+        #expect(volumes.reported.map(\.usedAt) == [time] && restarted.reported.map(\.usedAt) == [time])
+    }
+
     @Test func otherDataNeverReplacesIt() async throws {
         let fixture = try Fixture()
         let volumes = try await target(fixture)

@@ -111,6 +111,13 @@ final class VolumeCatalog: Sendable {
         set(volume, usedAt: now, usedBy: user)
     }
 
+    /// Sets the time of a volume's last use.
+    func backdate(_ name: String, to time: Timestamp) {
+        let stamp = timespec(tv_sec: Int(time.nanoseconds / 1_000_000_000), tv_nsec: 0)
+        _ = utimensat(AT_FDCWD, file(name), [stamp, stamp], 0)
+        change(name) { $0.usedAt = time }
+    }
+
     /// Records whether a service's tasks mount a named volume at their image's data path.
     func note(_ isOwnData: Bool, in name: String, of service: ServiceID) {
         known.withLock { known in

@@ -261,9 +261,12 @@ extension NodeVolumes {
         guard volume.definition.isFolder else {
             throw Failure(.conflict, "this node has a volume \(volume.name) with a driver or options: remove it first")
         }
+        let dataTime = catalog.copy(of: volume.name)?.dataTime
         let kept = try identities.renaming { () throws(Failure) in try folders.keepAside(volume, now: Clock.wallTime) }
         report("destroy", volume)
         report("create", kept)
+        // Users choose between aside volumes by their times, and a copy is older than its original.
+        if let dataTime { catalog.backdate(kept.name, to: dataTime) }
         log.notice("the former data of the volume \(volume.name) is kept as \(kept.name)")
         return kept.name
     }
