@@ -108,6 +108,7 @@ extension Service: UpdatableKind {
         try Jobs.checkTimeZone(spec, current.spec)
         // swarmctl names the losses of a whole stack itself, where a host may only move to another service.
         if !exchange.isFromSwarmctl { warnings += ServiceChanges.lostHosts(from: current.spec, to: spec) }
+        if !exchange.isFromSwarmctl { warnings += ServiceChanges.lostProtection(from: current.spec, to: spec) }
         var wanted = current
         wanted.spec = spec
         let delays = ServiceChanges.delayOfVirtualIPs(of: wanted, in: tables)
