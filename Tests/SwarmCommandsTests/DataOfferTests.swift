@@ -37,6 +37,15 @@ import Testing
         #expect(text.contains("db.1 waits") && text.contains("`swarmctl volume use db.1 n2/old`"))
     }
 
+    @Test func aRemovalNamesWhatIsLeftToASlotThatHasNotRunYet() throws {
+        var mount = mount()
+        mount.NodeID = nil
+        mount.Candidates[1].Relation = nil
+        let text = try #require(RemovalNotice.text("n3", id: "id3", [], [], mounts: [mount]))
+        #expect(text.contains("db.1 waits") && text.contains("`swarmctl volume use db.1 n2/old`"))
+        #expect(RemovalNotice.text("n2", id: "id2", [], [], mounts: [mount]) == nil)
+    }
+
     @Test func aMissingExternalVolumeWarnsAndIsRefusedWithStrict() async throws {
         let file = "services: {db: {image: \"web:1\", volumes: [\"v:/d\"]}}\nvolumes: {v: {external: true}}"
         try await FakeEngine.serve { engine in

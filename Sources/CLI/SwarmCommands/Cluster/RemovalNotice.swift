@@ -84,6 +84,7 @@ enum RemovalNotice {
                 "the standby copy on \(copy.Target) takes over, with the data of \(LocalTime.text(time, now: now)) (\(Humanize.ago(time, now: now).lowercasedFirst)), "
                     + "once the tasks on \(node) must have stopped: " + copy.Volumes.joined(separator: ", "))
         }
+        let takenOver = covered
         if !lost.isEmpty {
             lines.append("volumes that leave the cluster with \(node): \(lost.map(\.Name).joined(separator: ", "))")
         }
@@ -94,6 +95,14 @@ enum RemovalNotice {
             let rest = remains(of: mount, without: id, now: now)
             if !rest.isEmpty { covered.insert(mount.Service) }
             lines += rest
+        }
+        for mount in mounts where mount.NodeID == nil && !takenOver.contains(mount.Service) {
+            // A slot that has not run yet goes by names: it waits if only copies and aside volumes are left.
+            let holders = mount.Candidates.filter { $0.Kind == .volume }.map(\.NodeID)
+            let left = mount.Candidates.filter { $0.NodeID != id }
+            guard holders == [id], !left.isEmpty else { continue }
+            covered.insert(mount.Service)
+            lines += choices(left, for: mount, now: now)
         }
         for mount in mounts where mount.NodeID != id {
             for found in mount.Candidates where found.NodeID == id && found.Kind == .copy {
@@ -126,7 +135,12 @@ enum RemovalNotice {
             $0.NodeID != node && $0.Relation != nil && $0.Relation != .unrelated
                 && ($0.Kind != .volume || $0.Name == mount.Volume)
         }
-        if left.isEmpty { return [] }
+        return left.isEmpty ? [] : choices(left, for: mount, now: now)
+    }
+
+    private static func choices(_ left: [Docker.SlotCandidate], for mount: Docker.SlotVolume, now: Timestamp)
+        -> [String]
+    {
         let fate =
             left.count { $0.Kind == .volume } == 1
             ? "continues with the volume that is" : "waits until you choose from what is"
