@@ -11,8 +11,9 @@ public struct FakeBackups: BackupPort {
     /// - Parameter stored: nil if the repositories cannot be read either.
     public init(_ stored: [(backup: StoredBackup, bytes: UInt64)]? = nil) { self.stored = stored }
 
+    /// The repository `/gone` cannot be read.
     public func backups(in repository: BackupRepository) throws -> [StoredBackup] {
-        guard let stored else { throw failure }
+        guard let stored, repository.name != "/gone" else { throw failure }
         return stored.map(\.backup).filter { $0.repository == repository.name }
     }
 

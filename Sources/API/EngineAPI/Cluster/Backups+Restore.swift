@@ -56,8 +56,9 @@ extension BackupRequests {
         let policy = volume.holder.flatMap { tables.backupPolicy(of: volume.name, on: $0) }
         let repositories = try query["repository"].map { [try repository(at: $0)] } ?? allRepositories()
         let (all, faults) = await backups(in: repositories)
-        if let fault = faults.first {
-            // The unreadable repository may have a newer backup.
+        let isNamed = query["snapshot"].map { id in all.contains { $0.volume == volume.name && $0.id.hasPrefix(id) } }
+        if let fault = faults.first, isNamed != true {
+            // The unreadable repository may have a newer backup, or the one with that id.
             let usual = policy?.labels[BackupPolicy.Label.repository.rawValue].map { ", such as \($0)" } ?? ""
             throw Failure(
                 .unavailable, fault + (repositories.count > 1 ? "; or name a repository with --from\(usual)" : ""))

@@ -23,8 +23,12 @@ struct VolumeUseCommand: EngineCommand {
     @Argument(help: "Name of the service; SERVICE.SLOT if it has several replicas") var service: String
     @Argument(help: "Name of the volume; NODE/NAME if several nodes have that name") var volume: String?
     @Flag(help: "Continue with a new, empty volume") var empty = false
-    @Option(help: ArgumentHelp("Continue with a backup: its ID, or a time as for `restore --at`", valueName: "id"))
+    // The messages about backups are those of `restore`, and advise its options `--at` and `--from`.
+    @Option(
+        name: [.long, .customLong("at")],
+        help: ArgumentHelp("Continue with a backup: its ID, or a time as for `restore --at`", valueName: "id"))
     var backup: String?
+    @Option(help: "Repository of the backup (default: all of the cluster's)") var from: String?
     @Option(help: ArgumentHelp("Path in the container, if the task has several volumes", valueName: "path"))
     var mount: String?
     @Flag(name: .shortAndLong, help: "Confirm that a node that is out of reach no longer runs the task")
@@ -36,13 +40,30 @@ struct VolumeUseCommand: EngineCommand {
     func validate() throws {
         if choices > 1 { throw ValidationError("choose one of a volume, --empty and --backup") }
         if choices == 0, force || dryRun { throw ValidationError("name a volume, or add --empty or --backup") }
+        if from != nil, backup == nil { throw ValidationError("--from names the repository of a backup: add --backup") }
     }
 
     func run(_ engine: EngineClient) async throws {
         let parts = service.split(separator: ".")
         let slot = parts.count > 1 ? parts.last.flatMap { UInt64($0) } : nil
         let name = slot == nil ? service : parts.dropLast().joined(separator: ".")
-        if choices == 0 { return try await list(name, slot, engine) }
+        do {
+            try await choices == 0 ? list(name, slot, engine) : choose(name, slot, engine)
+        } catch var failure as CommandFailure where failure.missingServices.contains(name) {
+            // The other `volume` commands begin with a volume's name.
+            for user in (try? await engine.slotVolumes()) ?? [] where user.Volume == service {
+                failure.message +=
+                    "\n\(service) is a volume: name its task, as in `swarmctl volume use \(user.slotName)`"
+            }
+            throw failure
+        }
+    }
+
+    private func choose(_ name: String, _ slot: UInt64?, _ engine: EngineClient) async throws {
+        // Keys are only suggested here, but one such as `db` must not select the service whose ID begins with it.
+        if try await engine.get(["services", name], as: Docker.Service.self).Spec.Name != name {
+            _ = try await engine.service(orKey: name, for: .change)
+        }
         var query = [("service", name)]
         if let slot { query.append(("slot", String(slot))) }
         if let mount { query.append(("mount", mount)) }
@@ -54,13 +75,19 @@ struct VolumeUseCommand: EngineCommand {
     }
 
     private func list(_ name: String, _ slot: UInt64?, _ engine: EngineClient) async throws {
-        let all = try await engine.reading(service: name) { try await engine.slotVolumes(of: [$0], measures: true) }
+        let id = try await engine.service(orKey: name).service.ID
+        let all = try await engine.newer { try await engine.reportedSlotVolumes(of: [id], measures: true) }
         let wanted = all.filter { found in
             (slot ?? found.Slot) == found.Slot
                 && (mount ?? found.Target).split(separator: "/") == found.Target.split(separator: "/")
         }
         guard !wanted.isEmpty else {
-            throw CommandFailure("\(service) has no volume\(mount.map { " at \($0)" } ?? "") that its tasks wait for")
+            let others = all.map { "\($0.slotName) at \($0.Target)" }.joined(separator: ", ")
+            throw CommandFailure(
+                "\(service) has no volume\(mount.map { " at \($0)" } ?? "") that its tasks wait for"
+                    + (all.isEmpty
+                        ? ": that takes a local volume, and one replica or x-sticky: true"
+                        : ". These have one: \(others)"))
         }
         for line in await engine.offers(for: wanted, among: all).flatMap(\.lines) { Console.line(line) }
     }
@@ -69,7 +96,8 @@ struct VolumeUseCommand: EngineCommand {
     private func use(backup: String, _ query: [(String, String)], _ engine: EngineClient) async throws {
         let plan = try await engine.useVolume(query + [("empty", "1"), ("dry-run", "1")])
         let name = "\(plan.Volume)-restored-\(LocalTime.now.rfc3339.prefix(19).filter { $0.isNumber || $0 == "T" })"
-        let arguments = ["\(plan.NodeID)/\(plan.Mount.Volume)", "--at=\(backup)", "--as=\(name)"]
+        var arguments = ["\(plan.NodeID)/\(plan.Mount.Volume)", "--at=\(backup)", "--as=\(name)"]
+        if let from { arguments.append("--from=\(from)") }
         try await VolumeRestoreCommand.parse(arguments + (dryRun ? ["--dry-run"] : [])).run(engine)
         if dryRun { return try await follow(plan, as: "that backup", engine) }
         let choice = plan.Mount.query + [("volume", "\(plan.NodeID)/\(name)")] + (force ? [("force", "1")] : [])

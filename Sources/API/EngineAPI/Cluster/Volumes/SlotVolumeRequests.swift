@@ -132,13 +132,25 @@ extension Docker.SlotVolume {
         Anonymous = mount.pattern == nil
         Written = present?.volume.data?.isWritten ?? (mount.binding != nil)
         Renamed = mount.isRenamed(in: tables)
-        Missing = mount.place(in: tables) == nil
+        Missing = mount.place(in: tables) == nil || mount.awaitsAbsentNode(in: tables)
         NeedsForce = use.possibleWriter != nil
         Candidates = mount.candidates(in: tables).map { found in
             var candidate = Docker.SlotCandidate(found, mount.binding, tables)
             candidate.Size = survey.readings[found.node.id]?[found.volume.name]?.bytes.map { Int64(clamping: $0) }
             return candidate
         }
+    }
+}
+
+extension SlotMount {
+    /// Whether a slot that has not run yet waits for a node that is away. Other nodes may have older data of that name.
+    fileprivate func awaitsAbsentNode(in tables: ClusterTables) -> Bool {
+        guard binding == nil else { return false }
+        let awaited = tables.tasks(of: service.id).filter {
+            $0.slot == slot && $0.desiredState <= .running && $0.status.cause == .volumeNodeUnavailable
+        }.compactMap(\.status.causeSubject)
+        return !awaited.isEmpty
+            && candidates(in: tables).contains { $0.node.status.state != .ready && awaited.contains($0.node.hostname) }
     }
 }
 
