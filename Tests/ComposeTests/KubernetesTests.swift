@@ -68,6 +68,12 @@ import Testing
         #expect(lines(try export(webFile(settings))).contains(line))
     }
 
+    @Test func `The hosts of one address share an entry`() throws {
+        let lines = lines(try export(webFile("extra_hosts: ['a:10.0.0.1', 'b:10.0.0.1']")))
+        #expect(
+            lines.drop { $0 != "hostAliases:" }.dropFirst().prefix(4) == [#"ip: "10.0.0.1""#, "hostnames:", "a", "b"])
+    }
+
     @Test func `A changed name takes no other service's`() throws {
         let export = try export("services: {My_db: {image: a}, my-db: {image: a}}")
         #expect(

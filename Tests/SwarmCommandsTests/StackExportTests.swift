@@ -68,6 +68,18 @@ import Testing
         }
     }
 
+    @Test func `A secret that no task uses is named`() async throws {
+        try await FakeEngine.serve { engine in
+            let file = "services: {web: {image: 'web:1'}}\nsecrets: {spare: {name: app_spare, content: x}}"
+            #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
+            let notes = try await export("app", on: engine).stderr.split(separator: "\n")
+            #expect(
+                notes.filter { $0.contains("not exported") } == [
+                    "NOTE: secret app_spare: it is not exported, because no task uses it"
+                ])
+        }
+    }
+
     @Test func `A stack without services is an error`() async throws {
         try await FakeEngine.serve { engine in
             let exported = try await export("other", on: engine)

@@ -228,18 +228,24 @@ extension KubernetesWorkload {
 
     /// Name servers stay in the remainder: Kubernetes would ask them only if its own did not answer.
     private mutating func takeResolver() -> ManifestValue.Members {
-        let hosts = Self.take(from: &container.hosts) { line -> ManifestValue? in
+        // Kubernetes merges the entries by address, so each address has only one.
+        var names: [String: [String]] = [:]
+        container.hosts.removeAll { line in
             let words = line.lowercased().split(whereSeparator: \.isWhitespace).map(String.init)
             guard words.count > 1, words[0].allSatisfy({ $0.isHexDigit || ".:".contains($0) }),
                 words.dropFirst().allSatisfy(KubernetesNames.isDomain)
-            else { return nil }
-            return .map([("ip", .text(words[0])), ("hostnames", .texts(Array(words.dropFirst())))])
+            else { return false }
+            names[words[0], default: []] += words.dropFirst()
+            return true
+        }
+        let hosts = names.sorted { $0.key < $1.key }.map { entry -> ManifestValue in
+            ["ip": .text(entry.key), "hostnames": .texts(entry.value)]
         }
         let searches = Self.take(from: &container.dns.search) { KubernetesNames.isDomain($0) ? .text($0) : nil }
         let options = Self.take(from: &container.dns.options) { option -> ManifestValue? in
             .map(zip(["name", "value"], option.split(separator: ":", maxSplits: 1)).map { ($0, .text(String($1))) })
         }
-        return [("hostAliases", hosts), ("dnsConfig", .map([("searches", searches), ("options", options)]))]
+        return [("hostAliases", .list(hosts)), ("dnsConfig", .map([("searches", searches), ("options", options)]))]
     }
 
     // MARK: Placement

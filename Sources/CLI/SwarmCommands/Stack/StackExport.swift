@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import Compose
 import DockerSchema
+import Primitives
 
 struct StackExport: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -29,16 +30,34 @@ struct StackExport: EngineCommand {
         let objects = try await engine.stackObjects()
         let services = objects.services(of: name).filter { !$0.isPreDeploy }
         guard !services.isEmpty else { throw CommandFailure("stack \(name) has no services") }
+        let specs = try services.map { try ServiceSpec($0.Spec, resolving: objects.references) }
         let exported: ExportedStack
         switch format {
         case .compose: exported = try ExportedStack(composeFileOf: name, objects)
         case .kubernetes:
-            let specs = try services.map { try ServiceSpec($0.Spec, resolving: objects.references) }
             let ports = try await Self.exposedPorts(of: specs, engine)
             exported = ExportedStack(manifestsOf: name, specs, objects, exposedPorts: ports)
         }
         Console.write(bytes: exported.text.utf8)
-        for note in exported.notes { Console.error("NOTE: " + note) }
+        for note in exported.notes + Self.unused(of: name, by: specs, objects) { Console.error("NOTE: " + note) }
+    }
+
+    /// Notes on the stack's networks, secrets and configs to which no task refers.
+    private static func unused(of stack: String, by specs: [ServiceSpec], _ objects: StackObjects) -> [String] {
+        var used: Set<String> = []
+        for spec in specs {
+            used.formUnion(spec.task.networks.map(\.network.description))
+            used.formUnion(spec.task.container.secrets.map(\.id.description))
+            used.formUnion(spec.task.container.configs.map(\.id.description))
+        }
+        var all = objects.networks.map { (id: $0.Id, subject: "network \($0.Name)", labels: $0.Labels) }
+        for kind in [StackObjects.PayloadKind.secrets, .configs] {
+            for payload in objects[kind] {
+                all.append((payload.ID, "\(kind.singular) \(payload.Spec.Name ?? "")", payload.Spec.Labels ?? [:]))
+            }
+        }
+        return all.filter { $0.labels[StackLabels.namespace] == stack && !used.contains($0.id) }
+            .map { "\($0.subject): it is not exported, because no task uses it" }.sorted()
     }
 
     /// The ports of routes that name none, by service, as far as this node has the images.
@@ -90,7 +109,8 @@ struct ExportedStack {
     }
 
     private static func omissions(of plan: StackPlan, _ objects: StackObjects) throws -> [String] {
-        var notes: [String] = []
+        var (plan, notes) = (plan, [String]())
+        plan.labelDependencies()
         for service in plan.services {
             guard let existing = objects.services.first(where: { $0.Spec.Name == service.spec.name }) else { continue }
             let written = try objects.spec(of: service, existing: existing, resolution: .always)
