@@ -124,7 +124,10 @@ extension Simulation {
             case (_, .node(let node)):
                 for volume in node.description?.volumes ?? [] {
                     guard let origin = origin(of: volume) else { continue }
-                    if facts.isKnown(volume) { facts.reported[origin] = facts.reported[origin] ?? tables.index }
+                    // An incomplete copy is no data. Restored managers may never hear of its original.
+                    if facts.isKnown(volume), volume.copy.map({ $0.dataTime != nil }) ?? true {
+                        facts.reported[origin] = facts.reported[origin] ?? tables.index
+                    }
                     if volume.copy == nil { facts.owned[node.id, default: []].insert(origin) }
                 }
             case (.cluster(let before), .cluster(let after)):

@@ -146,8 +146,10 @@ struct DataChecker {
                 offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
             }
         }
+        var isBesideSuccessor = false
         if isUninformed, let due = content(of: writer.database), due.origin != writer.content.origin {
             database.parallel = isSuperseded ? writer.content : due
+            isBesideSuccessor = isSuperseded && writer.node == database.node
         }
         if !isSuperseded, database.volume != writer.volume {
             database.left[database.volume] = database.contents[database.node]
@@ -155,7 +157,7 @@ struct DataChecker {
         }
         if !isSuperseded { (database.node, database.placedAt) = (writer.node, placement.time) }
         database.atBackup = nil
-        database.contents[writer.node] = writer.content
+        if !isBesideSuccessor { database.contents[writer.node] = writer.content }
         databases[writer.database] = database
     }
 

@@ -41,6 +41,12 @@ struct HandoverChecker {
             nodes.isSteady(node.id, tables), nodes.hasRoom(tables),
             NodeHistory.isLongAgo(servingSince[new.id], tables)
         else { return }
+        // A volume that moves has one writer, also if it has no name.
+        if tables.cluster?.transfers.contains(where: { $0.phase == .switching && $0.slots.contains(.init(of: new)) })
+            == true
+        {
+            return
+        }
         let others = tables.tasks(in: TaskSlot(of: new)).filter { $0.id != new.id }
         guard
             others.contains(where: { other in
