@@ -122,6 +122,17 @@ import Testing
         #expect(test.created == ["n1/data"])
     }
 
+    @Test mutating func aJumpOfTheLeadersClockDoesNotShortenTheWait() throws {
+        _ = try deploy()
+        try test.set(0, isDown: true)
+        try test.play(for: 5)
+        test.jumpClock(by: .seconds(600))
+        try test.play(for: 39)
+        #expect(test.phases == [.standby])
+        try test.play(for: 1)
+        #expect(test.phases.first == .takenOver)
+    }
+
     @Test mutating func aSourceThatReturnsInTimeKeepsItsTask() throws {
         let db = try deploy()
         let tasks = test.world.active(db).map(\.id)

@@ -25,6 +25,8 @@ struct TransferWorld {
     private(set) var created: [String] = []
     private(set) var keptAside: [String] = []
     private var schedule = LoopSchedule(hostRoutes: [], mtu: 1398)
+    /// How far the leader's wall clock has jumped ahead of its monotonic one.
+    private var jumps = Duration.zero
 
     init(nodes: Int = 3) throws {
         world = try World(nodes: nodes)
@@ -116,9 +118,14 @@ struct TransferWorld {
 
     // MARK: The leader
 
+    mutating func jumpClock(by duration: Duration) {
+        world.wait(duration)
+        jumps += duration
+    }
+
     /// Runs the loops until they are done. Fresh loops must then find nothing to do.
     mutating func settle() throws {
-        let instant = Instant(nanoseconds: 1)
+        let instant = Instant(nanoseconds: 1) + (world.now - Timestamp.zero - jumps)
         for _ in 0..<50 {
             let before = world.index
             schedule.beginPass()
@@ -127,6 +134,8 @@ struct TransferWorld {
                 schedule.onOutcomes(of: work, refused: 0, at: instant)
             }
             guard world.index == before else { continue }
+            // Fresh loops do not know of a jump.
+            if jumps != .zero { return }
             for kind in [ControlLoopKind.volumes, .nodes, .replicas, .restarts, .scheduling] {
                 var copy = world
                 let left = try copy.run(kind).transactions.count

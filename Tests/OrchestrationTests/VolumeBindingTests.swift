@@ -158,6 +158,7 @@ private func mounts(_ name: String) -> [Mount] {
         Row([:], .startsEmpty), Row([1: aside(first), 2: volume(foreign)], .waits(.volumeMissing)),
         Row([1: volume(foreign), 2: volume(first)], .runs(2, first)), Row([1: volume(foreign)], .runs(1, foreign)),
         Row([1: aside(first, of: "former")], .waits(.volumeMissing)),
+        Row([1: volume(first, name: "former")], .waits(.volumeMissing)),
     ]
 
     @Test(arguments: removals) mutating func removingTheNodeGivesUpOnlyItsOwnData(_ row: Row) throws {
@@ -240,6 +241,27 @@ private func mounts(_ name: String) -> [Mount] {
         #expect(world.tables.isBound("0a1b", on: nodes[0]) == (image != "other"))
         try report([1: volume(moved, name: "0a1b")])
         try expect(image == "other" ? .startsEmpty : .waits(.volumeRenamed))
+    }
+
+    @Test mutating func aServiceThatIsRenamedAtZeroReplicasWaitsLater() throws {
+        try startAnonymous()
+        let old = try world.stored(db)
+        db = try world.service("postgres") { ($0.task, $0.mode) = (old.spec.task, .replicated(0)) }
+        try world.apply([.delete(.service(old.id), version: nil)])
+        try settle()
+        let ended = world.tables.tasks(of: old.id)
+        try world.apply(ended.map { .delete(.task($0.id), version: nil) })
+        try world.update(db) { $0.mode = .replicated(1) }
+        try expect(.waits(.volumeRenamed))
+    }
+
+    @Test mutating func aWaitingSlotRemembersTheDataThatItHasWritten() throws {
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
+        try report(0, [volume(first)])
+        try expect(.waits(.volumeMissing))
+        try report([:])
+        try expect(.waits(.volumeMissing))
     }
 
     @Test(arguments: [true, false]) mutating func aRestoredClusterWaitsForLateNodes(wasBound: Bool) throws {

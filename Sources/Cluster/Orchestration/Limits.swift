@@ -142,6 +142,8 @@ public enum OrchestrationLimits {
     static let refusedLoopBackoff = Duration.milliseconds(100)
     /// Maximum number of doublings, which caps the backoff at 6.4 s.
     static let refusedLoopShifts = 6
+    /// A leader's wall clock has jumped if it gains or loses more than this between two runs of the loops.
+    static let clockJump = Duration.seconds(1)
     /// Maximum nodes named in an error message; the others are only counted.
     static let namedNodes = 5
     /// Maximum lag, in entries, at which a Raft learner may be promoted or a voter may take over leadership.

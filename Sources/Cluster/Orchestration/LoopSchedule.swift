@@ -38,6 +38,8 @@ public struct LoopSchedule: Sendable {
     /// The index of the next loop in this pass.
     private var next: Int
     private var lastNow = Timestamp.zero
+    private var clock = SteadyClock()
+    private var steadySince = Timestamp.zero
     /// Whether a loop's transactions are in flight.
     public private(set) var isUnderWay = false
     /// Takes its turn before ``VolumesLoop``. It is no ``ControlLoop``, because it needs the monotonic clock.
@@ -60,6 +62,16 @@ public struct LoopSchedule: Sendable {
             // Rescan, since networks may have been waiting.
             if loop.mtu == nil { entries[index].pending = nil }
             loop.mtu = mtu
+            entries[index].loop = loop
+        }
+    }
+
+    private mutating func give(steadySince time: Timestamp) {
+        if time == steadySince { return }
+        steadySince = time
+        for index in entries.indices {
+            guard var loop = entries[index].loop as? any FencingLoop else { continue }
+            loop.steadySince = time
             entries[index].loop = loop
         }
     }
@@ -112,6 +124,7 @@ public struct LoopSchedule: Sendable {
         // Rescan if the clock was set back, which would otherwise delay the loops' timers by as much.
         if now < lastNow { onChanges(nil) }
         lastNow = now
+        give(steadySince: clock.since(now: now, instant: instant))
         while !isUnderWay, next < entries.count {
             let index = next
             next += 1

@@ -4,7 +4,7 @@ public import Primitives
 
 /// Stops tasks on nodes that are down, drained, removed or no longer fit, and orphans tasks that will never report.
 ///
-/// This is the only writer of the desired state `shutdown` for these reasons, and of the state `orphaned`.
+/// This is the only loop that writes the desired state `shutdown` for these reasons, and the state `orphaned`.
 /// `ReplicasLoop` creates the successors, except when a task keeps running until its successor is ready or serves: see
 /// ``Departures``. A task that takes its volumes along from a drained node is left to `VolumesLoop`.
 public struct NodesLoop: ControlLoop {
@@ -122,9 +122,9 @@ public struct NodesLoop: ControlLoop {
         if task.isActive, node.map({ mustLeave(task, placement, $0) }) ?? true { updated.desiredState = .shutdown }
         if !task.isUnassigned {
             if node == nil {
-                orphan(&updated, "its node was removed from the cluster", now)
+                updated.orphan("its node was removed from the cluster", at: now)
             } else if let orphaning, orphaning <= now {
-                orphan(&updated, "its node has been down for 24 hours", now)
+                updated.orphan("its node has been down for 24 hours", at: now)
             }
         }
         return updated == task ? nil : updated
@@ -136,11 +136,14 @@ public struct NodesLoop: ControlLoop {
         if node.status.state == .down || node.spec.availability == .drain { return true }
         return !node.satisfies(task.spec.placement) && !(placement.map(node.satisfies) ?? false)
     }
+}
 
-    private static func orphan(_ task: inout ClusterTask, _ why: String, _ now: Timestamp) {
-        task.status.state = .orphaned
-        task.status.timestamp = now
-        task.status.message = "orphaned: \(why)"
-        task.status.isServing = false
+extension ClusterTask {
+    /// Gives up waiting for the report of the task's end.
+    mutating func orphan(_ why: String, at now: Timestamp) {
+        status.state = .orphaned
+        status.timestamp = now
+        status.message = "orphaned: \(why)"
+        status.isServing = false
     }
 }

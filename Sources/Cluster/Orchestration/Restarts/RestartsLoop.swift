@@ -87,6 +87,7 @@ public struct RestartsLoop: ControlLoop {
             agenda.wake(TaskSlot(of: task), at: tables.endOfFencing(in: slot, of: task.id, now: now))
             return
         }
+        if tables.lostPredecessor(of: task) != nil { return }
         // The last changes to its volumes have not arrived yet.
         if tables.transfer(leading: task)?.phase == .switching { return }
         if tables.isVolumeInUse(for: task) {

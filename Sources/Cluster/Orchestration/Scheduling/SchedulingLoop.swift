@@ -6,7 +6,8 @@ public import Primitives
 /// picks the node with the fewest tasks of the service, then the one with the largest share of free CPU and memory.
 ///
 /// The one writer of `nodeID` in replicated services, of a task's generic resources, and of the step from pending to assigned.
-public struct SchedulingLoop: ControlLoop {
+public struct SchedulingLoop: ControlLoop, FencingLoop {
+    var steadySince = Timestamp.zero
     private var pending: Set<TaskID> = []
     private var loads = NodeLoads()
     /// The last round proposed something, which may have been refused.
@@ -32,7 +33,9 @@ public struct SchedulingLoop: ControlLoop {
         let due = holdBack(tasks, tables, now, &batch)
         if !due.isEmpty {
             var round = SchedulingRound(tables, loads.all(tables), for: due, now: now, batch: batch)
+            round.steadySince = steadySince
             batch = round.run(due)
+            nextAttempt = [nextAttempt, round.wakeAt].compactMap { $0 }.min()
         }
         isUnsettled = !batch.isEmpty
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: nextAttempt)
@@ -87,7 +90,7 @@ public struct SchedulingLoop: ControlLoop {
                 mayHaveRoom = true
             case (.node, _), (_, .node), (.service, nil), (nil, .service): mayHaveRoom = true
             case (.cluster(let before), .cluster(let after)):
-                if before.transfers != after.transfers { mayHaveRoom = true }
+                if before.transfers != after.transfers || before.leases != after.leases { mayHaveRoom = true }
             case (.service(let before), .service(let after)):
                 // These settings determine the tasks' affinities and their ties to volumes.
                 if before.spec.labels != after.spec.labels || before.spec.localVolumeTie != after.spec.localVolumeTie
@@ -127,6 +130,10 @@ struct SchedulingRound {
     private var released: Set<TaskID> = []
     private let now: Timestamp
     private var batch: ChangeBatch
+    /// See ``SteadyClock``.
+    var steadySince = Timestamp.zero
+    /// When a task's wait for a former writer ends without any change.
+    private(set) var wakeAt: Timestamp?
 
     /// - Parameter loads: the loads of all nodes, ordered by id; nil to compute them.
     init(
@@ -334,12 +341,30 @@ struct SchedulingRound {
             return true
         }
         guard let index = homes[task.id].flatMap({ indexes[$0] }) else { return false }
-        if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, boundTo: index)) {
+        if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, boundTo: index))
+            ?? formerWriter(before: task)?.awaited
+        {
             batch.explain(task, reason.text, reason.cause?.storable(in: tables), now: now)
         } else {
             assign(task, to: index)
         }
         return true
+    }
+
+    /// A task on another node that must end before this one gets the data that a user has chosen. That node may have
+    /// been lost since the choice. On the task's own node, the agent keeps the two apart.
+    private mutating func formerWriter(before task: ClusterTask) -> FormerWriter? {
+        guard let data = slotData[task.id], data.hasChoice else { return nil }
+        let lineages = Set(data.bindings.map(\.identity.lineage))
+        for writer in tables.formerWriters(in: [.init(of: task)], of: lineages)
+        where writer.node.id != homes[task.id] && !writer.task.isActive {
+            if let end = writer.end(now: now, steadySince: steadySince) {
+                if end <= now { continue }
+                wakeAt = min(end, wakeAt ?? end)
+            }
+            return writer
+        }
+        return nil
     }
 
     /// Assigns the task to its preferred node, or lets it wait for its predecessor's resources there. Returns false if

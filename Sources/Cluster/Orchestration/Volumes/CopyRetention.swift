@@ -43,7 +43,15 @@ extension ClusterTables {
                 else { return false }
                 return target.isHeard && target.copy(for: other)?.dataTime != nil
             }
-            let isWanted = services(naming: original, on: owner).contains { $0.spec.standbyInterval != nil }
+            let wanting = services(naming: original, on: owner).filter { $0.spec.standbyInterval != nil }
+            let isWanted = !wanting.isEmpty
+            // No successor will come for a volume whose services have continued with other data of its name.
+            let bound = wanting.flatMap(\.volumeBindings).filter { $0.volume == original.name }
+            if !hasSuccessor, let lineage = original.data?.identity.lineage, !bound.isEmpty,
+                bound.allSatisfy({ $0.identity.lineage != lineage && $0.node != owner.id })
+            {
+                return .keepAside
+            }
             // A lost node passes for ready at first. By ceasing to send, the source shows that it is alive.
             let isUnconfirmed = !isSource && original.sender != nil
             if !owner.isHeard || !hasSuccessor && (isWanted || isUnconfirmed) { verdict = .hold }

@@ -108,6 +108,7 @@ public struct LeaseKeeper: Sendable {
         guard let node = tables.nodes[lease.node] else { return true }
         if node.status.state == .ready { return false }
         if !tables.handovers(of: lease).isEmpty || tables.runsElsewhere(lease.slot, than: node.id) { return true }
+        if tables.isChosenAway(lease) { return true }
         guard let since = note.nodeDownSince else { return false }
         let labels = tables.services[lease.slot.service]?.spec.labels ?? [:]
         if let wait = Disconnect.replaceAfter.duration(in: labels), now - since < wait - lease.expiry { return false }

@@ -41,11 +41,10 @@ extension ClusterTables {
     /// however the task got its volumes. A node that is up reports the end of its tasks instead.
     public func awaitsLease(_ task: ClusterTask) -> Bool { awaitedLease(of: task) != nil }
 
-    /// Why a prepared task does not start; nil unless it waits for a lease. Its own node does not know that.
+    /// Why a prepared task does not start; nil unless it waits for a lost node. Its own node does not know that.
     public func leaseWait(of task: ClusterTask) -> String? {
-        guard task.desiredState <= .running, task.status.state == .ready, let lease = awaitedLease(of: task) else {
-            return nil
-        }
+        guard task.desiredState <= .running, task.status.state == .ready else { return nil }
+        guard let lease = awaitedLease(of: task) else { return lostPredecessor(of: task)?.awaited.text }
         let holder = nodes[lease.node].map { "node \($0.hostname)" } ?? "a removed node"
         let text = "waiting for the lease of \(holder) to end: the former task may still write there"
         guard let grantor = lease.grantor, isOutOfReach(grantor), let name = nodes[grantor]?.hostname else {
@@ -62,7 +61,9 @@ extension ClusterTables {
             guard lease.phase != .ended, lease.node != task.nodeID,
                 lease.phase == .revoked || nodes[lease.node]?.status.state != .ready
             else { return false }
-            return lease.slot == slot || handovers(of: lease).contains { $0.slots.contains(slot) }
+            if lease.slot == slot || handovers(of: lease).contains(where: { $0.slots.contains(slot) }) { return true }
+            // Only the names tell that a removed node ran another service on the data, such as this one before a rename.
+            return nodes[lease.node] == nil && task.volumeBindings.contains { lease.volumes.contains($0.volume) }
         }
     }
 
@@ -99,7 +100,7 @@ extension TransferPass {
     mutating func hasSourceStopped(_ transfer: VolumeTransfer, patience: Duration, since: Timestamp) -> Bool {
         switch tables.fence(of: transfer.source, slots: transfer.slots, volumes: transfer.volumes) {
         case .pending, .unreachable: return false
-        case .unleased: return hasPassed(patience, since: since)
+        case .unleased: return hasPassed(patience, since: max(since.past(at: now), steadySince))
         case .stopped:
             let isExplicit = transfer.slots.contains { tables.services[$0.service]?.spec.statesDisconnect == true }
             return !isExplicit || hasPassed(patience, since: since)

@@ -12,13 +12,16 @@ struct TransferPass {
 
     let tables: ClusterTables
     let now: Timestamp
+    /// See ``SteadyClock``.
+    let steadySince: Timestamp
     private(set) var transfers: [VolumeTransfer]
     var batch = ChangeBatch()
     var choice: TargetChoice
     private var outcome = Outcome()
 
-    init(_ tables: ClusterTables, now: Timestamp) {
+    init(_ tables: ClusterTables, now: Timestamp, steadySince: Timestamp) {
         self.tables = tables
+        self.steadySince = steadySince
         self.now = now
         transfers = tables.transfers
         choice = TargetChoice(tables, now: now)

@@ -159,7 +159,10 @@ extension TransferPass {
         guard let source else { return lost(transfer, on: target) }
         let tasks = transfer.slots.flatMap(tables.tasks(in:))
         let needed = tasks.filter(\.isActive).flatMap { tables.volumeNames(of: $0, on: source) }
-        if let name = needed.first(where: { source.hasOriginal($0) && !transfer.volumes.contains($0) }) {
+        // An update that gives an anonymous volume a name does so on the source, and prepares its task there.
+        let named = tasks.filter { $0.isActive && $0.nodeID == source.id }.flatMap(\.volumeBindings)
+            .filter { $0.choice.map { transfer.volumes.contains($0.source) } == true }.map(\.volume)
+        if let name = (needed.filter(source.hasOriginal) + named).first(where: { !transfer.volumes.contains($0) }) {
             return transfer.cancelled("the tasks began to use the volume \(name) during the move", at: now)
         }
         if source.status.state == .ready, let fault = misfit(of: transfer, on: target) {

@@ -32,6 +32,9 @@ public enum VolumeMoves {
                 throw refuse(
                     "node \(source.hostname) is down, and \(wayOut(for: volume, of: source, related, tables))")
             }
+            guard target.description?.restoredAt == nil else {
+                throw refuse("it has not reported since the cluster was restored, and may no longer have the copy")
+            }
             guard isForced else {
                 throw refuse(
                     "node \(source.hostname) is down; --force continues with the standby copy, which lacks what was "

@@ -41,9 +41,14 @@ public struct VolumeUse {
         if name.isEmpty { name = source?.volume.name ?? "\(id)" }
         var outcome = Outcome(node: node, volume: name)
         outcome.openTargets = siblings.filter { $0.place(in: tables)?.id != node.id }.map(\.target)
-        if isChosen(source, on: node) { return outcome }
+        let lost = lostWriters(of: source)
+        if isChosen(source, on: node) {
+            // The former task's node may have been lost since the choice.
+            if isForced { overrule(lost, &outcome) }
+            return outcome
+        }
         try check(node)
-        if let doubt = possibleWriter {
+        if let doubt = unheardNode ?? lost.first?.node {
             guard isForced else {
                 throw refusal(
                     "node \(doubt.hostname) is out of reach and may still run the task, so two tasks could write at "
@@ -60,30 +65,58 @@ public struct VolumeUse {
         } else {
             try rebind(to: source, id: id, &outcome)
         }
+        overrule(lost, &outcome)
         return outcome
     }
 
     /// A node that is out of reach and may still run a task on the slot's data.
-    public var possibleWriter: Node? {
-        // The task may have gone to such a node after the cluster's backup.
-        if case .unheard(let names) = tables.volumeWait(of: mount.probe)?.reason {
-            return tables.nodes.sorted.first { $0.description?.restoredAt != nil && names.contains($0.hostname) }
-        }
-        for task in sharers.flatMap({ tables.tasks(in: $0.key) }) where !task.isUnassigned {
-            guard let node = task.nodeID.flatMap({ tables.nodes[$0] }), node.status.state != .ready else { continue }
-            switch tables.fence(of: node.id, slots: [.init(of: task)]) {
-            // The next task starts only after a pending lease has ended.
-            case .pending, .stopped: continue
-            case .unreachable: return node
-            case .unleased:
-                if task.isGone { continue }
-                guard node.status.state == .down, let spec = tables.services[task.serviceID]?.spec,
-                    let stop = spec.disconnect(.stopAfter), let replacement = spec.disconnect(.replaceAfter),
-                    stop < replacement, node.status.since.past(at: now) + replacement <= now
-                else { return node }
+    public var possibleWriter: Node? { unheardNode ?? lostWriters(of: nil).first?.node }
+
+    /// A node that has not reported since the cluster was restored. The task may have gone there after the backup.
+    private var unheardNode: Node? {
+        let trace = VolumeTrace(task: mount.probe, tables: tables, index: nil)
+        let unheard = tables.nodes.sorted.filter { $0.description?.restoredAt != nil && $0.description?.volumes != nil }
+        // While the slot's own node is unheard, its task's status is that of the backup.
+        let home = unheard.contains { $0.id == mount.binding?.node } ? nil : mount.binding?.node
+        return trace.hasRun(sinceRestoreOf: unheard, on: home) ? nil : unheard.first { trace.fits($0.id) }
+    }
+
+    /// The tasks on nodes out of reach that may still write to the slot's data, or to the chosen one.
+    private func lostWriters(of source: VolumeCandidate?) -> [FormerWriter] {
+        let lineages = [mount.binding?.identity.lineage, source?.volume.data?.identity.lineage].compactMap { $0 }
+        return tables.formerWriters(in: sharers.map(\.key), of: Set(lineages)).filter { writer in
+            switch writer.proof {
+            // The next task waits for these.
+            case .report, .lease: false
+            case .silence: writer.end(now: now).map { $0 > now } ?? true
+            case .word: true
             }
         }
-        return nil
+    }
+
+    /// Stores the user's word that the tasks have ended, so that the scheduler waits for them no longer.
+    private func overrule(_ writers: [FormerWriter], _ outcome: inout Outcome) {
+        var cluster = tables.cluster
+        for case .update(.cluster(let changed), _) in outcome.changes { cluster = changed }
+        var orphans: [ClusterTask] = []
+        for writer in writers where writer.proof == .word {
+            let slot = VolumeTransfer.Slot(of: writer.task)
+            let leases = tables.leases.filter { $0.node == writer.node.id && $0.slot == slot }
+            cluster?.overruleLeases(of: writer.node.id, volumes: leases.flatMap(\.volumes), in: tables)
+            if leases.contains(where: \.isAcknowledged) || writer.task.isGone { continue }
+            var task = writer.task.isActive ? writer.task.dropped : writer.task
+            task.orphan("a user went on without its node", at: now)
+            orphans.append(task)
+        }
+        outcome.changes.removeAll { change in
+            switch change {
+            case .update(.cluster, _): true
+            case .update(.task(let task), _): orphans.contains { $0.id == task.id }
+            default: false
+            }
+        }
+        outcome.changes += orphans.map { .update($0) }
+        if let cluster, cluster != tables.cluster { outcome.changes.append(.update(.cluster(cluster), bySpec: false)) }
     }
 
     /// The bindings with which a new service waits for a choice about these written anonymous volumes.
@@ -259,9 +292,6 @@ public struct VolumeUse {
         }
         if var cluster = tables.cluster {
             cluster.transfers = try transfers(leaving: shared == nil ? names : [], on: node, to: slots)
-            if let lost = possibleWriter {
-                cluster.overruleLeases(of: lost.id, volumes: [mount.binding?.volume ?? name], in: tables)
-            }
             if cluster != tables.cluster { outcome.changes.append(.update(.cluster(cluster), bySpec: false)) }
         }
         if shared == nil, source?.volume.name != name, node.volumes.named(name) != nil {

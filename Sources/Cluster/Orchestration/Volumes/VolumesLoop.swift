@@ -7,7 +7,8 @@ public import Primitives
 ///
 /// Besides users' requests (``VolumeMoves``), this is the only writer of `Cluster.transfers`. It also writes the
 /// successors of tasks whose volumes move, and stops those tasks.
-public struct VolumesLoop: ControlLoop {
+public struct VolumesLoop: ControlLoop, FencingLoop {
+    var steadySince = Timestamp.zero
     /// By source node.
     private var agenda = Agenda<NodeID>()
     /// The services that ask for a standby copy.
@@ -22,7 +23,7 @@ public struct VolumesLoop: ControlLoop {
     ) -> LoopOutput {
         let due = agenda.take(touched(tables, changes), now: now)
         guard !due.isEmpty, var cluster = tables.cluster else { return LoopOutput(wakeAt: agenda.nextWake) }
-        var pass = TransferPass(tables, now: now)
+        var pass = TransferPass(tables, now: now, steadySince: steadySince)
         for id in due {
             let before = (pass.transfers, pass.batch.count)
             let outcome = pass.visit(id, &random)

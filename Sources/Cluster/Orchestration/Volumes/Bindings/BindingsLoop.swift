@@ -117,6 +117,7 @@ private struct BindingPass {
                 tables.tasks(of: service.id).max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }?.slot ?? 1
             ]
         }
+        if slots.isEmpty, service.spec.mode == .replicated(0) { return proposals() }
         var result: [VolumeBinding] = []
         var bytes = 0
         for slot in slots.sorted() where slot > 0 {
@@ -128,15 +129,33 @@ private struct BindingPass {
         return result
     }
 
+    /// The proposals for a service that was renamed at 0 replicas. The former one's tasks are gone before its first.
+    private func proposals() -> [VolumeBinding] {
+        let slots = Set(
+            users.index.orphans.compactMap { $0.volume.usedBy.split(separator: ".").last.flatMap { UInt64($0) } })
+        let found = slots.sorted().flatMap { slot in
+            VolumeTrace(task: standIn(for: slot), tables: tables, index: users.index).proposals(for: service)
+        }
+        return found.filter { service.spec.isSticky || $0.slot == found.first?.slot }
+    }
+
+    /// A stand-in for the slot's next task, whose id is never seen.
+    private func standIn(for slot: UInt64) -> ClusterTask {
+        var random = SeededRandom(seed: 1)
+        return TaskFactory.task(of: service, slot: .number(slot), now: now, random: &random)
+    }
+
+    /// Whether the slot has written to the volume, by its node's report. A restored cluster may know of no such task.
+    private func isWrittenBySlot(_ binding: VolumeBinding) -> Bool {
+        let volume = tables.nodes[binding.node]?.volumes.named(binding.volume)
+        return volume?.data?.isWritten == true && volume?.usedBy == "\(service.spec.name).\(binding.slot)"
+    }
+
     /// The bindings of all tasks of the slot. Where they differ, the oldest task counts: it is the one that writes.
     private mutating func bindings(of slot: UInt64, isBound: Bool) -> [VolumeBinding] {
         let all = tables.tasks(in: TaskSlot(service: service.id, number: slot))
         var tasks = all.filter(\.isActive).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
-        if tasks.isEmpty {
-            // A stand-in for the slot's next task, whose id is never seen.
-            var random = SeededRandom(seed: 1)
-            tasks = [TaskFactory.task(of: service, slot: .number(slot), now: now, random: &random)]
-        }
+        if tasks.isEmpty { tasks = [standIn(for: slot)] }
         let hasRun = isBound || all.contains { $0.status.container != nil }
         var result: [VolumeBinding] = []
         for task in tasks {
@@ -145,7 +164,8 @@ private struct BindingPass {
             let place = NodeNames(node?.id ?? NodeID(value: 0), node?.description)
             names.formUnion(task.spec.container.mounts.compactMap(\.folderName).map { task.expanded($0, on: place) })
             // An assigned task may be running, although its status has not arrived.
-            for binding in data.stored where hasRun || node != nil || data.isShared || binding.kind == .proposed {
+            for binding in data.stored
+            where hasRun || node != nil || data.isShared || binding.kind == .proposed || isWrittenBySlot(binding) {
                 if !result.contains(where: { $0.volume == binding.volume }) { result.append(binding) }
             }
             if let node, data.bindings.contains(where: { isOutdated($0, on: node) }),

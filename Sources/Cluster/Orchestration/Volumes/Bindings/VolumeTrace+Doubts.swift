@@ -22,13 +22,7 @@ extension VolumeTrace {
             bindings.allSatisfy({ $0.choice == nil })
         else { return nil }
         let home = bindings.first?.node
-        if let last = tables.lastContainer(in: TaskSlot(of: task)) {
-            // No other node has taken over from a task that ran on through the restore.
-            let hasRunOn =
-                [.running, .complete].contains(last.status.state)
-                || [.nonZeroExit, .outOfMemory, .unhealthy].contains(last.status.cause)
-            if last.meta.createdAt > restoredAt || last.nodeID == home && hasRunOn { return nil }
-        }
+        if hasRun(sinceRestoreOf: unheard, on: home) { return nil }
         let standbys = tables.transfers.filter { transfer in
             transfer.source == home && bindings.contains { transfer.volumes.contains($0.volume) }
         }.map(\.target)
@@ -42,6 +36,18 @@ extension VolumeTrace {
                 || isAnywhere && node.status.since >= restoredAt
         }
         return awaited.isEmpty ? nil : .unheard(awaited.map(\.hostname))
+    }
+
+    /// Whether the slot has had a container since the restore, or one that ran on through it. No other node has taken
+    /// over then.
+    func hasRun(sinceRestoreOf unheard: [Node], on home: NodeID?) -> Bool {
+        guard let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max(),
+            let last = tables.lastContainer(in: TaskSlot(of: task))
+        else { return false }
+        let hasRunOn =
+            [.running, .complete].contains(last.status.state)
+            || [.nonZeroExit, .outOfMemory, .unhealthy].contains(last.status.cause)
+        return last.meta.createdAt > restoredAt || last.nodeID == home && hasRunOn
     }
 
     /// The anonymous volumes that a new service would have inherited under its former name. A service counts as renamed

@@ -95,9 +95,12 @@ struct VolumeTrace {
             return newest(of: namesakes.filter { $0.hasData && fits($0.node) }, for: binding) ?? .wait(.onlyInBackup)
         }
         // After `node rm`, an earlier state of the volume will do, but no empty one while data is left.
-        // Copies and aside volumes may have a name from before a rename.
-        let left = relatives.filter { $0.mountName == binding.volume || !isUsable($0) }
-        return newest(of: left.filter(isUsable), for: binding) ?? leftover(among: left).map(Outcome.wait) ?? .released
+        let earlier = relatives.filter { $0.mountName == binding.volume && isUsable($0) }
+        // The rest may have a name from before a rename.
+        var left = relatives.filter { !isUsable($0) || !isOfOtherSlot($0, than: nil) }
+        // No mount's name leads to the other data that an anonymous volume has had.
+        if left.isEmpty, binding.kind == .inherited, namesakes.isEmpty { left = self.namesakes(binding.volume) }
+        return newest(of: earlier, for: binding) ?? leftover(among: left).map(Outcome.wait) ?? .released
     }
 
     /// The volume that continues all others; nil if the list is empty.
