@@ -123,7 +123,14 @@ struct VolumeTrace {
     func isOfOtherSlot(_ other: ReportedVolume, than own: ReportedVolume?) -> Bool {
         let user = other.volume.usedBy
         if user.isEmpty || user == slotName || user == own?.volume.usedBy { return false }
-        return tables.services.sorted.contains { other.volume.isOf(service: $0.spec.name) }
+        return tables.services.sorted.contains { service in
+            // Services that share a volume follow it together, whichever has used it last.
+            other.volume.isOf(service: service.spec.name)
+                && (service.id == task.serviceID
+                    || !service.volumeBindings.contains {
+                        $0.node == own?.node && $0.volume == own?.volume.name && $0.identity == own?.identity
+                    })
+        }
     }
 
     // MARK: Reports
