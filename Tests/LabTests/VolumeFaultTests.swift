@@ -114,13 +114,14 @@ struct BackupFaultTests {
             until [ -s \(Lab.volumesFolder)/.frozen ] && pid=$(pgrep -f '^[^ ]*restic backup '); do sleep 0.01; done
             kill -STOP $pid
             """)
-        // The API shows only users' pauses, so ask the kernel: cgroup v1, then v2.
+        // The API shows only users' pauses, so ask the kernel. swarmd prefers cgroup v2, also on hybrid machines.
         let state = try lab.script(
             "n1",
             """
             groups=/proc/$(swarmctl inspect --format '{{.State.Pid}}' $(swarmctl ps --quiet))/cgroup
-            cat /sys/fs/cgroup/freezer$(sed -n 's/.*:freezer://p' $groups)/freezer.state ||
-                cat /sys/fs/cgroup$(sed -n 's/^0:://p' $groups)/cgroup.freeze
+            unified=$(sed -n 's/^0:://p' $groups)/cgroup.freeze
+            cat /sys/fs/cgroup/unified$unified || cat /sys/fs/cgroup$unified ||
+                cat /sys/fs/cgroup/freezer$(sed -n 's/.*:freezer://p' $groups)/freezer.state
             """)
         try #require(["FROZEN", "1"].contains(state))
         try lab.lab("kill", "n1")
