@@ -4,7 +4,7 @@ import Primitives
 
 /// A task that may still write to data which a slot is about to continue with on another node.
 struct FormerWriter {
-    /// What tells the managers that the task has ended.
+    /// The evidence by which the managers know that the task has ended.
     enum Proof: Equatable {
         /// Its node is within reach.
         case report
