@@ -7,18 +7,30 @@ certificate, connection and agent, but no containers. It measures:
 
 - placements a second: from the first request until the last node has its last task, and the time of each 10 % step;
 - from `scale` of one service by SCALED (1,000) tasks until a node has each of them, ROUNDS (3) times;
+- the bytes that nodes receive for one more task;
 - a forced update of a tenth of the services, and a drain of a tenth of the nodes, until the cluster has converged;
 - the leader's death, until all nodes have another one, and until it has placed a task;
+- the promotion of a worker, until it answers from the cluster's state;
+- `service ls`, `service ps` and the dashboard's first page;
 - the managers' memory, and the processor time that they use for IDLE_SECONDS (20) when nothing happens.
 
-Exits with 1 if the leader's death affected a task, or if a step takes longer than WAIT_SECONDS (900).
+With NETWORKS (0), the services are in that many overlays, and the last PUBLISHED (2) have a published port or a host
+name, in turns. Each overlay is confined to one of POOLS (NETWORKS) groups of nodes, because every node in an overlay
+receives all its endpoints. STEPS names the steps to run, such as `deploy,update`; `deploy` always runs.
+
+Exits with 1 if a step from the leader's death on affected a task or a node, or if a step takes longer than
+WAIT_SECONDS (900).
 """
+import http.cookiejar
+import ipaddress
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 
 from baseline import in_sequence
 from cluster import Lab, median, refuse_memory, setting, status_kb, table
@@ -30,9 +42,19 @@ SCALED = setting("SCALED", 1000, 50)
 ROUNDS = setting("ROUNDS", 3, 1)
 IDLE_SECONDS = setting("IDLE_SECONDS", 20.0, 2)
 WAIT_SECONDS = setting("WAIT_SECONDS", 900.0, 120)
+NETWORKS = setting("NETWORKS", 0, 0)
+POOLS = setting("POOLS", min(NETWORKS, AGENTS // 2), min(NETWORKS, AGENTS // 2))
+PUBLISHED = setting("PUBLISHED", 2, 2) if NETWORKS else 0
+ALL_STEPS = ("deploy", "idle", "scale", "one_task", "update", "drain", "kill_leader", "join_manager", "lists")
+STEPS = {"deploy", *os.environ.get("STEPS", ",".join(ALL_STEPS)).split(",")}
+MANAGERS = ("n1", "n2", "n3")
+# The lab's worker, which `join_manager` promotes.
+JOINER = "n4"
 FOLDER = os.environ.get("FOLDER", "/var/tmp")
 # Time for status updates, and the snapshot that they trigger, to finish after the last task has arrived.
 REST_SECONDS = 10
+# Time for all nodes to receive the changes of one task.
+SPREAD_SECONDS = 2
 
 
 class Agents:
@@ -42,7 +64,7 @@ class Agents:
         token = lab.on("n1", "token", "worker", "--quiet").strip()
         self.process = subprocess.Popen(
             [lab.swarmctl, "lab", "exec", "--dir", lab.folder, "outside", "--", f"{programs}/control-bench", "--token", token,
-             "--agents", str(AGENTS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+             "--agents", str(AGENTS), "--pools", str(POOLS)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.joined_seconds = self.read()["seconds"]
 
     def read(self):
@@ -55,8 +77,8 @@ class Agents:
         self.process.stdin.write(command + "\n")
         self.process.stdin.flush()
 
-    def mark(self):
-        self.say("mark")
+    def mark(self, with_bytes=False):
+        self.say("mark bytes" if with_bytes else "mark")
 
     def report(self, first=0):
         self.say(f"report {first}")
@@ -78,14 +100,32 @@ class Agents:
         self.process.wait()
 
 
+def create_networks(api):
+    # Room for the tasks of its services twice, as in an update, and for those of `scale`.
+    addresses = 2 * -(-TASKS // SERVICES) * -(-SERVICES // NETWORKS) + ROUNDS * SCALED + SERVICES + 16
+    subnets = ipaddress.ip_network("10.64.0.0/10").subnets(new_prefix=32 - addresses.bit_length())
+    for number in range(NETWORKS):
+        api.call("POST", "/networks/create", {
+            "Name": f"network-{number}", "Driver": "overlay", "IPAM": {"Config": [{"Subnet": str(next(subnets))}]}})
+
+
 def spec(number, replicas):
-    return {
+    found = {
         "Name": f"service-{number}",
         "TaskTemplate": {
             "ContainerSpec": {"Image": "box:1", "Args": ["sleep", "1000000"], "Env": ["LEVEL=info", f"NUMBER={number}"]}},
         "Mode": {"Replicated": {"Replicas": replicas}},
         "UpdateConfig": {"Parallelism": 0, "Monitor": 1_000_000_000, "Order": "stop-first"},
     }
+    if NETWORKS:
+        network = number % NETWORKS
+        found["TaskTemplate"] |= {
+            "Networks": [{"Target": f"network-{network}"}], "Placement": {"Constraints": [f"engine.labels.pool=={network % POOLS}"]}}
+    if number >= SERVICES - PUBLISHED and (SERVICES - number) % 2:
+        found["EndpointSpec"] = {"Ports": [{"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 20000 + number}]}
+    elif number >= SERVICES - PUBLISHED:
+        found["Labels"] = {"swarm.http": f"service-{number}.test", "swarm.http.port": "80"}
+    return found
 
 
 def set_availability(api, nodes, availability):
@@ -106,9 +146,11 @@ def processor_seconds(pids):
 class Bench:
     def __init__(self, lab, agents):
         self.lab, self.agents = lab, agents
-        self.pids = [lab.daemon(node) for node in lab.nodes]
+        self.pids = [lab.daemon(node) for node in MANAGERS]
         self.tasks = 0
-        self.figures = {"agents": AGENTS, "tasks": TASKS, "services": SERVICES, "joined_s": agents.joined_seconds}
+        self.figures = {"agents": AGENTS, "tasks": TASKS, "services": SERVICES, "networks": NETWORKS, "joined_s": agents.joined_seconds}
+        self.host = f"unix://{lab.folder}/n1/swarm.sock"
+        self.faults = []
 
     @property
     def api(self):
@@ -119,6 +161,8 @@ class Bench:
         return [status_kb(pid, "VmRSS") / 1024 for pid in self.pids]
 
     def deploy(self):
+        if NETWORKS:
+            create_networks(self.api)
         before = self.memory_mb()
         began = processor_seconds(self.pids)
         api = self.api
@@ -158,6 +202,22 @@ class Bench:
         self.figures |= {
             "scale_p50_s": median([report["p50_s"] for report in rounds]), "scale_p99_s": median([report["p99_s"] for report in rounds])}
 
+    def one_task(self):
+        """Adds a task to a service, and to a published one, and counts what the nodes receive until it serves."""
+        for name, number in [("task", 0)] + [("published_task", SERVICES - 1)] * bool(PUBLISHED):
+            time.sleep(SPREAD_SECONDS)
+            self.agents.mark(with_bytes=True)
+            self.add_task(self.api, number)
+            self.agents.wait("the task runs", lambda report: report["running"] == self.tasks)
+            time.sleep(SPREAD_SECONDS)
+            report = self.agents.report()
+            self.figures |= {f"{name}_{key}": report[key] for key in ("receivers", "most_bytes", "median_bytes")}
+
+    def add_task(self, api, number):
+        name = f"service-{number}"
+        api.scale(name, api.call("GET", f"/services/{name}")["Spec"]["Mode"]["Replicated"]["Replicas"] + 1)
+        self.tasks += 1
+
     def update(self):
         api, count = self.api, 0
         # Skip the service that was scaled, if there are others.
@@ -186,33 +246,108 @@ class Bench:
     def kill_leader(self):
         """Kills the leader. The other managers have its state, so no task may be affected."""
         leader = self.lab.leader()
-        other = next(node for node in self.lab.nodes if node != leader)
+        other = next(node for node in MANAGERS if node != leader)
         api = self.lab.api(other)
         self.agents.mark()
         began = time.monotonic()
         self.lab.run("lab", "kill", "--dir", self.lab.folder, leader)
-        api.scale("service-0", api.call("GET", "/services/service-0")["Spec"]["Mode"]["Replicated"]["Replicas"] + 1)
+        self.add_task(api, 0)
         self.agents.wait("a new leader has placed a task", lambda report: report["assigned"] > 0, pause=0.02)
         placed = time.monotonic() - began
-        report = self.agents.wait("all nodes have a session", lambda report: report["sessions"] == AGENTS, pause=0.02)
+        self.agents.wait("all nodes have a new session", lambda report: report["sessions"] == AGENTS <= report["reconnected"], pause=0.02)
         back = time.monotonic() - began
-        self.agents.wait("the task runs", lambda report: report["running"] == self.tasks + 1)
+        self.agents.wait("the task runs", lambda report: report["running"] == self.tasks)
         time.sleep(REST_SECONDS)
-        report = self.agents.report()
-        touched = report["ended"] + report["started"] - 1
+        touched = self.check_calm("the leader was killed", api, started=1)
         self.lab.run("lab", "start", "--dir", self.lab.folder, leader)
         self.figures |= {"next_placement_s": round(placed, 2), "all_sessions_s": round(back, 2), "touched_tasks": touched}
+
+    def check_calm(self, event, api, started=0):
+        """Notes a fault if a node is down, or tasks were started or ended since the mark. Returns their number."""
+        report = self.agents.report()
+        touched = report["ended"] + report["started"] - started
+        nodes = api.call("GET", "/nodes")
+        down = sum(node["Status"]["State"] != "ready" and node["Description"]["Hostname"].startswith("agent-") for node in nodes)
+        if touched or down:
+            self.faults.append(f"{touched} tasks were started or ended, and {down} nodes are down, after {event}")
+        return touched
+
+    def join_manager(self):
+        def has_state():
+            try:
+                return self.lab.api(JOINER).call("GET", "/services/service-0")
+            except (RuntimeError, OSError):
+                return None
+
+        self.agents.mark()
+        began = time.monotonic()
+        node = next(node for node in self.api.call("GET", "/nodes") if node["Description"]["Hostname"] == JOINER)
+        self.api.call("POST", f"/nodes/{node['ID']}/update", node["Spec"] | {"Role": "manager"}, {"version": str(node["Version"]["Index"])})
+        self.agents.wait("the new manager has the state", lambda _: has_state())
+        self.figures["join_manager_s"] = round(time.monotonic() - began, 2)
+        self.check_calm("a manager joined", self.api)
+
+    def lists(self):
+        self.agents.mark()
+        for name, words in (("service_ls_s", ["ls"]), ("service_ps_s", ["ps", "service-0"])):
+            began = time.monotonic()
+            self.lab.run("-H", self.host, "service", *words)
+            self.figures[name] = round(time.monotonic() - began, 2)
+        self.dashboard()
+        self.check_calm("the lists", self.api)
+
+    def dashboard(self):
+        """Times the data of the first page. Releases without a dashboard print no link."""
+        command = [self.lab.swarmctl, "-H", self.host, "dashboard"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
+            try:
+                link = next(filter(None, (re.search(r"(http://127\.0\.0\.1:\d+)/\S*", line) for line in server.stdout)), None)
+                if not link:
+                    print("the dashboard is skipped: swarmctl prints no link")
+                    return
+                browser = urllib.request.build_opener(
+                    urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor(http.cookiejar.CookieJar()))
+                began = time.monotonic()
+                for address in (link[0], f"{link[1]}/cluster"):
+                    with browser.open(address, timeout=WAIT_SECONDS) as answer:
+                        answer.read()
+                self.figures["dashboard_s"] = round(time.monotonic() - began, 2)
+            finally:
+                server.terminate()
+
+
+def rows(figures):
+    """Yields the table's rows for the steps that have run."""
+    for title, text in (
+        ("placements a second", "{placements_per_s}"),
+        ("seconds until each tenth of the tasks was there", " ".join(f"{seconds:.1f}" for seconds in figures["tenths_s"])),
+        ("from scale to a node, p99", "{scale_p99_s:.2f} s"),
+        ("one more task: nodes told; bytes for each, median and most", "{task_receivers}; {task_median_bytes}, {task_most_bytes}"),
+        ("the same with a published port", "{published_task_receivers}; {published_task_median_bytes}, {published_task_most_bytes}"),
+        ("update of {updated_tasks} tasks", "{update_s:.1f} s"),
+        ("drain of {drained_nodes} nodes with {drained_tasks} tasks", "{drain_s:.1f} s"),
+        ("leader killed: next placement, all nodes back", "{next_placement_s:.2f} s, {all_sessions_s:.2f} s"),
+        ("a manager joins", "{join_manager_s:.1f} s"),
+        ("service ls, service ps", "{service_ls_s:.2f} s, {service_ps_s:.2f} s"),
+        ("the dashboard's first page", "{dashboard_s:.2f} s"),
+        ("memory of a manager a task", "{kb_per_task:.2f} KB"),
+        ("three managers at rest, of one processor", "{idle_cpu_percent:.1f} %"),
+    ):
+        if all(name in figures for name in re.findall(r"{(\w+)", text)):
+            yield title.format_map(figures), text.format_map(figures)
 
 
 def main(programs):
     refuse_memory(FOLDER)
-    with tempfile.TemporaryDirectory(prefix="swarm-control.", dir=FOLDER) as work, Lab(programs, folder=f"{work}/lab") as lab:
+    if unknown := STEPS - set(ALL_STEPS):
+        sys.exit(f"control.py: there is no step {', '.join(sorted(unknown))}; STEPS takes {', '.join(ALL_STEPS)}")
+    with tempfile.TemporaryDirectory(prefix="swarm-control.", dir=FOLDER) as work, Lab(programs, workers=1, folder=f"{work}/lab") as lab:
         api = lab.api("n1")
         set_availability(api, api.call("GET", "/nodes"), "drain")
         agents = Agents(lab, os.path.abspath(sys.argv[1]))
         bench = Bench(lab, agents)
         try:
-            for step in (bench.deploy, bench.idle, bench.scale, bench.update, bench.drain, bench.kill_leader):
+            for step in (getattr(bench, name) for name in ALL_STEPS if name in STEPS):
                 began = time.monotonic()
                 step()
                 print(f"{step.__name__}: {time.monotonic() - began:.1f} s", flush=True)
@@ -222,20 +357,10 @@ def main(programs):
         finally:
             agents.end()
     figures = bench.figures
-    table([
-        ("figure", ""),
-        ("placements a second", figures["placements_per_s"]),
-        ("seconds until each tenth of the tasks was there", " ".join(f"{seconds:.1f}" for seconds in figures["tenths_s"])),
-        ("from scale to a node, p99", f"{figures['scale_p99_s']:.2f} s"),
-        (f"update of {figures['updated_tasks']} tasks", f"{figures['update_s']:.1f} s"),
-        (f"drain of {figures['drained_nodes']} nodes with {figures['drained_tasks']} tasks", f"{figures['drain_s']:.1f} s"),
-        ("leader killed: next placement, all nodes back", f"{figures['next_placement_s']:.2f} s, {figures['all_sessions_s']:.2f} s"),
-        ("memory of a manager a task", f"{figures['kb_per_task']:.2f} KB"),
-        ("three managers at rest, of one processor", f"{figures['idle_cpu_percent']:.1f} %"),
-    ])
+    table([("figure", ""), *rows(figures)])
     print(json.dumps(figures))
-    if figures["touched_tasks"]:
-        sys.exit(f"control.py: {figures['touched_tasks']} tasks were started or ended because the leader was killed")
+    if bench.faults:
+        sys.exit(f"control.py: {'; '.join(bench.faults)}")
     return figures
 
 

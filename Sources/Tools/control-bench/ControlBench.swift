@@ -15,7 +15,7 @@ struct ControlBench: AsyncParsableCommand {
             Each node joins by itself, and has a connection and the agent of a real one. Once all have a session a line of JSON is
             printed. Then it reads commands, a line each, and ends with its input:
 
-            mark            forget the figures, and count times from now on
+            mark [bytes]    forget the figures, and count times from now on; also the bytes of assignments, which is slower
             report [NODES]  print the figures since then, and how many tasks run on the first so many nodes
 
             EXAMPLE: control-bench --token SWMTKN-1-… --agents 1000
@@ -25,9 +25,12 @@ struct ControlBench: AsyncParsableCommand {
     @Option(help: "How many nodes join.") var agents = 1000
     @Option(help: "How long a container takes to be prepared, to start and to end, each; in milliseconds.") var step =
         100
+    @Option(help: "How many values the engine label `pool` has. Above 0, nodes also have addresses in the overlay.")
+    var pools = 0
 
     func validate() throws {
         guard agents > 0, step > 0 else { throw ValidationError("--agents and --step must be above 0") }
+        guard pools >= 0 else { throw ValidationError("--pools must not be negative") }
     }
 
     func run() async throws {
@@ -61,7 +64,7 @@ struct ControlBench: AsyncParsableCommand {
             var joined: [SimulatedNode] = []
             for number in 0..<agents {
                 if number >= BenchLimits.joinsAtOnce, let node = try await group.next() { joined.append(node) }
-                group.addTask { try await SimulatedNode(joining: token, number: number, score) }
+                group.addTask { try await SimulatedNode(joining: token, number: number, pools: pools, score) }
             }
             for try await node in group { joined.append(node) }
             return joined.sorted { $0.number < $1.number }
@@ -79,7 +82,7 @@ private struct Commands: Sendable {
             while let line = readLine() {
                 let words = line.split(separator: " ")
                 switch words.first {
-                case "mark": score.mark(at: Clock.now)
+                case "mark": score.mark(at: Clock.now, countsBytes: words.last == "bytes")
                 case "report":
                     let first = nodes.prefix(words.dropFirst().first.flatMap { Int($0) } ?? 0)
                     print(
@@ -88,7 +91,7 @@ private struct Commands: Sendable {
                             runningOfFirst: running(first)))
                     fflush(nil)
                 default:
-                    print("{\"error\":\"the commands are mark and report [NODES]\"}")
+                    print("{\"error\":\"the commands are mark [bytes] and report [NODES]\"}")
                     fflush(nil)
                 }
             }

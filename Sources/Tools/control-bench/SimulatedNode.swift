@@ -48,12 +48,18 @@ final class SimulatedNode: Sendable {
 
     // MARK: Joining
 
-    init(joining token: JoinToken, number: Int, _ score: Score) async throws {
+    init(joining token: JoinToken, number: Int, pools: Int, _ score: Score) async throws {
         self.number = number
         self.score = score
-        let description = NodeDescription(
+        var description = NodeDescription(
             hostname: "agent-\(number)", resources: Resources(nanoCPUs: 64_000_000_000, memoryBytes: 256 << 30),
             engineVersion: EngineVersion.current.description)
+        if pools > 0 {
+            description.engineLabels = ["pool": "\(number % pools)"]
+            description.overlayKey = (0..<32).map { _ in UInt8.random(in: .min ... .max) }
+            // A loopback address, so that the real nodes' datagrams for this one stay on their machines.
+            description.overlayEndpoint = "127.1.\(number / 250 % 250).\(number % 250 + 1):9"
+        }
         self.description = description
         let joiner = try JoinerCredentials(at: Clock.wallTime)
         let admission = try await SimulatedNode.admission(token, description, joiner)
@@ -145,6 +151,7 @@ final class SimulatedNode: Sendable {
     }
 
     private func take(_ message: AssignmentMessage) {
+        score.onMessage(message, to: number)
         act { state in
             state.managers = message.managers
             state.heartbeatPeriod = message.heartbeatPeriod
@@ -213,7 +220,6 @@ final class SimulatedNode: Sendable {
     }
 
     private func act(_ body: (inout State) -> [Agent.Directive]) {
-        let now = Clock.now
         let assigned = state.withLock { state in
             var assigned = 0
             for directive in body(&state) {
@@ -234,7 +240,7 @@ final class SimulatedNode: Sendable {
             state.sendStatuses()
             return assigned
         }
-        score.onAssigned(assigned, at: now)
+        score.onAssigned(assigned)
     }
 }
 
