@@ -277,6 +277,10 @@ import Testing
             #expect(again.message.hasPrefix("This node is already part of a swarm."))
             let swarm: Docker.Swarm = try await client.get("/swarm").decoded()
             #expect(swarm.JoinTokens?.Worker == "SWMTKN-worker")
+            let expiring: Docker.JoinTokens = try await client.get("/swarm/tokens?expires=1h").decoded()
+            #expect(expiring.Worker == "SWMTKN-worker-expiring")
+            #expect(try await client.get("/swarm/tokens").status == 400)
+            #expect(try await client.get("/swarm/tokens?expires=0s").status == 400)
             let rotate = "/swarm/update?version=\(swarm.Version.Index)&rotateWorkerToken=true"
             #expect(try await client.send("POST", rotate, swarm.Spec).status == 200)
             #expect(try await client.get("/swarm").decoded(Docker.Swarm.self).JoinTokens?.Worker == "SWMTKN-worker-2")

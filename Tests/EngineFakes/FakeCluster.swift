@@ -163,7 +163,10 @@ public actor FakeCluster: ClusterPort {
         return try planRecovery(request)
     }
 
-    public func joinTokens() -> TokenPair { tokens }
+    public func joinTokens(until end: Timestamp?) -> TokenPair {
+        let suffix = end == nil ? "" : "-expiring"
+        return TokenPair(worker: tokens.worker + suffix, manager: tokens.manager + suffix)
+    }
 
     public func rotateToken(of role: NodeRole) {
         if role == .worker { tokens.worker += "-2" } else { tokens.manager += "-2" }

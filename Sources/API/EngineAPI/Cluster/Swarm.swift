@@ -8,7 +8,7 @@ import Primitives
 enum SwarmRoute: SubjectRoute {
     case inspect, initialize, join, leave, update, unlockKey, unlock
     /// Extensions of Docker's API.
-    case recover, backup, restore, networkCheck, logs
+    case recover, backup, restore, networkCheck, logs, tokens
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.dropFirst()) {
@@ -24,6 +24,7 @@ enum SwarmRoute: SubjectRoute {
         case (.post, ["restore"]): self = .restore
         case (.get, ["network", "check"]): self = .networkCheck
         case (.get, ["logs"]): self = .logs
+        case (.get, ["tokens"]): self = .tokens
         default: return nil
         }
     }
@@ -42,6 +43,7 @@ enum SwarmRoute: SubjectRoute {
         case .restore: try await api.swarmRestore(exchange)
         case .networkCheck: try await api.networkCheck()
         case .logs: try await api.clusterLogs(exchange)
+        case .tokens: try await api.expiringTokens(exchange)
         }
     }
 }
@@ -51,11 +53,21 @@ extension EngineAPI {
         guard let stored = try await managerTables().cluster else {
             throw Failure(.unavailable, "the cluster's settings are not available yet; try again in a moment")
         }
-        let tokens = try await cluster.joinTokens()
+        let tokens = try await cluster.joinTokens(until: nil)
         return try Reply.json(
             Docker.Swarm(
                 stored, issuer: try cluster.issuer(of: stored),
                 tokens: Docker.JoinTokens(Worker: tokens.worker, Manager: tokens.manager)))
+    }
+
+    fileprivate func expiringTokens(_ exchange: Exchange) async throws -> Response {
+        let text = exchange.query["expires"] ?? ""
+        guard let validity = Duration(goNotation: text), validity >= .seconds(1) else {
+            throw Failure(.invalidArgument, "expires: \"\(text)\" is not a duration of 1s or more, such as 24h")
+        }
+        _ = try await managerTables()
+        let tokens = try await cluster.joinTokens(until: cluster.now() + validity)
+        return try Reply.json(Docker.JoinTokens(Worker: tokens.worker, Manager: tokens.manager))
     }
 
     fileprivate func swarmInit(_ exchange: Exchange) async throws -> Response {

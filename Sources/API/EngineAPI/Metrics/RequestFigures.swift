@@ -121,7 +121,7 @@ final class RequestFigures: Sendable {
         "placement", "promote",
         "prune", "push", "rebalance", "recover", "remove", "rename", "renew", "http", "repositories", "resize",
         "restart", "restore",
-        "revisions", "slots", "use",
+        "revisions", "slots", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
         "wait", "ws",
     ]

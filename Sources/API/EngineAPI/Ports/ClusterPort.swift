@@ -31,7 +31,9 @@ public protocol ClusterPort: Sendable {
     /// - Returns: a warning about steps that remain to be done on other nodes; nil if there are none.
     func leave(force: Bool) async throws -> String?
 
-    func joinTokens() async throws -> TokenPair
+    /// - Parameter end: when the tokens expire; nil for the lasting ones.
+    /// - Throws: ``Failure`` `failedPrecondition` if a manager would refuse tokens that expire.
+    func joinTokens(until end: Timestamp?) async throws -> TokenPair
     /// Replaces the role's token and invalidates the old one.
     func rotateToken(of role: NodeRole) async throws
 

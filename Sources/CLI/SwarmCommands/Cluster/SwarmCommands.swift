@@ -182,56 +182,6 @@ struct LeaveCommand: EngineCommand {
     }
 }
 
-struct TokenCommand: EngineCommand {
-    enum Role: String, ExpressibleByArgument, CaseIterable, Sendable {
-        case worker
-        case manager
-    }
-
-    static let configuration = CommandConfiguration(
-        commandName: "token", abstract: "Print the command that adds a node to the cluster",
-        discussion: """
-            EXAMPLES
-              swarmctl token worker
-              swarmctl token manager -q
-              swarmctl token worker --rotate         # invalidate the old token
-            """)
-
-    @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Role of the new node") var role: Role
-    @Flag(help: "Create a new token and invalidate the old one") var rotate = false
-    @Flag(name: .shortAndLong, help: "Print only the token") var quiet = false
-
-    func run(_ engine: EngineClient) async throws {
-        if rotate {
-            let swarm = try await engine.get(["swarm"], as: Docker.Swarm.self)
-            let flag = role == .worker ? "rotateWorkerToken" : "rotateManagerToken"
-            try await engine.send(
-                "POST", ["swarm", "update"], [("version", String(swarm.Version.Index)), (flag, "true")], swarm.Spec)
-            if !quiet { Console.line("Successfully rotated the \(role.rawValue) token.\n") }
-        }
-        if quiet {
-            Console.line(try await TokenCommand.token(engine, role))
-        } else {
-            try await TokenCommand.printJoinLine(engine, role: role)
-        }
-    }
-
-    static func printJoinLine(_ engine: EngineClient, role: Role) async throws {
-        let token = try await token(engine, role)
-        Console.line("To add a \(role.rawValue) to this swarm, run the following command:\n")
-        // Some shells treat the brackets of an IPv6 address as a glob.
-        Console.line("    swarmctl join \(token.contains("[") ? "'\(token)'" : token)\n")
-    }
-
-    private static func token(_ engine: EngineClient, _ role: Role) async throws -> String {
-        guard let tokens = try await engine.get(["swarm"], as: Docker.Swarm.self).JoinTokens else {
-            throw CommandFailure("the daemon did not return the join tokens: run this on a manager")
-        }
-        return role == .worker ? tokens.Worker : tokens.Manager
-    }
-}
-
 /// Rejects a duration of 0 in the cluster's settings. The daemon would read it as the default, because Docker's CLI
 /// sends 0 for an unset duration.
 enum ClusterDurations {

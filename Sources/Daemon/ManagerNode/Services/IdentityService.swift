@@ -45,23 +45,13 @@ struct IdentityService: RegistrableRPCService {
         return .admission(try await renewed(node, key, request.advertisedAddress, manager))
     }
 
-    private func role(of secret: String, _ cluster: Cluster) throws -> NodeRole {
-        guard let role = cluster.tokens.role(of: secret) else {
-            throw Failure(
-                .unauthenticated,
-                "the join token is not valid any more: print the present one with `swarmctl token worker` or "
-                    + "`swarmctl token manager` on a manager")
-        }
-        return role
-    }
-
     private func admit(
         _ request: AdmissionRequest, _ caller: Caller, _ manager: Manager
     ) async throws -> Admission {
         guard let cluster = manager.roster.cluster, let joiner = caller.certificate else {
             throw Failure(.unavailable, "this manager is not ready to admit nodes yet")
         }
-        let role = try role(of: request.tokenSecret, cluster)
+        let role = try cluster.tokens.role(of: request.tokenSecret, at: Clock.wallTime)
         var description = request.machine?.value
         if let refusal = manager.refusal(of: description) { throw refusal }
         var random = SystemRandomNumberGenerator()
@@ -100,7 +90,7 @@ struct IdentityService: RegistrableRPCService {
         guard let cluster = manager.roster.cluster, let key = caller.certificate?.publicKey else {
             throw Failure(.unavailable, "this manager is not ready to admit nodes yet")
         }
-        let role = try role(of: request.tokenSecret, cluster)
+        let role = try cluster.tokens.role(of: request.tokenSecret, at: Clock.wallTime)
         guard let node = manager.roster.nodes[peer.node] else {
             throw Failure(
                 .unauthenticated,

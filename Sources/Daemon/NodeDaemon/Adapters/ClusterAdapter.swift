@@ -132,17 +132,32 @@ struct ClusterAdapter: ClusterPort {
 
     // MARK: Tokens
 
-    func joinTokens() async throws -> TokenPair {
+    func joinTokens(until end: Timestamp?) async throws -> TokenPair {
         let tables = try await tables()
         guard let cluster = tables.cluster else { throw Failure(.unavailable, "the cluster has no settings yet") }
         // The token holds the earlier root's digest during a rotation: a manager that has not renewed its certificate
         // presents only that root. A joiner learns the newest root from there.
         let digest = try cluster.authority.tokenDigest()
         let addresses = tables.nodes.sorted.compactMap(\.manager).sorted { $0.raftID < $1.raftID }.map(\.address)
-        func token(_ secret: String) -> String {
-            JoinToken(rootDigest: digest, secret: secret, addresses: addresses).description
+        if end != nil { try requireExpiringTokens(tables) }
+        func token(_ lasting: String) -> String {
+            let secret = end.map { ExpiringSecret.make(from: lasting, until: $0) } ?? lasting
+            return JoinToken(rootDigest: digest, secret: secret, addresses: addresses).description
         }
         return TokenPair(worker: token(cluster.tokens.workerSecret), manager: token(cluster.tokens.managerSecret))
+    }
+
+    /// Any manager may lead when the token is used.
+    private func requireExpiringTokens(_ tables: ClusterTables) throws {
+        for node in tables.nodes.sorted where node.spec.role == .manager {
+            guard let text = node.description?.engineVersion, let version = EngineVersion(text),
+                version < ExpiringSecret.since
+            else { continue }
+            throw Failure(
+                .failedPrecondition,
+                "a token that expires needs version \(ExpiringSecret.since) on every manager, and \(node.hostname) "
+                    + "runs \(text): upgrade it first, or use --expires never")
+        }
     }
 
     func rotateToken(of role: NodeRole) async throws {

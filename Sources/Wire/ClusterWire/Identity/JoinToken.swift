@@ -66,14 +66,14 @@ extension JoinTokens {
         Identifier<ClusterTag>(using: &random).description
     }
 
-    /// The role that a secret grants; nil if it matches neither. Compares in constant time.
+    /// The role that a lasting secret grants; nil if it matches neither. Compares in constant time.
     public func role(of secret: String) -> NodeRole? {
         let isWorker = JoinTokens.equal(secret, workerSecret)
         let isManager = JoinTokens.equal(secret, managerSecret)
         return isManager ? .manager : isWorker ? .worker : nil
     }
 
-    private static func equal(_ a: String, _ b: String) -> Bool {
+    static func equal(_ a: String, _ b: String) -> Bool {
         let (a, b) = (Array(a.utf8), Array(b.utf8))
         guard a.count == b.count, !a.isEmpty else { return false }
         return zip(a, b).reduce(UInt8(0)) { $0 | ($1.0 ^ $1.1) } == 0
