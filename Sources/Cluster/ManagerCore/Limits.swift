@@ -6,6 +6,11 @@ public enum LeaderLimits {
     static let pendingChanges = 100_000
     /// Batching delay for assignments.
     static let assignmentBatch = Duration.milliseconds(50)
+    /// The delay after a flush for each message that it has sent, if that exceeds ``assignmentBatch``; and its limit.
+    static let pausePerMessage = Duration.microseconds(400)
+    static let longestAssignmentBatch = Duration.seconds(2)
+    /// Maximum transactions of agent reports in flight.
+    static let reportTransactions = 16
     /// A report that a task is being prepared is delayed by one to two times this, unless the task starts first.
     static let preparationReportDelay = Duration.milliseconds(100)
     /// At most this many progress reports of preparing tasks are written per interval, in the whole cluster.

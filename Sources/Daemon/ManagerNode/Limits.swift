@@ -66,6 +66,8 @@ public enum ManagerLimits {
     /// Timeout and polling interval for a leader to be elected when an agent opens a session.
     static let electionWait = Duration.seconds(1)
     static let electionPollInterval = Duration.milliseconds(50)
+    /// Interval of the messages to an agent that waits for its registration. Agents time out after 2.5 s by default.
+    static let registrationKeepAlive = Duration.milliseconds(1500)
     /// Maximum length of a session mark, and maximum number of earlier marks; the excess is ignored.
     static let markBytes = 64
     static let earlierMarks = 16

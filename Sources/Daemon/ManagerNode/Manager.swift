@@ -354,8 +354,11 @@ extension Manager {
         while true {
             if let leader { return .here(leader) }
             // A newly elected leader that is not ready yet must not redirect to itself.
-            if !isLeader, let address = leaderAddress { return .elsewhere(address) }
-            if Clock.now >= deadline { return .unknown }
+            let address = isLeader ? nil : leaderAddress
+            // A leader to which this manager has no link has probably died, and an election follows.
+            let isLinked = leaderID.map { id in transport.linked.withLock { $0.contains(id) } } ?? false
+            if let address, isLinked { return .elsewhere(address) }
+            if Clock.now >= deadline { return address.map(Lead.elsewhere) ?? .unknown }
             try await Task.sleep(for: ManagerLimits.electionPollInterval)
         }
     }

@@ -26,6 +26,8 @@ public enum AssignmentLimits {
     /// config, which is below 1 MiB. gRPC's limit is 4 MiB.
     public static let bytesPerMessage = 1 << 20
     static let bytesPerRemoval = 64
+    /// The tag and length of an item, and the state that a complete set adds to a task.
+    static let bytesAroundItem = 16
     /// Maximum length of the message or error in a task status; longer text is truncated.
     public static let statusTextBytes = 4_096
     /// Maximum length of the container id in a task status; Docker's ids have 64 bytes.

@@ -12,7 +12,7 @@ struct OwnAssignments: Hashable, Sendable {
 
     /// - Returns: the item if it is new or changed, otherwise nothing.
     @discardableResult
-    fileprivate mutating func add(_ item: AssignmentItem) -> [AssignmentItem] {
+    mutating func add(_ item: AssignmentItem) -> [AssignmentItem] {
         items.updateValue(item, forKey: item.key) == item ? [] : [item]
     }
 
@@ -29,36 +29,12 @@ struct OwnAssignments: Hashable, Sendable {
         add(.network(ingress))
     }
 
-    /// Adds a task with its secrets, configs and networks.
+    /// Adds a task's secrets, configs, networks and backups.
     ///
-    /// - Parameter isHeld: whether ``Withdrawals`` delays the task's stop. It is then sent with desired state
-    ///   `running`.
     /// - Returns: the items that are new or changed for the node.
     @discardableResult
-    mutating func add(_ task: ClusterTask, isHeld: Bool, _ tables: ClusterTables) -> [AssignmentItem] {
-        let spec = tables.services[task.serviceID]?.spec
-        let logins =
-            task.status.state.isTerminal
-            ? nil : tables.logins(for: task.spec.container, of: tables.services[task.serviceID])
-        let assigned = task.asAssigned {
-            let fencing = tables.fencingSpecs(of: task, spec)
-            $0.stopsAfter = fencing.compactMap { $0.disconnect(.stopAfter) }.min()
-            $0.killsAfter = fencing.compactMap(\.killAfter).min()
-            #if !MUTANT_STANDBY_UNFENCED
-                if task.desiredState == .running, tables.awaitsLease(task) { $0.desiredState = .ready }
-            #endif
-            if !task.spec.writtenStores.isEmpty || !task.volumeBindings.isEmpty {
-                // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
-                $0.rivals = spec == nil ? [ServiceID(value: 0)] : tables.rivals(of: task.serviceID)
-            }
-            $0.reportsUsage = spec?.isAutoscaled == true
-            $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
-            if let logins { $0.logins = logins }
-            // The service is only scaled down: send `shutdown` instead of `remove`, so that the node keeps the volumes.
-            if spec != nil, task.desiredState == .remove { $0.desiredState = .shutdown }
-            if isHeld { $0.desiredState = .running }
-        }
-        var news = add(.task(assigned))
+    mutating func addDependencies(of task: ClusterTask, _ tables: ClusterTables) -> [AssignmentItem] {
+        var news: [AssignmentItem] = []
         for reference in task.spec.container.secrets {
             if let secret = tables.secrets[reference.id] { news += add(.secret(secret)) }
         }
@@ -66,7 +42,7 @@ struct OwnAssignments: Hashable, Sendable {
             if let config = tables.configs[reference.id] { news += add(.config(config)) }
         }
         for attachment in task.networks { news += enter(attachment.network, tables) }
-        for order in tables.backupOrders(for: task, spec) { news += add(.volume(.backup(order))) }
+        for order in tables.backupOrders(for: task) { news += add(.volume(.backup(order))) }
         return news
     }
 
@@ -86,6 +62,8 @@ enum AffectedNodes: Equatable {
     case some(Set<NodeID>)
     /// One task of one node was added or changed, and nothing else.
     case one(NodeID, TaskID)
+    /// The nodes in this network need its new version, and nothing else.
+    case members(NetworkID)
 }
 
 extension ClusterTables {
@@ -97,7 +75,10 @@ extension ClusterTables {
     ) -> OwnAssignments {
         var own = OwnAssignments()
         for order in door.orders(of: node) { own.add(.http(order)) }
-        for task in tasks(on: node) where task.isForAgent { own.add(task, isHeld: held.contains(task.id), self) }
+        for task in tasks(on: node) where task.isForAgent {
+            own.items[.task(task.id)] = .task(assigned(task, isHeld: held.contains(task.id)))
+            own.addDependencies(of: task, self)
+        }
         for attachment in nodes[node]?.attachments ?? [] where attachment.address != nil {
             own.enter(attachment.network, self)
         }
@@ -106,6 +87,36 @@ extension ClusterTables {
             own.add(transfer, with: transfer.source == node ? transfer.target : transfer.source, self)
         }
         return own
+    }
+
+    /// The task as its node gets it.
+    ///
+    /// - Parameter isHeld: whether ``Withdrawals`` delays the task's stop. It is then sent with desired state
+    ///   `running`.
+    func assigned(_ task: ClusterTask, isHeld: Bool) -> ClusterTask {
+        let service = services[task.serviceID]
+        let spec = service?.spec
+        let logins =
+            task.status.state.isTerminal
+            ? nil : self.logins(for: task.spec.container, of: service)
+        return task.asAssigned {
+            let fencing = fencingSpecs(of: task, spec)
+            $0.stopsAfter = fencing.compactMap { $0.disconnect(.stopAfter) }.min()
+            $0.killsAfter = fencing.compactMap(\.killAfter).min()
+            #if !MUTANT_STANDBY_UNFENCED
+                if task.desiredState == .running, awaitsLease(task) { $0.desiredState = .ready }
+            #endif
+            if !task.spec.writtenStores.isEmpty || !task.volumeBindings.isEmpty {
+                // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
+                $0.rivals = spec == nil ? [ServiceID(value: 0)] : rivals(of: task.serviceID)
+            }
+            $0.reportsUsage = spec?.isAutoscaled == true
+            $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
+            if let logins { $0.logins = logins }
+            // The service is only scaled down: send `shutdown` instead of `remove`, so that the node keeps the volumes.
+            if spec != nil, task.desiredState == .remove { $0.desiredState = .shutdown }
+            if isHeld { $0.desiredState = .running }
+        }
     }
 
     /// The specs that limit how long the task runs on without managers. One that shares volumes with a standby copy
@@ -119,8 +130,10 @@ extension ClusterTables {
 
     /// The backups of the task's volumes, by its service's current spec. A task that has ended counts too, as long as
     /// it is kept: a job's volumes are saved between its runs.
-    fileprivate func backupOrders(for task: ClusterTask, _ spec: ServiceSpec?) -> [BackupOrder] {
-        guard let volumes = spec?.backupLabels, !volumes.isEmpty, let node = task.nodeID else { return [] }
+    fileprivate func backupOrders(for task: ClusterTask) -> [BackupOrder] {
+        guard let volumes = services[task.serviceID]?.spec.backupLabels, !volumes.isEmpty, let node = task.nodeID else {
+            return []
+        }
         return volumes.sorted { $0.key < $1.key }.compactMap { name, labels in
             let location = labels[BackupPolicy.Label.repository.rawValue] ?? ""
             return cluster?.repository(at: location).map { repository in
@@ -203,6 +216,15 @@ extension ClusterTables {
             let isTold = removed.spec.backupLabels.isEmpty && own.allSatisfy(\.spec.writtenStores.isEmpty)
             return isTold ? .nobody : .some(Set(own.compactMap(\.nodeID)))
         case (.service, _), (_, .service): return .nobody
+        case (.network(let before), .network(let after)):
+            // A node that joins changes the ingress network. Recomputing all tasks for that would be quadratic.
+            let isSameUse =
+                before.spec.isIngress == after.spec.isIngress && before.isRemoved == after.isRemoved
+                && (before.allocation == nil ? !after.spec.isIngress : after.allocation != nil)
+            return isSameUse ? .members(after.id) : .everybody
+        case (nil, .network(let network)): return network.spec.isIngress ? .everybody : .members(network.id)
+        // No task refers to them yet.
+        case (nil, .secret), (nil, .config): return .nobody
         // ``DoorOrders`` follows certificates.
         case (.certificate, _), (_, .certificate): return .nobody
         case _ where change.isUnused: return .nobody

@@ -31,7 +31,7 @@ public struct Dispatcher: Sendable {
         var sequence: UInt64 = 0
         /// The agent's assignments once it has processed all messages sent, apart from its networks' entries in
         /// `shared`.
-        var own = OwnAssignments()
+        var own = SentAssignments()
         /// The heartbeat period last sent to the agent.
         var period: Duration
         /// A previous, longer period that the agent may still use, and for how many more heartbeats.
@@ -54,13 +54,17 @@ public struct Dispatcher: Sendable {
 
     var sessions: [SessionID: Session] = [:]
     private var sessionOfNode: [NodeID: SessionID] = [:]
-    private var heartbeatDeadlines: [NodeID: Instant] = [:]
+    private var heartbeatDeadlines = HeartbeatDeadlines()
     private var pace = ExpiryPace()
     private var contests = IdentityContests()
     private var dirty: Set<NodeID> = []
     private var allDirty = false
     /// New or changed tasks, by node. Used if nothing else changed for that node.
     var changedTasks: [NodeID: Set<TaskID>] = [:]
+    private var changedNetworks: Set<NetworkID> = []
+    /// Nodes without a session whose tasks have changed. Their registrations should go first.
+    private(set) var awaited: Set<NodeID> = []
+    private var meter = ItemMeter()
     /// Nil until the first session.
     private var shared: SharedView?
     private var lastTick: Instant?
@@ -134,6 +138,7 @@ public struct Dispatcher: Sendable {
         session.registration = (status, description)
         sessions[id] = session
         sessionOfNode[node] = id
+        awaited.remove(node)
         pace.onRegister(node, now: now)
         heartbeatDeadlines[node] = now + session.timeout
         directives.append(.write([.observeNode(node, status, description)]))
@@ -278,8 +283,7 @@ public struct Dispatcher: Sendable {
         _ node: NodeID, _ farewell: Farewell = .leaves, tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {
         var directives: [Directive] = []
-        heartbeatDeadlines[node] = nil
-        withdrawals.forget(node)
+        stopWaiting(for: node)
         if let session = sessionOfNode.removeValue(forKey: node) {
             sessions[session] = nil
             directives.append(.close(session, reason: "node \(node) \(farewell.rawValue)"))
@@ -296,15 +300,17 @@ public struct Dispatcher: Sendable {
     /// Notes whose assignments changed; ``flush(tables:)`` sends them.
     public mutating func onChanges(_ changes: [StateChange], tables: ClusterTables) -> [Directive] {
         var directives: [Directive] = []
+        shared?.note(changes, tables)
         for change in changes {
-            shared?.note(change, tables)
             withdrawals.note(change, tables)
             if door?.isAffected(by: change) == true { isDoorStale = true }
             switch (change.before, change.after) {
             case (.node(let removed), nil): directives += forget(removed.id)
+            case (.network, nil): meter = ItemMeter()
             case (nil, nil):
                 // Changes were lost.
-                let known = Set(sessionOfNode.keys).union(heartbeatDeadlines.keys)
+                meter = ItemMeter()
+                let known = Set(sessionOfNode.keys).union(heartbeatDeadlines.nodes)
                 for node in known.sorted() where tables.nodes[node] == nil { directives += forget(node) }
             default: break
             }
@@ -312,7 +318,10 @@ public struct Dispatcher: Sendable {
             case .nobody: break
             case .everybody: allDirty = true
             case .some(let nodes): dirty.formUnion(nodes)
-            case .one(let node, let task): changedTasks[node, default: []].insert(task)
+            case .one(let node, let task):
+                changedTasks[node, default: []].insert(task)
+                if sessionOfNode[node] == nil, heartbeatDeadlines[node] != nil { awaited.insert(node) }
+            case .members(let network): changedNetworks.insert(network)
             }
         }
         return directives
@@ -320,12 +329,17 @@ public struct Dispatcher: Sendable {
 
     /// Drops the session and deadline of a node that was removed from the cluster.
     private mutating func forget(_ node: NodeID) -> [Directive] {
-        heartbeatDeadlines[node] = nil
-        withdrawals.forget(node)
+        stopWaiting(for: node)
         guard let session = sessionOfNode.removeValue(forKey: node) else { return [] }
         sessions[session] = nil
         assertSound(node)
         return [.close(session, reason: "node \(node) was removed from the cluster")]
+    }
+
+    private mutating func stopWaiting(for node: NodeID) {
+        heartbeatDeadlines[node] = nil
+        withdrawals.forget(node)
+        awaited.remove(node)
     }
 
     /// Marks nodes down whose heartbeat deadline has passed.
@@ -336,10 +350,7 @@ public struct Dispatcher: Sendable {
         lastTick = isLate ? nil : now
         if isLate {
             // This machine stalled so long that agents may have dropped their sessions. Give them time to reconnect.
-            if pause >= tables.heartbeatPeriod {
-                let end = now + tables.heartbeatTimeout
-                heartbeatDeadlines = heartbeatDeadlines.mapValues { max($0, end) }
-            }
+            if pause >= tables.heartbeatPeriod { heartbeatDeadlines.postponeAll(to: now + tables.heartbeatTimeout) }
             return []
         }
         var directives: [Directive] = contests.expire(now: now).compactMap { node in
@@ -348,11 +359,10 @@ public struct Dispatcher: Sendable {
             return .write([.observeNode(node, status, nil)])
         }
         withdrawals.onTick(now: now)
-        let overdue = heartbeatDeadlines.filter { $0.value <= now }.sorted { ($0.value, $0.key) < ($1.value, $1.key) }
+        let overdue = heartbeatDeadlines.overdue(at: now)
         let expired = overdue.prefix(pace.admit(overdue.map(\.value), now: now))
         for node in expired.map(\.key).sorted() {
-            heartbeatDeadlines[node] = nil
-            withdrawals.forget(node)
+            stopWaiting(for: node)
             if let session = sessionOfNode.removeValue(forKey: node) {
                 sessions[session] = nil
                 directives.append(.close(session, reason: "no heartbeat for \(tables.heartbeatTimeout)"))
@@ -401,21 +411,26 @@ extension Dispatcher {
         if isDoorStale { renewDoor(tables) }
         withdrawals.beginRound()
         var directives: [Directive] = []
-        for (node, id) in sessionOfNode.sorted(by: { $0.key < $1.key }) {
+        let networks = changedNetworks.sorted().compactMap { tables.networks[$0] }
+        let isForAll = allDirty || !delta.isEmpty || !networks.isEmpty || withdrawals.concernAny
+        for node in isForAll ? sessionOfNode.keys.sorted() : dirty.union(changedTasks.keys).sorted() {
+            guard let id = sessionOfNode[node] else { continue }
             if allDirty || dirty.contains(node) {
                 let own = replaceOwn(of: id, node, tables, ingress)
                 directives += sendChanges(id, own, delta, managers, tables)
-            } else if let tasks = changedTasks[node] {
-                directives += sendChanges(id, addOwn(tasks, to: id, node, tables), delta, managers, tables)
-            } else if let networks = sessions[id]?.own.networks,
-                delta.concerns(networks) || withdrawals.concern(networks) || !delta.removedNodes.isEmpty
+                continue
+            }
+            let own = addOwn(changedTasks[node] ?? [], networks, to: id, node, tables)
+            if changedTasks[node] != nil || !own.updates.isEmpty || delta.concerns(own.networks)
+                || withdrawals.concern(own.networks) || !delta.removedNodes.isEmpty
             {
-                directives += sendChanges(id, OwnStep(from: networks), delta, managers, tables)
+                directives += sendChanges(id, own, delta, managers, tables)
             }
         }
         dirty = []
         allDirty = false
         changedTasks = [:]
+        changedNetworks = []
         for node in withdrawals.release().sorted() {
             guard let id = sessionOfNode[node] else { continue }
             let own = replaceOwn(of: id, node, tables, ingress)
@@ -434,7 +449,7 @@ extension Dispatcher {
 
     /// Changes to a node's ``OwnAssignments``, and the networks it was in before them.
     private struct OwnStep {
-        var updates: [AssignmentItem] = []
+        var updates: [MeasuredItem] = []
         var removals: [AssignmentKey] = []
         let networks: Set<NetworkID>
 
@@ -444,33 +459,32 @@ extension Dispatcher {
     private mutating func replaceOwn(
         of id: SessionID, _ node: NodeID, _ tables: ClusterTables, _ ingress: [Network]
     ) -> OwnStep {
-        let before = sessions[id]?.own ?? OwnAssignments()
+        guard let place = sessions.index(forKey: id) else { return OwnStep(from: []) }
         let after = tables.ownAssignments(
             of: node, ingress: ingress, door: door ?? DoorOrders(), held: withdrawals.held(on: node))
-        var step = OwnStep(from: before.networks)
-        step.updates = after.items.values.filter { before.items[$0.key] != $0 }
-        step.removals = before.items.keys.filter { after.items[$0] == nil }
-        sessions[id]?.own = after
+        var step = OwnStep(from: sessions.values[place].own.networks)
+        (step.updates, step.removals) = sessions.values[place].own.replace(by: after, &meter)
         return step
     }
 
-    /// Adds only the given tasks. Recomputing all tasks of the node for each new one would dominate the cost of a large
-    /// deployment.
+    /// Adds only the given tasks and networks. Recomputing all tasks of the node for each new one would dominate the
+    /// cost of a large deployment.
     private mutating func addOwn(
-        _ tasks: Set<TaskID>, to id: SessionID, _ node: NodeID, _ tables: ClusterTables
+        _ tasks: Set<TaskID>, _ networks: [Network], to id: SessionID, _ node: NodeID, _ tables: ClusterTables
     ) -> OwnStep {
         guard let place = sessions.index(forKey: id) else { return OwnStep(from: []) }
         let held = withdrawals.held(on: node)
         var step = OwnStep(from: sessions.values[place].own.networks)
+        for network in networks { step.updates += sessions.values[place].own.renew(network, &meter) }
         for task in tasks.sorted().compactMap({ tables.tasks[$0] }) where task.isForAgent && task.nodeID == node {
-            step.updates += sessions.values[place].own.add(task, isHeld: held.contains(task.id), tables)
+            step.updates += sessions.values[place].own.add(task, isHeld: held.contains(task.id), tables, &meter)
         }
         return step
     }
 
     public var hasUnsentChanges: Bool {
         allDirty || !dirty.isEmpty || !changedTasks.isEmpty || shared?.hasChanges == true || withdrawals.isDue
-            || isDoorStale
+            || isDoorStale || !changedNetworks.isEmpty
     }
 
     private mutating func sendComplete(_ id: SessionID, tables: ClusterTables) -> [Directive] {
@@ -480,15 +494,16 @@ extension Dispatcher {
         self.shared = shared
         let door = door ?? DoorOrders(tables)
         self.door = door
-        session.own = tables.ownAssignments(
+        let assigned = tables.ownAssignments(
             of: session.node, ingress: tables.ingressNetworks, door: door, held: withdrawals.held(on: session.node))
+        var own = session.own.replace(by: assigned, &meter).updates
+        for index in own.indices { own[index].item = tables.withStart(own[index].item) }
         session.managers = tables.managerList
         session.role = tables.nodes[session.node]?.wantedRole
         session.trustDigest = tables.trustDigest
         let others = shared.step(
             SharedView.Delta(), from: [], to: session.own.networks, node: session.node,
             withServices: session.knowsServices)
-        let own = session.own.items.values.map { tables.withStart($0) }
         let directives = messages(
             .complete, tables.withPlaces(own + others.updates), [], removed: shared.removedNodes,
             isAsked: session.answers, &session, id)
@@ -537,7 +552,7 @@ extension Dispatcher {
     ///   - removed: revoked nodes that the agent does not know about yet.
     ///   - isAsked: whether the agent must acknowledge the last message once its node routes clients accordingly.
     private mutating func messages(
-        _ kind: AssignmentMessage.Kind, _ updates: [AssignmentItem], _ removals: [AssignmentKey], removed: [NodeID],
+        _ kind: AssignmentMessage.Kind, _ updates: [MeasuredItem], _ removals: [AssignmentKey], removed: [NodeID],
         isAsked: Bool, _ session: inout Session, _ id: SessionID
     ) -> [Directive] {
         let parts = MessageParts(updates, removals).parts

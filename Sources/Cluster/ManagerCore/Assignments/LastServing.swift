@@ -29,16 +29,16 @@ extension ClusterTables {
 
     /// Adds the current endpoints of each stopping task, from which its agent learns whether the clients have somewhere
     /// else to go. The endpoints last sent to all nodes may be outdated.
-    func withPlaces(_ updates: [AssignmentItem]) -> [AssignmentItem] {
-        let places = updates.flatMap { item -> [AssignmentItem] in
-            guard case .task(let task) = item, task.desiredState > .running, !task.status.state.isTerminal else {
+    func withPlaces(_ updates: [MeasuredItem]) -> [MeasuredItem] {
+        let places = updates.flatMap { update -> [MeasuredItem] in
+            guard case .task(let task) = update.item, task.desiredState > .running, !task.status.state.isTerminal else {
                 return []
             }
-            return endpoints(of: task.id).map(AssignmentItem.endpoint)
+            return endpoints(of: task.id).map { MeasuredItem(.endpoint($0)) }
         }
         if places.isEmpty { return updates }
-        let keys = Set(places.map(\.key))
-        return updates.filter { !keys.contains($0.key) } + places
+        let keys = Set(places.map(\.item.key))
+        return updates.filter { !keys.contains($0.item.key) } + places
     }
 
     /// The service's tasks whose ``isLastServing(_:)`` may change when another task changes.

@@ -4,9 +4,8 @@ import ClusterModel
 struct MessageParts {
     private(set) var parts: [(updates: [AssignmentItem], removals: [AssignmentKey])] = [([], [])]
 
-    init(_ updates: [AssignmentItem], _ removals: [AssignmentKey]) {
+    init(_ updates: [MeasuredItem], _ removals: [AssignmentKey]) {
         var bytes = 0
-        var meter = SizeMeter()
         func add(_ size: Int, isFull: Bool) {
             if bytes > 0, isFull || bytes + size > AssignmentLimits.bytesPerMessage {
                 parts.append(([], []))
@@ -18,10 +17,11 @@ struct MessageParts {
             add(AssignmentLimits.bytesPerRemoval, isFull: false)
             parts[parts.count - 1].removals.append(key)
         }
-        for item in updates.sorted(by: { $0.key < $1.key }) {
+        let keys = updates.map(\.item.key)
+        for index in keys.indices.sorted(by: { keys[$0] < keys[$1] }) {
             let isFull = parts[parts.count - 1].updates.count >= AssignmentLimits.itemsPerMessage
-            add(meter.estimatedBytes(of: item), isFull: isFull)
-            parts[parts.count - 1].updates.append(item)
+            add(updates[index].bytes, isFull: isFull)
+            parts[parts.count - 1].updates.append(updates[index].item)
         }
     }
 }

@@ -1,29 +1,34 @@
 import ClusterModel
 
 /// The endpoints of each network, keyed by their owner. All nodes in a network receive the same ones.
-struct NetworkMembers<Owner: Hashable & Comparable & Sendable, Item: Hashable & Sendable>: Sendable {
+struct NetworkMembers<Owner: Hashable & Comparable & Sendable>: Sendable {
     struct Delta: Sendable {
-        var updates: [NetworkID: [Item]] = [:]
+        var updates: [NetworkID: [MeasuredItem]] = [:]
         var removals: [NetworkID: [Owner]] = [:]
 
+        var isEmpty: Bool { updates.isEmpty && removals.isEmpty }
+
         func concerns(_ networks: Set<NetworkID>) -> Bool {
-            networks.contains { updates[$0] != nil || removals[$0] != nil }
+            !isEmpty && networks.contains { updates[$0] != nil || removals[$0] != nil }
         }
     }
 
-    private var items: [NetworkID: [Owner: Item]] = [:]
-    private var networks: [Owner: Set<NetworkID>] = [:]
+    private var items: [NetworkID: [Owner: MeasuredItem]] = [:]
+    private var networks: [Owner: [NetworkID]] = [:]
 
     var owners: Set<Owner> { Set(networks.keys) }
 
-    mutating func replace(_ owner: Owner, by current: [(network: NetworkID, item: Item)], _ delta: inout Delta) {
-        for (network, item) in current where items[network]?[owner] != item {
-            items[network, default: [:]][owner] = item
-            delta.updates[network, default: []].append(item)
+    mutating func replace(
+        _ owner: Owner, by current: [(network: NetworkID, item: AssignmentItem)], _ delta: inout Delta
+    ) {
+        for (network, item) in current where items[network]?[owner]?.item != item {
+            let measured = MeasuredItem(item)
+            items[network, default: [:]][owner] = measured
+            delta.updates[network, default: []].append(measured)
         }
-        let wanted = Set(current.map(\.network))
-        for network in (networks[owner] ?? []).subtracting(wanted) {
-            items[network]?[owner] = nil
+        let wanted = current.map(\.network)
+        for network in networks[owner] ?? [] where !wanted.contains(network) {
+            guard items[network]?.removeValue(forKey: owner) != nil else { continue }
             if items[network]?.isEmpty == true { items[network] = nil }
             delta.removals[network, default: []].append(owner)
         }
@@ -33,15 +38,19 @@ struct NetworkMembers<Owner: Hashable & Comparable & Sendable, Item: Hashable & 
     /// The updates and removals for a node whose networks change from `before` to `after`.
     func step(
         _ delta: Delta, from before: Set<NetworkID>, to after: Set<NetworkID>
-    ) -> (updates: [Item], removals: [(network: NetworkID, owner: Owner)]) {
-        var updates: [Item] = []
+    ) -> (updates: [MeasuredItem], removals: [(network: NetworkID, owner: Owner)]) {
+        var updates: [MeasuredItem] = []
         var removals: [(network: NetworkID, owner: Owner)] = []
-        for network in after.subtracting(before) { updates += (items[network] ?? [:]).values }
-        for network in after.intersection(before) {
+        if delta.isEmpty, before == after { return (updates, removals) }
+        for network in after {
+            guard before.contains(network) else {
+                updates += (items[network] ?? [:]).values
+                continue
+            }
             updates += delta.updates[network] ?? []
             removals += (delta.removals[network] ?? []).map { (network, $0) }
         }
-        for network in before.subtracting(after) {
+        for network in before where !after.contains(network) {
             let gone = Set((items[network] ?? [:]).keys).union(delta.removals[network] ?? [])
             removals += gone.map { (network, $0) }
         }

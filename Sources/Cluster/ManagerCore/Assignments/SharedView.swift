@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Primitives
 
 /// The assignments that all nodes of a network share: its endpoints, and the overlay address of every node.
 ///
@@ -8,12 +9,16 @@ import ClusterState
 struct SharedView: Sendable {
     /// The changes between two calls of `advance(to:)`.
     struct Delta: Sendable {
-        var endpoints = NetworkMembers<TaskID, NetworkEndpoint>.Delta()
-        var services = NetworkMembers<ServiceID, ServiceEndpoint>.Delta()
-        var peers: [OverlayPeer] = []
+        var endpoints = NetworkMembers<TaskID>.Delta()
+        var services = NetworkMembers<ServiceID>.Delta()
+        var peers: [NodeID: MeasuredItem] = [:]
         var lostPeers: [NodeID] = []
         /// Newly revoked nodes. Sent to all nodes, since any node may be asked for images and logs.
         var removedNodes: [NodeID] = []
+
+        var isEmpty: Bool {
+            endpoints.isEmpty && services.isEmpty && peers.isEmpty && lostPeers.isEmpty && removedNodes.isEmpty
+        }
 
         /// Whether the delta affects a node in these networks.
         func concerns(_ networks: Set<NetworkID>) -> Bool {
@@ -24,9 +29,9 @@ struct SharedView: Sendable {
     }
 
     /// Endpoints of tasks and plain containers.
-    private var endpoints = NetworkMembers<TaskID, NetworkEndpoint>()
-    private var services = NetworkMembers<ServiceID, ServiceEndpoint>()
-    private var peers: [NodeID: OverlayPeer] = [:]
+    private var endpoints = NetworkMembers<TaskID>()
+    private var services = NetworkMembers<ServiceID>()
+    private var peers: [NodeID: MeasuredItem] = [:]
     /// A copy of ``Cluster/revocations``. While unchanged it shares the buffer, so comparing is free.
     private var revocations: [Revocation] = []
     /// The node ids in `revocations`.
@@ -35,6 +40,9 @@ struct SharedView: Sendable {
     private var changedTasks: Set<TaskID> = []
     private var changedServices: Set<ServiceID> = []
     private var changedNodes: Set<NodeID> = []
+    /// Services whose stopping tasks are to be checked, once for all changes of a batch: whether clients are routed to
+    /// those depends on the other tasks.
+    private var changedServers: Set<ServiceID> = []
 
     init(_ tables: ClusterTables) {
         noteAll(of: tables)
@@ -43,18 +51,25 @@ struct SharedView: Sendable {
 
     var hasChanges: Bool { !changedTasks.isEmpty || !changedServices.isEmpty || !changedNodes.isEmpty }
 
-    mutating func note(_ change: StateChange, _ tables: ClusterTables) {
+    mutating func note(_ changes: [StateChange], _ tables: ClusterTables) {
+        for change in changes { note(change, tables) }
+        for service in exchange(&changedServers, with: []) {
+            for task in tables.leavingTasks(of: service) { changedTasks.insert(task.id) }
+        }
+    }
+
+    private mutating func note(_ change: StateChange, _ tables: ClusterTables) {
         switch (change.before, change.after) {
         case (.task(let before), .task(let after)):
-            if before.isServer != after.isServer { noteLeaving(after.serviceID, tables) }
+            if before.isServer != after.isServer { changedServers.insert(after.serviceID) }
             // Most tasks of a large deployment may be in no network.
             if before.networks.isEmpty, after.networks.isEmpty { break }
             if before.endpoints(on: nil) != after.endpoints(on: nil) { changedTasks.insert(after.id) }
         case (.task(let task), nil), (nil, .task(let task)):
-            if task.isServer { noteLeaving(task.serviceID, tables) }
+            if task.isServer { changedServers.insert(task.serviceID) }
             if !task.endpoints(on: nil).isEmpty { changedTasks.insert(task.id) }
         case (.service(let before), .service(let after)):
-            if before.spec.mode != after.spec.mode { noteLeaving(after.id, tables) }
+            if before.spec.mode != after.spec.mode { changedServers.insert(after.id) }
             if before.virtualIPs != after.virtualIPs
                 || before.spec.keepsClientAddress != after.spec.keepsClientAddress
                 || before.spec.disconnect(.replaceAfter) != after.spec.disconnect(.replaceAfter)
@@ -63,7 +78,7 @@ struct SharedView: Sendable {
             }
             if before.endpoints != after.endpoints { changedServices.insert(after.id) }
         case (.service(let service), nil), (nil, .service(let service)):
-            noteLeaving(service.id, tables)
+            changedServers.insert(service.id)
             if !service.virtualIPs.isEmpty || service.spec.keepsClientAddress { noteTasks(of: service.id, tables) }
             if !service.endpoints.isEmpty { changedServices.insert(service.id) }
         case (.node(let before), .node(let after)):
@@ -90,7 +105,9 @@ struct SharedView: Sendable {
     }
 
     private mutating func noteAll(of tables: ClusterTables) {
-        tables.tasks.forEachUnordered { changedTasks.insert($0.id) }
+        tables.tasks.forEachUnordered { task in
+            if !task.networks.isEmpty, !task.status.state.isTerminal { changedTasks.insert(task.id) }
+        }
         tables.services.forEachUnordered { if !$0.endpoints.isEmpty { changedServices.insert($0.id) } }
         tables.nodes.forEachUnordered { changedNodes.insert($0.id) }
     }
@@ -102,12 +119,7 @@ struct SharedView: Sendable {
     private mutating func noteTasks(on node: NodeID, _ tables: ClusterTables) {
         let tasks = tables.tasks(on: node)
         for task in tasks { changedTasks.insert(task.id) }
-        for service in Set(tasks.filter(\.isServer).map(\.serviceID)) { noteLeaving(service, tables) }
-    }
-
-    /// Notes the service's stopping tasks: whether clients are routed to them depends on its other tasks.
-    private mutating func noteLeaving(_ service: ServiceID, _ tables: ClusterTables) {
-        for task in tables.leavingTasks(of: service) { changedTasks.insert(task.id) }
+        changedServers.formUnion(tasks.filter(\.isServer).map(\.serviceID))
     }
 
     /// Updates the noted objects from the tables and returns the differences.
@@ -116,7 +128,7 @@ struct SharedView: Sendable {
         for id in changedTasks.sorted() { replace(id, by: tables.endpoints(of: id), &delta) }
         for id in changedServices.sorted() {
             let current = tables.services[id]?.endpoints ?? []
-            services.replace(id, by: current.map { ($0.network, $0) }, &delta.services)
+            services.replace(id, by: current.map { ($0.network, .service($0)) }, &delta.services)
         }
         for id in changedNodes.sorted() {
             let containers = Dictionary(grouping: tables.nodes[id]?.endpoints ?? [], by: \.task)
@@ -124,10 +136,10 @@ struct SharedView: Sendable {
                 replace(container, by: containers[container] ?? [], &delta)
             }
             containersOfNode[id] = containers.isEmpty ? nil : Set(containers.keys)
-            let peer = tables.nodes[id]?.overlayPeer
-            if peer == peers[id] { continue }
+            let peer = tables.nodes[id]?.overlayPeer.map { MeasuredItem(.peer($0)) }
+            if peer?.item == peers[id]?.item { continue }
             peers[id] = peer
-            if let peer { delta.peers.append(peer) } else { delta.lostPeers.append(id) }
+            if let peer { delta.peers[id] = peer } else { delta.lostPeers.append(id) }
         }
         let revocations = tables.cluster?.revocations ?? []
         if revocations != self.revocations {
@@ -143,24 +155,24 @@ struct SharedView: Sendable {
     }
 
     private mutating func replace(_ id: TaskID, by current: [NetworkEndpoint], _ delta: inout Delta) {
-        endpoints.replace(id, by: current.map { ($0.network, $0) }, &delta.endpoints)
+        endpoints.replace(id, by: current.map { ($0.network, .endpoint($0)) }, &delta.endpoints)
     }
 
     /// The updates and removals for a node whose networks change from `before` to `after`.
     func step(
         _ delta: Delta, from before: Set<NetworkID>, to after: Set<NetworkID>, node: NodeID, withServices: Bool
-    ) -> (updates: [AssignmentItem], removals: [AssignmentKey]) {
+    ) -> (updates: [MeasuredItem], removals: [AssignmentKey]) {
         let tasks = endpoints.step(delta.endpoints, from: before, to: after)
         let names = services.step(delta.services, from: withServices ? before : [], to: withServices ? after : [])
-        var updates = tasks.updates.map(AssignmentItem.endpoint) + names.updates.map(AssignmentItem.service)
+        var updates = tasks.updates + names.updates
         var removals = tasks.removals.map { AssignmentKey.endpoint($0.network, $0.owner) }
         removals += names.removals.map { .service($0.network, $0.owner) }
         switch (before.isEmpty, after.isEmpty) {
         case (true, true): break
-        case (true, false): updates += peers.values.filter { $0.node != node }.map(AssignmentItem.peer)
+        case (true, false): updates += peers.lazy.filter { $0.key != node }.map(\.value)
         case (false, true): removals += Set(peers.keys).union(delta.lostPeers).subtracting([node]).map { .peer($0) }
         case (false, false):
-            updates += delta.peers.filter { $0.node != node }.map(AssignmentItem.peer)
+            updates += delta.peers.lazy.filter { $0.key != node }.map(\.value)
             removals += delta.lostPeers.filter { $0 != node }.map { .peer($0) }
         }
         return (updates, removals)

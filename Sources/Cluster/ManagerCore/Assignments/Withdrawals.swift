@@ -111,6 +111,8 @@ struct Withdrawals: Sendable {
     /// Whether a node in these networks must acknowledge this round's message.
     func concern(_ networks: Set<NetworkID>) -> Bool { !self.networks.isDisjoint(with: networks) }
 
+    var concernAny: Bool { !networks.isEmpty }
+
     /// Records that a node was sent its complete assignments, or this round's changes.
     mutating func onTold(_ node: NodeID, _ networks: Set<NetworkID>, _ kind: AssignmentMessage.Kind, sequence: UInt64) {
         var laggard = laggards[node] ?? Laggard()

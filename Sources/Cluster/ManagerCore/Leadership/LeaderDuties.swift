@@ -23,7 +23,8 @@ public struct LeaderDuties: Sendable {
         case writeReports
     }
 
-    private var schedule: LoopSchedule
+    /// Nil while the shell has borrowed it.
+    private var schedule: LoopSchedule?
     private var dispatcher = Dispatcher()
     private var lastSession: UInt64 = 0
     private var isFlushDue = false
@@ -83,16 +84,18 @@ public struct LeaderDuties: Sendable {
             directives += follow(
                 dispatcher.onVolumes(volumes.present, removed: volumes.removed, of: node, tables: tables))
         }
-        schedule.give(mtu: underlays.mtu(tables, now: now))
-        schedule.take(usage, at: wallClock)
-        usage = [:]
-        schedule.beginPass()
+        let (mtu, usage) = (underlays.mtu(tables, now: now), exchange(&self.usage, with: [:]))
+        withSchedule { schedule in
+            schedule.give(mtu: mtu)
+            schedule.take(usage, at: wallClock)
+            schedule.beginPass()
+        }
         return directives
     }
 
     /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func onChanges(_ changes: [StateChange]?, _ tables: ClusterTables) -> [Directive] {
-        schedule.onChanges(changes)
+        withSchedule { $0.onChanges(changes) }
         let changes = changes ?? [StateChange(before: nil, after: nil)]
         return follow(dispatcher.onChanges(changes, tables: tables)) + flushLater()
     }
@@ -104,24 +107,44 @@ public struct LeaderDuties: Sendable {
     public mutating func work(
         _ tables: ClusterTables, now: Instant, wallClock: Timestamp, random: inout SeededRandom
     ) -> LoopSchedule.Work? {
-        schedule.work(tables, now: wallClock, instant: now, random: &random)
+        withSchedule { $0.work(tables, now: wallClock, instant: now, random: &random) }
+    }
+
+    /// Hands out the control loops, so that the shell can call their `work` on another thread while it serves sessions.
+    /// Until ``takeBack(_:)``, it must not pass on changes, outcomes, lease requests or traffic, nor begin a pass.
+    public mutating func lendSchedule() -> LoopSchedule {
+        guard let schedule = self.schedule.take() else {
+            preconditionFailure("the control loops are used while they run")
+        }
+        return schedule
+    }
+
+    public mutating func takeBack(_ schedule: consuming LoopSchedule) { self.schedule = schedule }
+
+    public var isScheduleLent: Bool { schedule == nil }
+
+    private mutating func withSchedule<Value>(_ body: (inout LoopSchedule) -> Value) -> Value {
+        var schedule = lendSchedule()
+        let value = body(&schedule)
+        takeBack(schedule)
+        return value
     }
 
     /// Whether a result of ``work(_:now:wallClock:random:)`` awaits its outcome. Until then there is no further work
     /// and no new pass.
-    public var isWaiting: Bool { schedule.isUnderWay }
+    public var isWaiting: Bool { schedule?.isUnderWay ?? true }
 
     /// - Returns: the number of consecutive runs of this loop that had a refused transaction.
     @discardableResult
     public mutating func onOutcomes(of work: LoopSchedule.Work, refused: Int, at now: Instant) -> Int {
-        schedule.onOutcomes(of: work, refused: refused, at: now)
+        withSchedule { $0.onOutcomes(of: work, refused: refused, at: now) }
     }
 
     /// Renews a node's leases. Call it only after a majority has confirmed this term, later than the request arrived.
     public mutating func onLeaseRequest(
         _ request: LeaseRequest, from node: NodeID, _ tables: ClusterTables, now: Instant
     ) -> [LeaseOrder] {
-        schedule.leases.onRequest(request, from: node, tables, now: now)
+        withSchedule { $0.leases.onRequest(request, from: node, tables, now: now) }
     }
 
     // MARK: Sessions
@@ -130,6 +153,9 @@ public struct LeaderDuties: Sendable {
         lastSession += 1
         return SessionID(value: lastSession)
     }
+
+    /// Nodes without a session that have new assignments.
+    public var awaitedNodes: Set<NodeID> { dispatcher.awaited }
 
     /// Registers an agent's session.
     ///
@@ -140,11 +166,11 @@ public struct LeaderDuties: Sendable {
         _ id: SessionID, node: NodeID, marks: SessionMarks, answers: Bool, description: NodeDescription,
         address: String, _ tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
-        follow(
-            dispatcher.onRegister(
-                id, node: node, marks: marks, answers: answers,
-                description: withheld.readable(description, of: node, in: id, tables), address: address, tables: tables,
-                now: now, wallClock: wallClock))
+        let asked = dispatcher.onRegister(
+            id, node: node, marks: marks, answers: answers,
+            description: withheld.readable(description, of: node, in: id, tables), address: address, tables: tables,
+            now: now, wallClock: wallClock)
+        return follow(news(in: asked, tables))
     }
 
     /// Records a node's underlay MTU in bytes; 0 if the node does not know it.
@@ -163,7 +189,7 @@ public struct LeaderDuties: Sendable {
         _ id: SessionID, _ traffic: DoorTraffic, _ tables: ClusterTables, wallClock: Timestamp
     ) {
         guard let node = dispatcher.node(of: id), tables.entryNodes.contains(where: { $0.id == node }) else { return }
-        schedule.take(traffic, of: node, at: wallClock)
+        withSchedule { $0.take(traffic, of: node, at: wallClock) }
     }
 
     /// Records that a node's volumes were changed or used.
@@ -193,11 +219,16 @@ public struct LeaderDuties: Sendable {
         _ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)], _ tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {
         let statuses = withheld.readable(statuses, in: id, tables)
-        let asked = dispatcher.onStatuses(id, statuses, tables: tables, wallClock: wallClock).map { directive in
+        let asked = dispatcher.onStatuses(id, statuses, tables: tables, wallClock: wallClock)
+        return follow(news(in: asked, tables), isAwaited: { tables.tasks[$0]?.awaitsPredecessor == true })
+    }
+
+    /// Drops the reports that need not be written.
+    private func news(in asked: [Dispatcher.Directive], _ tables: ClusterTables) -> [Dispatcher.Directive] {
+        asked.map { directive in
             guard case .write(let changes) = directive else { return directive }
             return .write(changes.filter { observations.isNews($0, tables) && !isSecondEnd($0) })
         }
-        return follow(asked, isAwaited: { tables.tasks[$0]?.awaitsPredecessor == true })
     }
 
     /// Whether a task is reported as failed while its end is being written: a power cut has lost the agent's record.
@@ -257,9 +288,13 @@ public struct LeaderDuties: Sendable {
     }
 
     /// Sends the changed assignments to the agents.
+    ///
+    /// A message costs more than the items in it, so after many messages the next flush waits longer.
     public mutating func flush(_ tables: ClusterTables) -> [Directive] {
-        isFlushDue = false
-        return follow(dispatcher.flush(tables: tables))
+        let asked = dispatcher.flush(tables: tables)
+        let pause = min(LeaderLimits.pausePerMessage * asked.count, LeaderLimits.longestAssignmentBatch)
+        isFlushDue = pause > LeaderLimits.assignmentBatch
+        return follow(asked) + (isFlushDue ? [.flush(after: pause)] : [])
     }
 
     // MARK: Reports
@@ -286,6 +321,19 @@ public struct LeaderDuties: Sendable {
         }
         underWay = observations.takeBatch()
         return Transaction(underWay, time: now)
+    }
+
+    /// More reports, to be proposed together with the result of ``takeReports(at:)``. There is one outcome for all: if
+    /// any is refused, all are written again.
+    public mutating func takeFurtherReports(at now: Timestamp) -> [Transaction] {
+        var transactions: [Transaction] = []
+        while transactions.count + 1 < LeaderLimits.reportTransactions, !observations.isEmpty {
+            let batch = observations.takeFurtherBatch()
+            if batch.isEmpty { break }
+            underWay += batch
+            transactions.append(Transaction(batch, time: now))
+        }
+        return transactions
     }
 
     public mutating func onReportsWritten() {

@@ -76,18 +76,38 @@ struct ObservationQueue {
         }
     }
 
-    /// Whether a change must be written; false for a task status that is already stored, unless another is pending.
-    /// Agents begin a session by reporting every task's status, so a new leader receives all statuses at once.
+    /// Whether a change must be written; false for a report that is already stored, unless another is pending.
+    /// Agents begin a session by reporting their node and all its tasks, so a new leader receives everything at once.
     func isNews(_ change: Change, _ tables: ClusterTables) -> Bool {
-        guard case .observeTask(let id, let status) = change, tables.tasks[id]?.status == status else { return true }
-        // A different status may be queued or in flight.
-        return newest[.task(id)] != nil || underWay.contains(.task(id))
+        let isStored =
+            switch change {
+            case .observeTask(let id, let status): tables.tasks[id]?.status == status
+            case .observeNode(let id, let status, let description):
+                tables.nodes[id].map { $0.status == status && $0.description == description } ?? false
+            case .create, .update, .delete: false
+            }
+        guard isStored, let subject = Self.subject(of: change) else { return true }
+        // A different report may be queued or in flight.
+        return newest[subject] != nil || underWay.contains(subject)
     }
 
     /// Removes and returns the next batch. Call ``putBack(_:)`` if it is not written.
-    mutating func takeBatch() -> [Change] {
+    mutating func takeBatch() -> [Change] { takeBatch { _ in true } }
+
+    /// Removes and returns a batch that may be written in any order with those in flight; empty if there is none.
+    ///
+    /// A node's report keeps its place, because its volumes must be known before the tasks that use them.
+    mutating func takeFurtherBatch() -> [Change] {
+        let isTask = { (subject: Subject) in if case .task = subject { true } else { false } }
+        guard batchLimit == StateLimits.changesPerTransaction, underWay.allSatisfy(isTask) else { return [] }
+        return takeBatch(while: isTask)
+    }
+
+    private mutating func takeBatch(while isTaken: (Subject) -> Bool) -> [Change] {
         var packer = TransactionPacker()
-        while let subject = order.first, packer.count < batchLimit, let change = newest[subject], packer.add([change]) {
+        while let subject = order.first, isTaken(subject), packer.count < batchLimit, let change = newest[subject],
+            packer.add([change])
+        {
             order.removeFirst()
             newest[subject] = nil
             underWay.insert(subject)
@@ -124,7 +144,7 @@ struct ObservationQueue {
             batchLimit = StateLimits.changesPerTransaction
             return batch.first
         }
-        batchLimit = batch.count / 2
+        batchLimit = min(batch.count, StateLimits.changesPerTransaction) / 2
         putBack(batch)
         return nil
     }

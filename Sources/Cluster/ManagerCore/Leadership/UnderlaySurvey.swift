@@ -13,6 +13,8 @@ struct UnderlaySurvey {
     private var least: UInt16
     private var endsAt: Instant?
     private var isOver = false
+    /// The ready nodes without a report at the last scan, less those that have reported since.
+    private var missing: Set<NodeID>?
 
     /// - Parameter own: the network MTU that this manager's underlay allows.
     init(own: UInt16) {
@@ -22,9 +24,14 @@ struct UnderlaySurvey {
 
     /// - Parameter underlay: in bytes; 0 if the node does not know it.
     mutating func onTold(_ underlay: UInt32, by node: NodeID, _ tables: ClusterTables) {
-        told[node] = .some(underlay == 0 ? nil : UInt16(exactly: underlay))
-        // Prune only if nodes were removed. All nodes may connect at once, so a report must not cost a lookup of every
-        // node.
+        let value = underlay == 0 ? nil : UInt16(exactly: underlay)
+        let former = told.updateValue(value, forKey: node)
+        missing?.remove(node)
+        // All nodes may connect at once, so a report looks at the others only if a value has gone.
+        guard told.count > tables.nodes.count || former != nil && former != .some(value) else {
+            least = min(least, value.map(NetworkAllocation.mtu(underlay:)) ?? least)
+            return
+        }
         if told.count > tables.nodes.count { told = told.filter { tables.nodes[$0.key] != nil } }
         least = told.values.compactMap { $0 }.map(NetworkAllocation.mtu(underlay:)).reduce(own, min)
     }
@@ -34,11 +41,14 @@ struct UnderlaySurvey {
         if isOver { return least }
         let end = endsAt ?? now + LeaderLimits.underlaySurvey
         endsAt = end
-        var isMissing = false
-        tables.nodes.forEachUnordered { node in
-            if node.status.state == .ready, !told.keys.contains(node.id) { isMissing = true }
+        if missing?.contains(where: { tables.nodes[$0]?.status.state == .ready }) != true {
+            var found: Set<NodeID> = []
+            tables.nodes.forEachUnordered { node in
+                if node.status.state == .ready, !told.keys.contains(node.id) { found.insert(node.id) }
+            }
+            missing = found
         }
-        isOver = !isMissing || now >= end
+        isOver = missing?.isEmpty == true || now >= end
         return isOver ? least : nil
     }
 }

@@ -27,7 +27,9 @@ struct WithheldFacts {
     ) -> NodeDescription {
         var description = description
         // The digest is stored with the first session after all nodes can read it.
-        if StoredFeature.refusal(of: [.nodeKey], in: tables) != nil { description.certificate?.keyDigest = [] }
+        if description.certificate != nil, StoredFeature.refusal(of: [.nodeKey], in: tables) != nil {
+            description.certificate?.keyDigest = []
+        }
         let report = description.volumes.map { Volumes(present: $0, removed: description.removedVolumes) }
         let stored = report.flatMap { readable($0, of: node, tables) }
         (description.volumes, description.removedVolumes) = (stored?.present, stored?.removed ?? [])

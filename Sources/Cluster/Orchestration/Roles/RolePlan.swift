@@ -48,11 +48,8 @@ public struct RolePlan: Sendable {
     }
 
     private func managers(_ isMeant: (Node) -> Bool) -> [(node: NodeID, member: RaftID)] {
-        var managers: [(node: NodeID, member: RaftID)] = []
-        roster.nodes.forEachUnordered { node in
-            if let manager = node.manager, isMeant(node) { managers.append((node.id, manager.raftID)) }
-        }
-        return managers.sorted { $0.node < $1.node }
+        roster.managers.filter(isMeant).compactMap { node in node.manager.map { (node: node.id, member: $0.raftID) } }
+            .sorted { $0.node < $1.node }
     }
 
     /// The next step; nil when nothing is to be done, or nothing can be done now.

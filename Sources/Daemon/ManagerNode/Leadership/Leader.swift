@@ -6,6 +6,7 @@ import Logging
 import ManagerCore
 import Orchestration
 import Primitives
+import Synchronization
 
 /// The shell of ``LeaderDuties``, recreated for each term in which this manager leads.
 actor Leader {
@@ -24,6 +25,11 @@ actor Leader {
     private var random: SeededRandom
     private var sessions: [SessionID: AsyncStream<SessionEvent>.Continuation] = [:]
     private var observer: UInt64?
+    private var registrations = RegistrationQueue<CheckedContinuation<Void, Never>>()
+    private var isRegistering = false
+    /// Callers that wait until the control loops have finished their present step.
+    private var scheduleWaiters: [CheckedContinuation<Void, Never>] = []
+    private var traffic: [(id: SessionID, report: DoorTraffic)] = []
 
     /// An event to send to an agent.
     enum SessionEvent: Sendable {
@@ -92,10 +98,11 @@ actor Leader {
             if Task.isCancelled { return }
             // Take the changes first, so that the tables include at least these.
             let changes = mailbox.take()
+            for (id, report) in exchange(&traffic, with: []) {
+                duties.onTraffic(id, report, replica.tables, wallClock: Clock.wallTime)
+            }
             perform(duties.beginPass(changes, replica.tables, now: Clock.now, wallClock: Clock.wallTime))
-            while let work = duties.work(
-                replica.tables, now: Clock.now, wallClock: Clock.wallTime, random: &random)
-            {
+            while let work = await work() {
                 let refusals = await propose(work.transactions)
                 let count = duties.onOutcomes(of: work, refused: refusals.count, at: Clock.now)
                 if let refusal = refusals.first { report(refusal, of: work.kind, count) }
@@ -103,6 +110,16 @@ actor Leader {
                 perform(duties.onChanges(changes, replica.tables))
             }
         }
+    }
+
+    /// Runs the loops outside of the actor. With a million tasks a step takes seconds, and agents whose heartbeats went
+    /// unanswered that long would all look for another leader.
+    private func work() async -> LoopSchedule.Work? {
+        let step = LoopStep(duties.lendSchedule(), random)
+        await step.run(on: replica)
+        let work = step.finish(&duties, &random)
+        for waiter in exchange(&scheduleWaiters, with: []) { waiter.resume() }
+        return work
     }
 
     private func report(_ refusal: any Error, of kind: ControlLoopKind, _ count: Int) {
@@ -129,8 +146,23 @@ actor Leader {
     // MARK: Sessions
 
     /// Registers an agent. Its events go to `toAgent`, which is finished when the session ends.
-    func register(_ hello: AgentHello, _ toAgent: AsyncStream<SessionEvent>.Continuation) -> SessionID? {
+    func register(_ hello: AgentHello, _ toAgent: AsyncStream<SessionEvent>.Continuation) async -> SessionID? {
+        // Agents register one at a time, so that those with a session are served in between.
+        if exchange(&isRegistering, with: true) {
+            await withCheckedContinuation { registrations.add($0, of: hello.node) }
+        }
+        await Task.yield()
+        defer {
+            let next = registrations.next(preferring: duties.awaitedNodes)
+            isRegistering = next != nil
+            next?.resume()
+        }
+        return Task.isCancelled ? nil : admit(hello, toAgent)
+    }
+
+    private func admit(_ hello: AgentHello, _ toAgent: AsyncStream<SessionEvent>.Continuation) -> SessionID? {
         if duties.hasEnded || isStuck() { return nil }
+        duties.take(underlay: hello.underlay, of: hello.node, replica.tables)
         let id = duties.newSession()
         sessions[id] = toAgent
         perform(
@@ -139,9 +171,6 @@ actor Leader {
                 address: hello.address, replica.tables, now: Clock.now, wallClock: Clock.wallTime))
         return id
     }
-
-    /// Records a node's underlay MTU in bytes; 0 if the node does not know it.
-    func take(underlay: UInt32, of node: NodeID) { duties.take(underlay: underlay, of: node, replica.tables) }
 
     /// The number of connected agents.
     var sessionCount: Int { sessions.count }
@@ -155,8 +184,8 @@ actor Leader {
 
     func doorStatus(_ id: SessionID, _ status: DoorStatus) { perform(duties.onDoorStatus(id, status, replica.tables)) }
 
-    func traffic(_ id: SessionID, _ traffic: DoorTraffic) {
-        duties.onTraffic(id, traffic, replica.tables, wallClock: Clock.wallTime)
+    func traffic(_ id: SessionID, _ report: DoorTraffic) {
+        traffic.append((id, report))
         mailbox.knock()
     }
 
@@ -169,8 +198,9 @@ actor Leader {
     }
 
     /// Call only after a majority has confirmed ``term``.
-    func leases(_ request: LeaseRequest, from node: NodeID) -> [LeaseOrder] {
-        replica.look { duties.onLeaseRequest(request, from: node, $0, now: Clock.now) }
+    func leases(_ request: LeaseRequest, from node: NodeID) async -> [LeaseOrder] {
+        while duties.isScheduleLent { await withCheckedContinuation { scheduleWaiters.append($0) } }
+        return replica.look { duties.onLeaseRequest(request, from: node, $0, now: Clock.now) }
     }
 
     func disconnect(_ id: SessionID) {
@@ -223,8 +253,9 @@ actor Leader {
         // The task needs no handle: it ends when all reports are written or the term is over.
         Task {
             while let transaction = duties.takeReports(at: Clock.wallTime) {
+                let further = duties.takeFurtherReports(at: Clock.wallTime)
                 do {
-                    try await propose(transaction)
+                    if let refusal = await propose([transaction] + further).first { throw refusal }
                     duties.onReportsWritten()
                 } catch {
                     switch duties.onReportsRefused(error) {
@@ -238,5 +269,38 @@ actor Leader {
                 }
             }
         }
+    }
+}
+
+/// One call of the control loops, with the state that it has borrowed from the ``Leader``.
+private final class LoopStep: Sendable {
+    private struct State {
+        var schedule: LoopSchedule
+        var random: SeededRandom
+        var work: LoopSchedule.Work?
+    }
+
+    private let state: Mutex<State?>
+
+    init(_ schedule: consuming LoopSchedule, _ random: SeededRandom) {
+        state = Mutex(State(schedule: schedule, random: random))
+    }
+
+    @concurrent func run(on replica: Replica) async { work(replica.tables) }
+
+    private func work(_ tables: ClusterTables) {
+        state.withLock { stored in
+            guard var state = stored.take() else { return }
+            state.work = state.schedule.work(tables, now: Clock.wallTime, instant: Clock.now, random: &state.random)
+            stored = state
+        }
+    }
+
+    /// Returns the borrowed state without keeping a reference, which would make the next change copy it.
+    func finish(_ duties: inout LeaderDuties, _ random: inout SeededRandom) -> LoopSchedule.Work? {
+        guard let state = state.withLock({ $0.take() }) else { return nil }
+        duties.takeBack(state.schedule)
+        random = state.random
+        return state.work
     }
 }

@@ -105,7 +105,13 @@ private final class AgentSession: Sendable {
             try await response.write(.keptOut(refusal.description))
             return nil
         }
-        await leader.take(underlay: hello.underlay, of: node)
+        // Thousands of agents may be ahead of this one. Without a sign of life it would give up, and queue again.
+        let signs = Task { [toAgent] in
+            while (try? await Task.sleep(for: ManagerLimits.registrationKeepAlive)) != nil {
+                toAgent.yield(.heartbeatAnswer)
+            }
+        }
+        defer { signs.cancel() }
         guard let id = await leader.register(hello, toAgent) else {
             throw RPCError(code: .unavailable, message: "this manager no longer leads")
         }

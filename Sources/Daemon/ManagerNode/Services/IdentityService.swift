@@ -169,7 +169,9 @@ struct IdentityService: RegistrableRPCService {
     ) -> Admission {
         Admission(
             certificate: certificate, rootCertificates: cluster.authority.trusted,
-            managers: manager.roster.nodes.sorted.compactMap(\.manager).filter { $0.raftID != raftID },
+            managers: manager.roster.managers.sorted { $0.id < $1.id }.compactMap(\.manager).filter {
+                $0.raftID != raftID
+            },
             raftID: raftID ?? 0, dataPathPort: cluster.dataPathPort)
     }
 }
