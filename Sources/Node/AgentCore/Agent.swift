@@ -67,18 +67,24 @@ public struct Agent: Sendable {
 
     public init() {}
 
-    public var tasks: [TaskRecord] { records.values.sorted { $0.task.id < $1.task.id } }
+    public var tasks: [TaskRecord] { records.keys.sorted().compactMap { records[$0] } }
     public subscript(task: TaskID) -> TaskRecord? { records[task] }
     public func healthMonitor(of task: TaskID) -> HealthMonitor? { health[task] }
 
     /// The next time at which ``onTick(now:wallClock:)`` must be called.
     public var nextWakeUp: Instant? {
-        let drains = records.values.compactMap { record in
-            if case .draining(let until) = record.phase { until } else { nil }
+        var next: Instant?
+        func note(_ time: Instant?) { if let time { next = min(next ?? time, time) } }
+        // Records are large, and this runs after every event: they are copied only while managers are missing.
+        for index in records.values.indices {
+            if case .draining(let until) = records.values[index].phase { note(until) }
+            guard aloneSince != nil else { continue }
+            note(endWithoutManagers(of: records.values[index]) ?? killTime(of: records.values[index]))
         }
-        let ends = records.values.compactMap { endWithoutManagers(of: $0) ?? killTime(of: $0) }
-        let probes = health.values.compactMap(\.nextProbeAt) + readiness.values.compactMap(\.nextProbeAt)
-        return (drains + ends + probes + failures.values.compactMap(\.retryAt)).min()
+        for monitor in health.values { note(monitor.nextProbeAt) }
+        for monitor in readiness.values { note(monitor.nextProbeAt) }
+        for backoff in failures.values { note(backoff.retryAt) }
+        return next
     }
 
     /// When the agent stops the task unless contact with a manager is restored first.
@@ -161,12 +167,12 @@ public struct Agent: Sendable {
         aloneSince = nil
         switch message.kind {
         case .complete:
-            incoming = (incoming ?? []) + message.updates
+            incoming = (incoming.take() ?? []) + message.updates
             guard message.isLast, let items = incoming else { return [] }
             incoming = nil
             (volumeOrders, httpOrders) = ([:], [:])
             let keys = Set(items.map(\.key))
-            let gone = heldKeys.filter { !keys.contains($0) }
+            let gone = heldKeys.filter { !keys.contains($0) }.sorted()
             return take(items, removals: gone, now: now, wallClock: wallClock)
         case .incremental:
             return take(message.updates, removals: message.removals, now: now, wallClock: wallClock)
@@ -178,7 +184,7 @@ public struct Agent: Sendable {
             records.keys.map(AssignmentKey.task) + secrets.keys.map(AssignmentKey.secret)
             + configs.keys.map(AssignmentKey.config) + networks.keys.map(AssignmentKey.network) + Array(endpoints.keys)
             + Array(services.keys) + peers.keys.map(AssignmentKey.peer)
-        return held.sorted()
+        return held
     }
 
     private mutating func take(

@@ -7,6 +7,8 @@ public enum AgentLimits {
     public static let registrationAnswerSeconds = 5
     /// Number of connection attempts that skip the manager that was just lost; together about as long as an election.
     public static let attemptsWithoutLostManager = 4
+    /// How long a task may be preparing or starting before that is reported.
+    static let passingStatusDelay = Duration.milliseconds(250)
     /// Interval between samples of task resource usage, in seconds, if managers request it. Every second heartbeat
     /// carries one.
     public static let usageSeconds = 8

@@ -17,6 +17,8 @@ public struct ManagerSearch: Sendable {
     private var isFollowing = false
     private var turn = 0
     private var lost: (address: String, attempts: Int)?
+    /// The managers that have answered since their connection was last dropped.
+    private var answered: Set<String> = []
 
     public init() {}
 
@@ -31,6 +33,13 @@ public struct ManagerSearch: Sendable {
         if known[turn % known.count] == lost?.address { turn += 1 }
         defer { turn += 1 }
         return known[turn % known.count]
+    }
+
+    /// Whether to drop the connection after an attempt. One that has worked and then failed may be half open, or would
+    /// call a dead manager for ever. One that never worked stays, since its backoff lets further attempts fail at once.
+    public mutating func dropsConnection(to address: String, after end: End, hasAnswered: Bool) -> Bool {
+        if hasAnswered { answered.insert(address) }
+        return end == .lost && answered.remove(address) != nil
     }
 
     /// A session with the manager ended or could not be opened.

@@ -7,7 +7,7 @@ public import Primitives
 public struct ManagerTimeout: Sendable {
     /// When the oldest unanswered message was sent.
     private var askedAt: Instant?
-    private var hasAnswered = false
+    public private(set) var hasAnswered = false
 
     /// Starts with a pending request: the manager answers a new session with all assignments.
     public init(now: Instant) {

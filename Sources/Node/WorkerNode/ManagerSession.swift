@@ -63,8 +63,9 @@ public struct ManagerSession: Sendable {
             let generation = connections.generation(of: address)
             var ending = ManagerSearch.End.lost
             var rest = WorkerLimits.sessionBackoff
+            var hasAnswered = false
             do {
-                try await session(with: address)
+                try await session(with: address, &hasAnswered)
                 lapses.onOther(at: address)
                 complaints.forget()
             } catch let end as Ended {
@@ -90,6 +91,9 @@ public struct ManagerSession: Sendable {
                 }
             }
             await worker.endSession()
+            if search.dropsConnection(to: address, after: ending, hasAnswered: hasAnswered) {
+                connections.dropSessionClients { $0 == address }
+            }
             if let outage = contact.onSessionEnd(managers: managers, now: Clock.now) { log.warning("\(outage)") }
             if search.onEnded(at: address, ending) {
                 try? await Task.sleep(for: rest)
@@ -116,12 +120,13 @@ public struct ManagerSession: Sendable {
         address[..<(address.lastIndex(of: ":") ?? address.endIndex)].filter { $0 != "[" && $0 != "]" }
     }
 
-    private func session(with address: String) async throws {
+    private func session(with address: String, _ hasAnswered: inout Bool) async throws {
         let machine = try await describe()
         let underlay = Underlay.mtu(of: host(of: machine.overlayEndpoint), toward: [host(of: address)])
-        let client = try connections.client(to: address)
+        let client = try connections.sessionClient(to: address)
         let reports = await worker.beginSession(machine.volumes, machine.frontDoor)
         let silence = SharedManagerTimeout()
+        defer { hasAnswered = silence.hasAnswered }
         let write = { @Sendable [worker, marks, lineage] (writer: RPCWriter<AgentMessage>) async throws in
             try await writer.write(.registration(of: machine, marks.next(), lineage(), underlay: underlay))
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -138,13 +143,14 @@ public struct ManagerSession: Sendable {
         }
         var options = CallOptions.defaults
         options.waitForReady = false
-        try await unlessSilent(silence, address) { [worker, marks, contact, log, onAssignments, options] in
+        try await unlessSilent(silence, address) { [worker, connections, marks, contact, log, onAssignments, options] in
             try await client.exchange(NodeCalls.session, options: options, writing: write) { messages in
                 for try await message in messages {
                     silence.onMessage()
                     switch message.value {
                     case .assignments(let message):
                         marks.onAnswer()
+                        if message.sequence == 1 { connections.dropSessionClients { $0 != address } }
                         if let end = contact.onAssignments(now: Clock.now) { log.info("\(end)") }
                         await worker.take(message)
                         await onAssignments(message)
@@ -190,6 +196,8 @@ public struct ManagerSession: Sendable {
 /// One session's ``ManagerTimeout``, shared by its sending and receiving tasks.
 private final class SharedManagerTimeout: Sendable {
     private let silence = Mutex(ManagerTimeout(now: Clock.now))
+
+    var hasAnswered: Bool { silence.withLock { $0.hasAnswered } }
 
     func onHeartbeat() { silence.withLock { $0.onHeartbeat(now: Clock.now) } }
     func onMessage() { silence.withLock { $0.onMessage() } }

@@ -30,8 +30,7 @@ public actor Worker {
     private var usage = TaskMeter()
     /// The sequence number of the latest assignments in this session that still need an acknowledgement.
     private var unanswered: UInt64?
-    /// Statuses batched while directives are performed, because each message costs the manager a log write.
-    private var statuses: [TaskID: TaskStatus] = [:]
+    private var statuses = StatusOutbox()
     private var sessionCount = 0
     /// The volumes last reported in this session.
     private var toldVolumes: [NodeVolume]?
@@ -315,11 +314,10 @@ public actor Worker {
     }
 
     private func reportStatuses() {
-        if statuses.isEmpty { return }
+        let found = statuses.take(now: Clock.now)
+        if found.isEmpty { return }
         // Report volumes first, so that the managers know them by the time they see the task's container.
         reportVolumes()
-        let found = statuses.sorted { $0.key < $1.key }.map { (task: $0.key, status: $0.value) }
-        statuses = [:]
         for start in stride(from: 0, to: found.count, by: WorkerLimits.statusesPerMessage) {
             report(.statuses(Array(found[start...].prefix(WorkerLimits.statusesPerMessage))))
         }
@@ -373,7 +371,8 @@ public actor Worker {
                 }
             }
         case .save(let record): save(record)
-        case .report(let id, let status): statuses[id] = status
+        case .report(let id, let status):
+            statuses.add(status, of: id, isOfJob: agent[id]?.task.isOfJob == true, now: Clock.now)
         }
     }
 
@@ -497,7 +496,8 @@ public actor Worker {
     /// Called after each event: sets the timer, and resumes `end()` once no task runs.
     private func setAlarm() {
         resumeShutdownWaiters()
-        alarm.set(for: agent.nextWakeUp) { [weak self] in await self?.ring() }
+        let next = [agent.nextWakeUp, statuses.nextWakeUp].compactMap { $0 }.min()
+        alarm.set(for: next) { [weak self] in await self?.ring() }
     }
 
     private func ring() {

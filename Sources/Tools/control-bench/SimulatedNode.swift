@@ -24,8 +24,7 @@ final class SimulatedNode: Sendable {
         var agent = Agent()
         var events: [Event] = []
         var containers: Set<TaskID> = []
-        /// The latest unsent status of each task.
-        var statuses: [TaskID: TaskStatus] = [:]
+        var statuses = StatusOutbox()
         var outgoing: AsyncStream<AgentMessage>.Continuation?
         var managers: [String]
         var heartbeatPeriod = Duration.seconds(5)
@@ -98,26 +97,24 @@ final class SimulatedNode: Sendable {
 
     /// Opens sessions one after another, until cancelled.
     func run() async {
-        var attempt = number
-        var leader = ""
-        while !Task.isCancelled {
-            let managers = state.withLock { $0.managers }
-            let address = leader.isEmpty ? managers[attempt % managers.count] : leader
-            attempt += 1
-            do { leader = try await session(with: address) } catch { leader = "" }
-            state.withLock { state in
+        var search = ManagerSearch()
+        while !Task.isCancelled, let address = search.next(of: state.withLock { $0.managers }) {
+            let end = (try? await session(with: address)) ?? .lost
+            let hasAnswered = state.withLock { state in
                 state.outgoing?.finish()
                 state.outgoing = nil
-                state.isConnected = false
                 state.agent.onSessionEnd(now: Clock.now)
+                return exchange(&state.isConnected, with: false) || end != .lost
             }
-            if leader.isEmpty { try? await Task.sleep(for: BenchLimits.sessionRetryDelay) }
+            if search.dropsConnection(to: address, after: end, hasAnswered: hasAnswered) {
+                connections.dropSessionClients { $0 == address }
+            }
+            if search.onEnded(at: address, end) { try? await Task.sleep(for: BenchLimits.sessionRetryDelay) }
         }
     }
 
-    /// - Returns: the leader's address if the manager names it; otherwise empty.
-    private func session(with address: String) async throws -> String {
-        let client = try connections.client(to: address)
+    private func session(with address: String) async throws -> ManagerSearch.End {
+        let client = try connections.sessionClient(to: address)
         let (messages, outgoing) = AsyncStream.makeStream(
             of: AgentMessage.self, bufferingPolicy: .bufferingOldest(BenchLimits.outgoingMessages))
         let registration = registration()
@@ -136,12 +133,14 @@ final class SimulatedNode: Sendable {
         ) { [self] answers in
             for try await message in answers {
                 switch message.value {
-                case .assignments(let message): take(message)
-                case .end(let end): return end.leaderAddress
+                case .assignments(let message):
+                    if message.sequence == 1 { connections.dropSessionClients { $0 != address } }
+                    take(message)
+                case .end(let end): return .redirected(leader: end.leaderAddress)
                 case .heartbeatAnswer, nil: continue
                 }
             }
-            return ""
+            return .lost
         }
     }
 
@@ -186,7 +185,7 @@ final class SimulatedNode: Sendable {
             }
             if state.isConnected, now >= state.nextHeartbeat {
                 state.outgoing?.yield(.heartbeat(AgentHeartbeat()))
-                state.nextHeartbeat = now + state.heartbeatPeriod * Double.random(in: 0.9...1)
+                state.nextHeartbeat = now + state.heartbeatPeriod * Double.random(in: 0.9...1.1)
             }
             return directives
         }
@@ -220,6 +219,7 @@ final class SimulatedNode: Sendable {
     }
 
     private func act(_ body: (inout State) -> [Agent.Directive]) {
+        let now = Clock.now
         let assigned = state.withLock { state in
             var assigned = 0
             for directive in body(&state) {
@@ -233,11 +233,11 @@ final class SimulatedNode: Sendable {
                 case .scanPorts(let id, _): state.events.append(.listening(id))
                 case .stop(let id, _, _): state.events.append(.exited(id, 143))
                 case .remove(let id): state.events.append(.removed(id))
-                case .report(let id, let status): state.statuses[id] = status
+                case .report(let id, let status): state.statuses.add(status, of: id, isOfJob: false, now: now)
                 case .cancelPreparation, .save, .admit: break
                 }
             }
-            state.sendStatuses()
+            state.sendStatuses(now: now)
             return assigned
         }
         score.onAssigned(assigned)
@@ -246,10 +246,9 @@ final class SimulatedNode: Sendable {
 
 extension SimulatedNode.State {
     /// Without a session the reports are dropped; the agent reports again when the next session starts.
-    fileprivate mutating func sendStatuses() {
-        if statuses.isEmpty { return }
-        let reports = statuses.sorted { $0.key < $1.key }
-        statuses = [:]
-        outgoing?.yield(.statuses(reports.map { TaskReport(task: $0.key, status: $0.value) }))
+    fileprivate mutating func sendStatuses(now: Instant) {
+        let reports = statuses.take(now: now)
+        if reports.isEmpty { return }
+        outgoing?.yield(.statuses(reports.map { TaskReport(task: $0.task, status: $0.status) }))
     }
 }

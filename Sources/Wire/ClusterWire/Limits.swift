@@ -11,6 +11,10 @@ public enum WireLimits {
     public static let messageBytes = 4 << 20
     /// Idle time after which a peer is sent a keepalive probe.
     public static let keepaliveTime = Duration.seconds(5)
+    /// The same at the listener. It exceeds the usual heartbeat period with its jitter, so that agents get no probes.
+    static let listenerKeepaliveTime = Duration.seconds(6)
+    /// The same for an agent's session, whose heartbeats detect a silent manager. Clients probe even a busy connection.
+    static let sessionKeepaliveTime = Duration.seconds(60)
     /// Timeout for the response to a keepalive probe.
     public static let keepaliveTimeout = Duration.seconds(5)
     /// A link sends an empty keepalive frame after this long without sending.

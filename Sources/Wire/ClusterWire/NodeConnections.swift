@@ -14,6 +14,7 @@ public final class NodeConnections: Sendable {
         /// nil: any manager.
         let node: NodeID?
         var windowBytes = WireLimits.windowBytes
+        var isForSession = false
     }
 
     private struct Connection {
@@ -36,6 +37,17 @@ public final class NodeConnections: Sendable {
     /// The client for a manager's `HOST:PORT`. It connects and reconnects automatically.
     public func client(to address: String) throws -> Client { try client(to: End(address: address, node: nil)) }
 
+    /// The client for the agent's session with a manager. It has a connection of its own, so that it can be closed
+    /// without breaking other calls.
+    public func sessionClient(to address: String) throws -> Client {
+        try client(to: End(address: address, node: nil, isForSession: true))
+    }
+
+    /// Closes session clients. Otherwise every node would keep pinging each follower, and calling each dead manager.
+    public func dropSessionClients(where isDropped: (_ address: String) -> Bool) {
+        end { $0.isForSession && isDropped($0.address) }
+    }
+
     /// The client for a node's `HOST:PORT`, which may be a worker.
     public func client(to address: String, of node: NodeID) throws -> Client {
         try client(to: End(address: address, node: node))
@@ -52,7 +64,8 @@ public final class NodeConnections: Sendable {
         let security = try HTTP2ClientTransport.Posix.TransportSecurity.mTLS(
             certificateReloader: PresentCertificate(credentials: credentials)
         ) { NodeConnections.verify(&$0, verification(of: end)) }
-        let client = try NodeConnections.client(to: end.address, security, windowBytes: end.windowBytes)
+        let client = try NodeConnections.client(
+            to: end.address, security, windowBytes: end.windowBytes, isForSession: end.isForSession)
         return connections.withLock { connections in
             if let other = connections[end]?.client { return other }
             // The pool owns this task, and cancels it in `close()` or `drop(_:)`.
@@ -170,7 +183,7 @@ public final class NodeConnections: Sendable {
 
     private static func client(
         to address: String, _ security: HTTP2ClientTransport.Posix.TransportSecurity,
-        windowBytes: Int = WireLimits.windowBytes
+        windowBytes: Int = WireLimits.windowBytes, isForSession: Bool = false
     ) throws -> Client {
         let (host, port) = try HostPort.split(address)
         let config = HTTP2ClientTransport.Posix.Config.defaults { config in
@@ -178,7 +191,10 @@ public final class NodeConnections: Sendable {
             config.backoff.initial = WireLimits.connectBackoffFirst
             config.backoff.max = WireLimits.connectBackoffLast
             config.connection.keepalive = .init(
-                time: WireLimits.keepaliveTime, timeout: WireLimits.keepaliveTimeout, allowWithoutCalls: true)
+                time: isForSession ? WireLimits.sessionKeepaliveTime : WireLimits.keepaliveTime,
+                timeout: WireLimits.keepaliveTimeout, allowWithoutCalls: true)
+            // Messages are batched already, and the timer would cost each three more system calls.
+            if isForSession { config.connection.flushCoalescing = nil }
         }
         let target: any ResolvableTarget =
             switch IPAddress(host) {

@@ -62,10 +62,12 @@ public struct NodeListener: Sendable {
                 config.http2.targetWindowSize = WireLimits.windowBytes
                 config.http2.maxConcurrentStreams = WireLimits.calls
                 config.rpc.maxRequestPayloadSize = WireLimits.messageBytes
-                config.connection.keepalive.time = WireLimits.keepaliveTime
+                config.connection.keepalive.time = WireLimits.listenerKeepaliveTime
                 config.connection.keepalive.timeout = WireLimits.keepaliveTimeout
                 config.connection.keepalive.clientBehavior.allowWithoutCalls = true
                 config.connection.keepalive.clientBehavior.minPingIntervalWithoutCalls = .seconds(1)
+                // Services batch their messages, and the timer would cost each three more system calls.
+                config.connection.flushCoalescing = nil
                 // This hook is meant for debugging, but is the only access to a connection before gRPC takes it over.
                 config.channelDebuggingCallbacks.onAcceptTCPConnection = { channel in
                     connections.add(channel)
