@@ -62,6 +62,7 @@ import Testing
                     for transaction in work.transactions { try apply(transaction.changes) }
                     schedule.onOutcomes(of: work, refused: 0, at: instant)
                 }
+                #expect(schedule.contradiction(to: world.tables) == nil)
                 if !hasWork { return }
             }
             Issue.record("the loops do not come to rest")

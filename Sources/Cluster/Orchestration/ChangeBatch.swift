@@ -18,12 +18,14 @@ struct ChangeBatch {
     mutating func add(_ unit: Change...) { add(unit) }
 
     mutating func add(_ unit: [Change]) {
-        let keys = unit.compactMap(\.changedKey)
-        guard keys.allSatisfy({ !changed.contains($0) }) else { return }
-        changed.formUnion(keys)
+        if unit.contains(where: { $0.changedKey.map { changed.contains($0) } ?? false }) { return }
+        for change in unit { if let key = change.changedKey { changed.insert(key) } }
         units.append(unit)
         count += unit.count
     }
+
+    /// Moves the content out. A copy would make the next ``add(_:)`` copy all changes.
+    mutating func take() -> ChangeBatch { exchange(&self, with: ChangeBatch()) }
 
     func transactions(at now: Timestamp) -> [Transaction] { TransactionPacker.transactions(of: units, at: now) }
 }

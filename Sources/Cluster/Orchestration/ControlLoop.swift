@@ -39,6 +39,13 @@ public protocol ControlLoop: Sendable {
     ) -> LoopOutput
 }
 
+/// A loop with caches that follow the changes.
+protocol CachingLoop: ControlLoop {
+    /// Describes a difference between the caches and the state, whose changes the loop has all seen; nil if there is
+    /// none. Scans everything, so only tests and the simulator call it.
+    func contradiction(to tables: ClusterTables) -> String?
+}
+
 /// A loop that acts on the front door's requests. They are never stored, so a new leader knows of none.
 protocol TrafficLoop: ControlLoop {
     mutating func take(_ traffic: DoorTraffic, of node: NodeID, at now: Timestamp)
@@ -61,6 +68,15 @@ public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
     case volumes, bindings, nodes, autoscaling, sleep, replicas, jobs, restarts, updates, rebalance, allocation,
         scheduling,
         reaping
+
+    /// Whether a rescan is too costly to follow each refusal. These loops check all that they have proposed in their next
+    /// run anyway.
+    var readsAllTasksInRescan: Bool {
+        switch self {
+        case .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping: true
+        case .volumes, .bindings, .autoscaling, .sleep, .jobs, .rebalance: false
+        }
+    }
 
     /// A fresh loop for a term of leadership.
     ///

@@ -9,6 +9,8 @@ public enum OrchestrationLimits {
     public static let changesPerRound = 10_000
     /// Maximum tasks created for one service per round, so that a huge service does not starve the others.
     public static let newTasksPerServiceAndRound = 2_000
+    /// Tasks that one run of a loop reads for a rescan, as on a new leader; the rest follows in later runs.
+    static let rescannedTasksPerRun = 5_000
     public static let replicasPerService: UInt64 = 20_000
     /// Maximum concurrent runs of one scheduled job; further ones are skipped.
     public static let runsAtOnce = 10

@@ -57,7 +57,7 @@ public struct LoopSchedule: Sendable {
 
     /// Sets the MTU of new networks that do not specify one. While it is nil, they wait.
     public mutating func give(mtu: UInt16?) {
-        for index in entries.indices {
+        for index in entries.indices where entries[index].kind == .allocation {
             guard var loop = entries[index].loop as? AllocationLoop, loop.mtu != mtu else { continue }
             // Rescan, since networks may have been waiting.
             if loop.mtu == nil { entries[index].pending = nil }
@@ -103,7 +103,12 @@ public struct LoopSchedule: Sendable {
     /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func onChanges(_ changes: [StateChange]?) {
         for index in entries.indices {
-            if let changes { entries[index].pending?.append(contentsOf: changes) } else { entries[index].pending = nil }
+            if changes == nil || entries[index].pending?.isEmpty == true {
+                // The loops share one array, unless more changes arrive before they run.
+                entries[index].pending = changes
+            } else if let changes {
+                entries[index].pending?.append(contentsOf: changes)
+            }
         }
     }
 
@@ -154,6 +159,15 @@ public struct LoopSchedule: Sendable {
         return nil
     }
 
+    /// Describes a cache of a loop that differs from the state; nil if there is none. Scans everything.
+    ///
+    /// - Parameter tables: a state whose changes were all reported. A leader's state may be ahead of them, so only tests
+    ///   and the simulator can ask.
+    public func contradiction(to tables: ClusterTables) -> String? {
+        entries.lazy.filter { $0.pending?.isEmpty == true }
+            .compactMap { ($0.loop as? any CachingLoop)?.contradiction(to: tables) }.first
+    }
+
     /// Call when all transactions of `work` have an outcome. The resulting changes must be reported before the next
     /// ``work``.
     ///
@@ -167,14 +181,15 @@ public struct LoopSchedule: Sendable {
             entries[index].hopelessRuns = 0
             return 0
         }
-        // Rescan everything, at first without backoff, since another loop's change probably intervened.
-        entries[index].pending = nil
+        // Run again, at first without backoff, since another loop's change probably intervened.
+        if work.kind.readsAllTasksInRescan { entries[index].wakeAt = .zero } else { entries[index].pending = nil }
         entries[index].refusals += 1
         // If some transactions succeeded, the loop is making progress.
         let isHopeless = refused == work.transactions.count
         entries[index].hopelessRuns = isHopeless ? entries[index].hopelessRuns + 1 : 0
         let excess = entries[index].hopelessRuns - OrchestrationLimits.refusedRunsBeforeBackoff
         if excess >= 0 {
+            entries[index].pending = nil
             let shift = min(excess, OrchestrationLimits.refusedLoopShifts)
             entries[index].restsUntil = instant + OrchestrationLimits.refusedLoopBackoff * (1 << shift)
         }

@@ -2,14 +2,16 @@ import ClusterModel
 import Primitives
 
 enum TaskFactory {
+    /// - Parameter spec: the service's ``ServiceSpec/taskWithLabels``, if the caller has it for many tasks.
     static func task(
-        of service: Service, slot: SlotKey, desired: TaskState = .running, notBefore: Timestamp? = nil,
+        of service: Service, slot: SlotKey, spec: Shared<TaskSpec>? = nil, desired: TaskState = .running,
+        notBefore: Timestamp? = nil,
         now: Timestamp, random: inout SeededRandom
     ) -> ClusterTask {
         let id = TaskID(using: &random)
         let (number, node) = place(of: slot)
         // Usually shares the service's spec rather than copying it, which makes comparisons fast.
-        let spec = service.spec.taskWithLabels
+        let spec = spec ?? service.spec.taskWithLabels
         return ClusterTask(
             id: id, serviceID: service.id, slot: number, nodeID: node,
             name: name(of: service.spec.name, slot: slot, ofJob: service.spec.mode.isJob, id: id),

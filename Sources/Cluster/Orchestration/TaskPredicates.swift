@@ -79,11 +79,7 @@ extension ClusterTables {
     /// Whether every manager supports tasks that are prepared while their predecessors run. An older leader would never
     /// start them.
     var canPrepareSuccessors: Bool {
-        var isKnown = true
-        nodes.forEachUnordered { node in
-            if node.manager != nil, node.runsVersion(before: EngineVersion(0, 3, 0)) { isKnown = false }
-        }
-        return isKnown
+        !roster.managers.contains { $0.runsVersion(before: EngineVersion(0, 3, 0)) }
     }
 
     /// Whether a task was told to stop and may still run.
@@ -121,6 +117,10 @@ extension ClusterTables {
         TaskState.allCases.filter { $0 <= .running }.flatMap { tasks(of: service, desiring: $0) }
     }
 
+    func activeTaskCount(of service: ServiceID) -> Int {
+        TaskState.allCases.reduce(0) { $1 <= .running ? $0 + taskCount(of: service, desiring: $1) : $0 }
+    }
+
     /// All active tasks, in no particular order.
     var activeTasks: [ClusterTask] { TaskState.allCases.filter { $0 <= .running }.flatMap { tasks(desiring: $0) } }
 }
@@ -138,19 +138,40 @@ enum SlotKey: Hashable, Comparable, Sendable {
 }
 
 /// A service's tasks by slot; within a slot oldest first.
-struct SlotTable {
+struct SlotTable: Equatable, Sendable {
+    /// Sorted.
+    private(set) var keys: [SlotKey] = []
     private(set) var tasks: [SlotKey: [ClusterTask]] = [:]
 
     init(_ tasks: some Sequence<ClusterTask>) {
         for task in tasks { self.tasks[task.slotKey, default: []].append(task) }
-        for key in self.tasks.keys {
-            self.tasks[key]?.sort { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        for index in self.tasks.indices where self.tasks.values[index].count > 1 {
+            self.tasks.values[index].sortOldestFirst()
         }
+        keys = self.tasks.keys.sorted()
     }
 
-    var keys: [SlotKey] { tasks.keys.sorted() }
+    /// Reads these slots of the service again.
+    mutating func refresh(_ slots: Set<TaskSlot>, _ tables: ClusterTables) {
+        var hasOtherKeys = false
+        for slot in slots {
+            var found = tables.tasks(in: slot)
+            found.sortOldestFirst()
+            if (tasks[slot.key] == nil) != found.isEmpty { hasOtherKeys = true }
+            tasks[slot.key] = found.isEmpty ? nil : found
+        }
+        if hasOtherKeys { keys = tasks.keys.sorted() }
+    }
 
     subscript(key: SlotKey) -> [ClusterTask] { tasks[key] ?? [] }
+}
+
+extension TaskSlot {
+    var key: SlotKey { node.map(SlotKey.node) ?? .number(number) }
+}
+
+extension [ClusterTask] {
+    mutating func sortOldestFirst() { sort { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) } }
 }
 
 extension Node {
@@ -196,24 +217,48 @@ extension Service {
     /// An equal version settles it. Otherwise the content decides, so that a rollback keeps the tasks that were never
     /// replaced, and new constraints keep the tasks whose node satisfies them.
     public func isOutdated(_ task: ClusterTask, on node: Node?) -> Bool {
+        isOutdated(task, on: node, wanted: wantedSpec(for: task))
+    }
+
+    /// The spec that the task must have, if it differs from it at most in its placement; else nil.
+    fileprivate func wantedSpec(for task: ClusterTask) -> Shared<TaskSpec>? {
+        var relaxed = task.spec
+        relaxed.placement = spec.task.placement
+        if relaxed.makesSameTask(as: spec.task) { return spec.sharedTask }
+        // Expand labels only now: it scans all strings, which dominates the cost when thousands of tasks are kept.
+        // Also, older versions did not expand labels, and their tasks must not be replaced for that alone.
+        let labelled = spec.taskWithLabels
+        return labelled.place != spec.sharedTask.place && relaxed.makesSameTask(as: labelled.value) ? labelled : nil
+    }
+
+    fileprivate func isOutdated(
+        _ task: ClusterTask, on node: @autoclosure () -> Node?, wanted: @autoclosure () -> Shared<TaskSpec>?
+    ) -> Bool {
         if task.serviceVersion == taskVersion { return false }
         if task.endpointMode != spec.endpointMode { return true }
         // A task in the state `new` has no ports to compare yet: it gets them with its addresses.
         if task.status.state > .new, !PortConfig.isChoice(task.ports, for: spec.taskPorts) { return true }
-        var wanted = spec.task
-        var relaxed = task.spec
-        relaxed.placement = wanted.placement
-        if !relaxed.makesSameTask(as: wanted) {
-            // Expand labels only now: it scans all strings, which dominates the cost when thousands of tasks are kept.
-            // Also, older versions did not expand labels, and their tasks must not be replaced for that alone.
-            let labelled = spec.taskWithLabels
-            let hasLabels = labelled.place != spec.sharedTask.place
-            guard hasLabels, relaxed.makesSameTask(as: labelled.value) else { return true }
-            wanted = labelled.value
-        }
-        guard !task.isUnassigned, let node else { return !task.spec.makesSameTask(as: wanted) }
+        guard let wanted = wanted()?.value else { return true }
+        guard !task.isUnassigned, let node = node() else { return !task.spec.makesSameTask(as: wanted) }
         // A task that has finished is not run again elsewhere.
         if task.status.state.isTerminal, task.spec.makesSameTask(as: wanted) { return false }
         return !node.satisfies(wanted.placement)
+    }
+}
+
+/// ``Service/isOutdated(_:on:)`` for many tasks of one service. They share a few specs, and each is compared once.
+struct OutdatedTest {
+    /// The specs are kept, since their addresses are the keys.
+    private var known: [ObjectIdentifier: (spec: Shared<TaskSpec>, wanted: Shared<TaskSpec>?)] = [:]
+
+    /// - Parameter service: the same in all calls.
+    mutating func isOutdated(_ task: ClusterTask, of service: Service, _ tables: ClusterTables) -> Bool {
+        func wanted() -> Shared<TaskSpec>? {
+            if let entry = known[task.sharedSpec.place] { return entry.wanted }
+            let found = service.wantedSpec(for: task)
+            known[task.sharedSpec.place] = (task.sharedSpec, found)
+            return found
+        }
+        return service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] }, wanted: wanted())
     }
 }

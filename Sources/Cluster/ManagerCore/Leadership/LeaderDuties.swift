@@ -140,6 +140,9 @@ public struct LeaderDuties: Sendable {
         withSchedule { $0.onOutcomes(of: work, refused: refused, at: now) }
     }
 
+    /// See ``LoopSchedule/contradiction(to:)``.
+    public func contradiction(to tables: ClusterTables) -> String? { schedule.contradiction(to: tables) }
+
     /// Renews a node's leases. Call it only after a majority has confirmed this term, later than the request arrived.
     public mutating func onLeaseRequest(
         _ request: LeaseRequest, from node: NodeID, _ tables: ClusterTables, now: Instant

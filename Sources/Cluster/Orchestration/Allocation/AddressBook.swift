@@ -9,7 +9,10 @@ struct AddressBook {
         let subnet: IPv4Network
         /// The range for dynamic allocation: the subnet or a part of it.
         let source: IPv4Network
-        var used: Set<UInt32>
+        /// The addresses of stored tasks. They are shared with ``TaskHoldings``, and never changed here.
+        let ofTasks: [UInt32: TaskHoldings.Holders]
+        /// All other addresses in use.
+        private var others: Set<UInt32> = []
         /// How many of the used addresses are virtual IPs.
         var virtualIPs = 0
         /// The search continues after the last allocated address and wraps around, so that a freed address is not
@@ -17,20 +20,33 @@ struct AddressBook {
         var next: UInt32
 
         /// - Parameter taken: addresses that belong to neither a task nor a service.
-        init(_ spec: NetworkSpec, _ subnet: IPv4Network, taken: [IPv4Address], next: UInt32?) {
-            (name, self.subnet, source) = (spec.name, subnet, spec.range ?? subnet)
-            used = Set((taken + spec.reserved.values).map(\.value))
+        init(_ network: Network, _ subnet: IPv4Network, taken: [IPv4Address], _ tasks: TaskHoldings, next: UInt32?) {
+            (name, self.subnet, source) = (network.spec.name, subnet, network.spec.range ?? subnet)
+            ofTasks = tasks.addresses[network.id] ?? [:]
             self.next = next ?? source.address.value
+            others.reserveCapacity(taken.count)
+            for address in taken + network.spec.reserved.values { insert(address.value) }
         }
+
+        var used: [UInt32] { Array(ofTasks.keys) + others }
+        var usedCount: Int { ofTasks.count + others.count }
+
+        func isUsed(_ address: UInt32) -> Bool { others.contains(address) || ofTasks[address] != nil }
+
+        /// Returns false if the address was in use already.
+        @discardableResult
+        mutating func insert(_ address: UInt32) -> Bool { ofTasks[address] == nil && others.insert(address).inserted }
+
+        mutating func remove(_ address: UInt32) { others.remove(address) }
 
         var hosts: ClosedRange<UInt32> { subnet.address.value + 1...subnet.broadcast.value - 1 }
         var range: ClosedRange<UInt32> { (source.address.value...source.broadcast.value).clamped(to: hosts) }
 
-        func isFull(_ range: ClosedRange<UInt32>) -> Bool { used.count >= range.count && free(in: range) == 0 }
+        func isFull(_ range: ClosedRange<UInt32>) -> Bool { usedCount >= range.count && free(in: range) == 0 }
 
         func free(in range: ClosedRange<UInt32>) -> Int {
             // Count one by one only if allocation is restricted to a part of the subnet.
-            range.count - (source == subnet ? used.count : used.count(where: range.contains))
+            range.count - (source == subnet ? usedCount : used.count(where: range.contains))
         }
 
         /// Allocates the next free address; nil if all are in use.
@@ -41,9 +57,9 @@ struct AddressBook {
                 address == range.upperBound ? range.lowerBound : address + 1
             }
             if !range.contains(next) { next = range.lowerBound }
-            while used.contains(next) { next = following(next) }
+            while isUsed(next) { next = following(next) }
             defer { next = following(next) }
-            used.insert(next)
+            others.insert(next)
             return next
         }
     }
@@ -62,32 +78,27 @@ struct AddressBook {
     /// - Parameters:
     ///   - cursors: where the search in each network begins.
     ///   - expected: a network without an allocation, treated as if it had its requested subnet.
-    init(_ tables: ClusterTables, cursors: [NetworkID: UInt32], expecting expected: Network? = nil) {
+    ///   - holdings: those of this state; nil to scan all tasks.
+    init(
+        _ tables: ClusterTables, cursors: [NetworkID: UInt32], expecting expected: Network? = nil,
+        holdings: TaskHoldings? = nil
+    ) {
+        let holdings = holdings ?? TaskHoldings(tables)
+        inUse = Set(holdings.addresses.keys)
         if let expected, let subnet = expected.spec.subnet, subnet.prefixLength <= 30 {
             let gateway = NetworkAllocator.gateway(of: expected.spec, in: subnet)
-            pools[expected.id] = Pool(expected.spec, subnet, taken: [gateway], next: nil)
+            pools[expected.id] = Pool(expected, subnet, taken: [gateway], holdings, next: nil)
         }
         tables.networks.forEachUnordered { network in
             guard let allocation = network.allocation, allocation.subnet.prefixLength <= 30 else { return }
             pools[network.id] = Pool(
-                network.spec, allocation.subnet, taken: [allocation.gateway] + allocation.nodeAddresses.values,
+                network, allocation.subnet, taken: [allocation.gateway] + allocation.nodeAddresses.values, holdings,
                 next: cursors[network.id])
-        }
-        tables.tasks.forEachUnordered { task in
-            // A task keeps its address while it is stopping, and while its node is down and may come back.
-            guard !task.status.state.isTerminal else { return }
-            #if MUTANT_ADDRESS_FREED_EARLY
-                guard task.desiredState <= .running else { return }
-            #endif
-            for attachment in task.networks {
-                inUse.insert(attachment.network)
-                pools[attachment.network]?.used.insert(attachment.address.value)
-            }
         }
         tables.services.forEachUnordered { service in
             for virtual in service.virtualIPs {
                 #if !MUTANT_VIRTUAL_IP_GIVEN_TWICE
-                    pools[virtual.network]?.used.insert(virtual.address.value)
+                    pools[virtual.network]?.insert(virtual.address.value)
                 #endif
                 pools[virtual.network]?.virtualIPs += 1
             }
@@ -96,7 +107,7 @@ struct AddressBook {
             for attachment in node.attachments {
                 guard let address = attachment.address else { continue }
                 inUse.insert(attachment.network)
-                pools[attachment.network]?.used.insert(address.value)
+                pools[attachment.network]?.insert(address.value)
             }
         }
         tables.services.forEachUnordered { service in
@@ -104,7 +115,7 @@ struct AddressBook {
                 guard let address = attachment.address?.value,
                     pools[attachment.network]?.hosts.contains(address) == true
                 else { continue }
-                let isFree = pools[attachment.network]?.used.insert(address).inserted ?? false
+                let isFree = pools[attachment.network]?.insert(address) ?? false
                 ownPlaces[Place(network: attachment.network, address: address)] = isFree
             }
         }
@@ -160,7 +171,7 @@ struct AddressBook {
                 .invalidArgument,
                 "no configured subnet contains IP address \(address): network \(pool.name) has \(pool.subnet)")
         }
-        guard pools[network]?.used.insert(address.value).inserted == true else { throw inUse(address, of: network) }
+        guard pools[network]?.insert(address.value) == true else { throw inUse(address, of: network) }
         return address
     }
 
@@ -175,7 +186,7 @@ struct AddressBook {
     }
 
     mutating func release(_ address: IPv4Address, of network: NetworkID) {
-        pools[network]?.used.remove(address.value)
+        pools[network]?.remove(address.value)
     }
 }
 
@@ -191,11 +202,11 @@ extension AddressBook {
             if let stranger = pool.used.first(where: { !pool.subnet.contains(IPv4Address(value: $0)) }) {
                 return "\(IPv4Address(value: stranger)) is in use in network \(pool.name), which has \(pool.subnet)"
             }
-            if pool.virtualIPs > pool.used.count {
-                return "\(pool.virtualIPs) virtual IPs among \(pool.used.count) addresses of network \(pool.name)"
+            if pool.virtualIPs > pool.usedCount {
+                return "\(pool.virtualIPs) virtual IPs among \(pool.usedCount) addresses of network \(pool.name)"
             }
         }
-        for place in ownPlaces.keys where pools[place.network]?.used.contains(place.address) != true {
+        for place in ownPlaces.keys where pools[place.network]?.isUsed(place.address) != true {
             return
                 "\(IPv4Address(value: place.address)) in network \(place.network) is a service's own, and free for others"
         }

@@ -8,7 +8,7 @@ public import Primitives
 /// This is the only writer of `Network.allocation`, `Service.ports` and `virtualIPs`, and of a task's networks, ports
 /// and transition from new to pending. It is also the only loop that deletes networks, so no task is attached to one at
 /// the same time. A failed allocation is reported in the task's status and retried when something is freed.
-public struct AllocationLoop: ControlLoop {
+public struct AllocationLoop: CachingLoop {
     /// The nodes' existing routes; no subnet is allocated that overlaps them.
     public var hostRoutes: [IPv4Network]
     /// The MTU of new networks, in bytes. While it is nil, networks without an explicit MTU wait.
@@ -17,6 +17,9 @@ public struct AllocationLoop: ControlLoop {
     private var cursors: [NetworkID: UInt32] = [:]
     /// Tasks without addresses.
     private var waiting: Set<TaskID> = []
+    private var holdings = TaskHoldings()
+    /// The tasks for which the last run proposed addresses.
+    private var proposed: [TaskID] = []
     private var isUnsettled = false
 
     public init(hostRoutes: [IPv4Network] = [], mtu: UInt16?) {
@@ -29,7 +32,8 @@ public struct AllocationLoop: ControlLoop {
     ) -> LoopOutput {
         guard note(changes, tables) || isUnsettled else { return LoopOutput() }
         var batch = ChangeBatch()
-        var book = AddressBook(tables, cursors: cursors)
+        for id in exchange(&proposed, with: []) { if let task = tables.tasks[id] { holdings.hold(task) } }
+        var book = AddressBook(tables, cursors: cursors, holdings: holdings)
         let networkFailures = allocateNetworks(tables, &batch)
         addNodes(tables, &book, &batch)
         let portFailures = choosePorts(tables, &batch)
@@ -43,11 +47,19 @@ public struct AllocationLoop: ControlLoop {
         return LoopOutput(transactions: batch.transactions(at: now))
     }
 
+    func contradiction(to tables: ClusterTables) -> String? { holdings.contradiction(to: tables) }
+
+    /// The tasks without addresses, in no particular order.
+    func waitingTasks(_ tables: ClusterTables) -> [ClusterTask] { waiting.compactMap { tables.tasks[$0] } }
+
     /// Returns whether any change affects what this loop allocates or frees.
     private mutating func note(_ changes: [StateChange]?, _ tables: ClusterTables) -> Bool {
         guard let changes else {
-            waiting = []
-            for task in tables.activeTasks where task.isUnallocated { waiting.insert(task.id) }
+            (waiting, holdings) = ([], TaskHoldings())
+            tables.tasks.forEachUnordered { task in
+                if task.isUnallocated { waiting.insert(task.id) }
+                holdings.hold(task)
+            }
             return true
         }
         var isRelevant = false
@@ -59,12 +71,15 @@ public struct AllocationLoop: ControlLoop {
                 } else if waiting.insert(task.id).inserted {
                     isRelevant = true
                 }
+                if case nil = before { holdings.follow(nil, task) }
                 if case .task(let old) = before {
+                    holdings.follow(old, task)
                     let hasEnded = !old.status.state.isTerminal && task.status.state.isTerminal
                     if hasEnded && old.mayHaveAllocation || (old.holdsPorts && !task.holdsPorts) { isRelevant = true }
                 }
             case (.task(let task), _):
                 waiting.remove(task.id)
+                holdings.follow(task, nil)
                 isRelevant = isRelevant || task.mayHaveAllocation
             case (.node(let before), .node(let after)):
                 isRelevant = isRelevant || before.attachments != after.attachments
@@ -105,16 +120,15 @@ public struct AllocationLoop: ControlLoop {
 
     /// Gives each node the ingress address from which it forwards published ports, and frees those of removed nodes.
     private func addNodes(_ tables: ClusterTables, _ book: inout AddressBook, _ batch: inout ChangeBatch) {
-        let nodes = tables.nodes.sorted.map(\.id)
-        let members = Set(nodes)
+        var members = Set<NodeID>(minimumCapacity: tables.nodes.count)
+        tables.nodes.forEachUnordered { members.insert($0.id) }
         for network in tables.networks.sorted where network.spec.isIngress && !network.isRemoved {
             guard var allocation = network.allocation else { continue }
-            for (node, address) in allocation.nodeAddresses.sorted(by: { $0.key < $1.key })
-            where !members.contains(node) {
+            for (node, address) in allocation.nodeAddresses where !members.contains(node) {
                 allocation.nodeAddresses[node] = nil
                 book.release(address, of: network.id)
             }
-            for node in nodes where allocation.nodeAddresses[node] == nil {
+            for node in members.filter({ allocation.nodeAddresses[$0] == nil }).sorted() {
                 // If the network is full, the node gets no address until one is freed.
                 guard let address = try? book.take(from: network.id) else { break }
                 allocation.nodeAddresses[node] = address
@@ -131,7 +145,11 @@ public struct AllocationLoop: ControlLoop {
         _ tables: ClusterTables, _ networkFailures: [NetworkID: Failure], _ book: inout AddressBook,
         _ batch: inout ChangeBatch
     ) {
-        for var node in tables.nodes.sorted where node.attachments.contains(where: { $0.outcome == .waiting }) {
+        var nodes: [Node] = []
+        tables.nodes.forEachUnordered { node in
+            if node.attachments.contains(where: { $0.outcome == .waiting }) { nodes.append(node) }
+        }
+        for var node in nodes.sorted(by: { $0.id < $1.id }) {
             let before = node.attachments
             for index in before.indices where before[index].outcome == .waiting {
                 let wish = before[index]
@@ -150,13 +168,12 @@ public struct AllocationLoop: ControlLoop {
         }
     }
 
-    private func choosePorts(_ tables: ClusterTables, _ batch: inout ChangeBatch) -> [ServiceID: Failure] {
+    private mutating func choosePorts(_ tables: ClusterTables, _ batch: inout ChangeBatch) -> [ServiceID: Failure] {
         var failures: [ServiceID: Failure] = [:]
-        let services = tables.services.sorted
-            .sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
-        let undecided = services.filter { !$0.hasChosenPorts }
+        let undecided = tables.servicesByAge { !$0.hasChosenPorts }
         if undecided.isEmpty { return failures }
-        var book = PublishedPorts.Book(services, tasksIn: tables)
+        let services = tables.servicesByAge { !$0.ports.isEmpty || !$0.spec.ports.isEmpty }
+        var book = PublishedPorts.Book(services, tasks: holdings.tasksWithOtherPorts(tables), tables)
         for var service in undecided {
             do throws(Failure) {
                 let ports = try PublishedPorts.choose(for: service, in: book)
@@ -177,12 +194,12 @@ public struct AllocationLoop: ControlLoop {
         return failures
     }
 
-    private func allocateTasks(
+    private mutating func allocateTasks(
         _ tables: ClusterTables, _ networkFailures: [NetworkID: Failure], _ portFailures: [ServiceID: Failure],
         _ now: Timestamp, _ book: inout AddressBook, _ batch: inout ChangeBatch
     ) {
-        let tasks = waiting.sorted().compactMap { tables.tasks[$0] }
-            .sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        var tasks = waitingTasks(tables)
+        tasks.sortOldestFirst()
         if tasks.isEmpty { return }
         let ingress = tables.ingressNetwork
         for var task in tasks where !batch.isFull {
@@ -201,12 +218,16 @@ public struct AllocationLoop: ControlLoop {
                 // A network allocated in this run has its subnet in the next.
                 guard wanted.allSatisfy({ book.has($0.network) }) else { continue }
                 if takeFromLostTasks(wanted, of: service, tables, &batch) { continue }
-                task.networks = try AllocationLoop.attach(wanted, &book)
-                task.status.state = .pending
-                task.status.timestamp = now
-                task.status.message = "pending task scheduling"
-                task.status.error = ""
+                let networks = try AllocationLoop.attach(wanted, &book)
+                task.change {
+                    $0.networks = networks
+                    $0.status.state = .pending
+                    $0.status.timestamp = now
+                    $0.status.message = "pending task scheduling"
+                    $0.status.error = ""
+                }
                 batch.add(.update(task))
+                proposed.append(task.id)
             } catch {
                 task = tables.tasks[task.id] ?? task
                 let text = tables.explanation(of: error, for: task, now: now)
@@ -265,6 +286,15 @@ public struct AllocationLoop: ControlLoop {
             throw error
         }
         return attachments
+    }
+}
+
+extension ClusterTables {
+    /// The services that meet the condition, oldest first.
+    func servicesByAge(where isIncluded: (Service) -> Bool) -> [Service] {
+        var found: [(createdAt: Timestamp, id: ServiceID)] = []
+        services.forEachUnordered { if isIncluded($0) { found.append(($0.meta.createdAt, $0.id)) } }
+        return found.sorted(by: <).compactMap { services[$0.id] }
     }
 }
 

@@ -4,12 +4,16 @@ import Primitives
 
 /// Allocates published port numbers and tracks their owners.
 enum PublishedPorts {
+    struct Key: Hashable, Sendable {
+        var port: UInt16
+        var `protocol`: PortProtocol
+
+        init(port: UInt16, protocol: PortProtocol) { (self.port, self.protocol) = (port, `protocol`) }
+        init(_ port: PortConfig) { self.init(port: port.publishedPort, protocol: port.protocol) }
+    }
+
     /// The published ports of all services.
     struct Book {
-        private struct Key: Hashable {
-            var port: UInt16
-            var `protocol`: PortProtocol
-        }
         private struct Owner {
             var service: ServiceID
             var name: String
@@ -33,11 +37,12 @@ enum PublishedPorts {
 
         /// Also reserves released ports until their last task has ended, since clients of the next service could still
         /// reach that task.
-        init(_ services: [Service], tasksIn tables: ClusterTables) {
+        ///
+        /// - Parameter tasks: at least those with a port that their service has not.
+        init(_ services: [Service], tasks: [ClusterTask], _ tables: ClusterTables) {
             self.init(services)
             var leaving: [Key: [ServiceID: Owner]] = [:]
-            tables.tasks.forEachUnordered { task in
-                guard tables.holdsPorts(task) else { return }
+            for task in tasks where tables.holdsPorts(task) {
                 for port in task.ports where port.publishedPort != 0 {
                     let key = Key(port: port.publishedPort, protocol: port.protocol)
                     if owners[key]?.contains(where: { $0.service == task.serviceID }) == true { continue }
@@ -122,7 +127,11 @@ enum PublishedPorts {
     static func isInCircle(_ service: Service, _ tables: ClusterTables) -> Bool {
         func waits(_ service: Service) -> Bool { !service.hasChosenPorts }
         guard waits(service) else { return false }
-        let holders = tables.activeTasks.filter(\.holdsPorts)
+        // Each service of a cycle waits, so the tasks of the others do not matter.
+        var holders: [ClusterTask] = []
+        tables.services.forEachUnordered { other in
+            if waits(other) { holders += tables.activeTasks(of: other.id).filter(\.holdsPorts) }
+        }
         var seen: Set<ServiceID> = []
         var waiting = [service]
         while let next = waiting.popLast() {

@@ -9,13 +9,13 @@ extension AllocationLoop {
     /// If the remaining addresses are reserved for tasks, the name resolves to the tasks' addresses until there is
     /// room.
     func giveVirtualIPs(_ tables: ClusterTables, _ book: inout AddressBook, _ batch: inout ChangeBatch) {
-        let services = tables.services.sorted.filter { $0.spec.virtualIPsPerNetwork > 0 || !$0.virtualIPs.isEmpty }
+        let ingress = tables.ingressNetwork
+        let services = tables.servicesByAge { !$0.hasItsVirtualIPs(ingress: ingress, tables) }
         // Until all nodes support virtual IPs, names resolve to the tasks' addresses.
         if services.isEmpty || StoredFeature.refusal(of: [.virtualIP], in: tables) != nil { return }
         let areStableNamesRead = StoredFeature.refusal(of: [.stableName], in: tables) == nil
-        let ingress = tables.ingressNetwork
         var reserve: TaskReserve?
-        for var service in services.sorted(by: { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }) {
+        for var service in services {
             if service.spec.hasStableNames, !areStableNamesRead { continue }
             let former = service.virtualIPs
             service.virtualIPs = []
@@ -25,7 +25,8 @@ extension AllocationLoop {
                 service.virtualIPs += former.filter { $0.network == network }.prefix(count)
                 for place in service.virtualIPs.count(where: { $0.network == network })..<count {
                     guard TaskReserve.mayLeaveRoom(in: network, book, isFirst: place == 0) else { break }
-                    let known = reserve ?? TaskReserve(tables.services.sorted, tables)
+                    let known =
+                        reserve ?? TaskReserve(tables.services.sorted, unallocated: waitingTasks(tables), tables)
                     reserve = known
                     guard known.leavesRoom(in: network, book, isFirst: place == 0),
                         let address = try? book.take(from: network)
@@ -43,8 +44,14 @@ extension AllocationLoop {
         let missing = service.networksOfVirtualIPs(ingress: tables.ingressNetwork)
             .filter { network in !service.virtualIPs.contains { $0.network == network } }
         if missing.isEmpty { return [] }
-        let book = AddressBook(tables, cursors: [:])
-        let reserve = TaskReserve(tables.services.sorted.filter { $0.id != service.id } + [service], tables)
+        var (holdings, unallocated) = (TaskHoldings(), [ClusterTask]())
+        tables.tasks.forEachUnordered { task in
+            if task.networks.contains(where: { missing.contains($0.network) }) { holdings.hold(task) }
+            if task.isUnallocated { unallocated.append(task) }
+        }
+        let book = AddressBook(tables, cursors: [:], holdings: holdings)
+        let services = tables.services.sorted.filter { $0.id != service.id } + [service]
+        let reserve = TaskReserve(services, unallocated: unallocated, tables)
         return missing.filter { book.has($0) && !reserve.leavesRoom(in: $0, book, isFirst: true) }
             .compactMap { tables.networks[$0] }.filter(\.hasVirtualIPs)
     }
@@ -61,13 +68,18 @@ extension Network {
 struct TaskReserve {
     private var wanted: [NetworkID: Int] = [:]
 
-    init(_ services: [Service], _ tables: ClusterTables) {
+    /// - Parameter unallocated: all tasks that wait for their addresses.
+    init(_ services: [Service], unallocated: [ClusterTask], _ tables: ClusterTables) {
         let ingress = tables.ingressNetwork
+        var waiting: [ServiceID: Int] = [:]
+        for task in unallocated where task.isUnallocated { waiting.add(1, for: task.serviceID) }
         for service in services {
-            let tasks = tables.tasks(of: service.id).filter(\.isActive)
-            var missing = tasks.count(where: \.isUnallocated)
+            var missing = waiting[service.id] ?? 0
             if let atOnce = service.tasksAtOnce(in: tables) {
-                let placed = tasks.count { !$0.isUnallocated && !($0.isOfJob && $0.status.state.isTerminal) }
+                var placed = tables.activeTaskCount(of: service.id) - missing
+                if service.spec.mode.isJob {
+                    placed -= tables.activeTasks(of: service.id).count(where: \.status.state.isTerminal)
+                }
                 missing = max(missing, Int(min(atOnce, OrchestrationLimits.replicasPerService)) - placed)
             }
             if missing == 0 { continue }
@@ -108,6 +120,12 @@ extension Service {
             return progress.isOver ? 0 : min(completions - min(completions, UInt64(progress.complete)), concurrent)
         case .global, .globalJob: return nil
         }
+    }
+
+    /// Whether the service has all the virtual IPs that it should have, in their order, and no others.
+    fileprivate func hasItsVirtualIPs(ingress: Network?, _ tables: ClusterTables) -> Bool {
+        let networks = networksOfVirtualIPs(ingress: ingress).filter { tables.networks[$0]?.hasVirtualIPs == true }
+        return virtualIPs.map(\.network) == networks.flatMap { repeatElement($0, count: spec.virtualIPsPerNetwork) }
     }
 
     fileprivate func networksOfVirtualIPs(ingress: Network?) -> [NetworkID] {

@@ -29,23 +29,29 @@ struct Departures {
         self.now = now
     }
 
-    /// The room available for tasks that leave drained nodes. Computing it scans all tasks, so it is shared by all
+    /// The room available for tasks that leave drained nodes. Computing it may scan all tasks, so it is shared by all
     /// nodes drained together.
     struct Outlook {
         private let tables: ClusterTables
         private let nodes: [NodeID]
         private let now: Timestamp
         private var round: SchedulingRound?
-        // These two scan all nodes, so they are computed once per pass and not for each task.
+        // These scan all nodes, so they are computed once per pass and not for each task.
         fileprivate lazy var canPrepareSuccessors = tables.canPrepareSuccessors
+        private lazy var volumeOwners = tables.volumeOwners
+        private lazy var available = tables.nodes.sorted.filter(\.isAvailable)
         private var ties: [ServiceID: VolumeTie] = [:]
+        /// Whether any node matches the tasks of a version, whatever its load.
+        private var hasMatch: [ServiceVersion: Bool] = [:]
 
         init(from nodes: [NodeID], _ tables: ClusterTables, now: Timestamp) {
             (self.nodes, self.tables, self.now) = (nodes, tables, now)
         }
 
         fileprivate mutating func volumeTie(of service: Service) -> VolumeTie {
-            let tie = ties[service.id] ?? tables.volumeTie(of: service)
+            if let known = ties[service.id] { return known }
+            let mayHaveVolumes = !service.volumeBindings.isEmpty || volumeOwners.contains(service.id)
+            let tie = mayHaveVolumes ? tables.volumeTie(of: service) : service.spec.volumeTie
             ties[service.id] = tie
             return tie
         }
@@ -53,11 +59,17 @@ struct Departures {
         /// Whether another such task can be placed now or soon. Resource and affinity obstacles may clear up; ports and
         /// constraints are treated as permanent.
         fileprivate mutating func mayPlace(_ task: ClusterTask) -> Bool {
+            let demand = Demand(tables.withoutOpenPorts(task))
+            // Without these two, only resources and affinities can keep the task from a node that matches.
+            if demand.hostPorts.isEmpty, demand.placement.maxReplicasPerNode == 0 {
+                let version = ServiceVersion(of: task)
+                let known = hasMatch[version] ?? available.contains { demand.mismatch(with: $0) == nil }
+                hasMatch[version] = known
+                if known { return true }
+            }
             let round = round ?? SchedulingRound(tables, for: nodes.flatMap { tables.tasks(on: $0) }, now: now)
             self.round = round
-            guard let obstacles = round.obstacles(to: Demand(tables.withoutOpenPorts(task)), of: task.serviceID) else {
-                return true
-            }
+            guard let obstacles = round.obstacles(to: demand, of: task.serviceID) else { return true }
             return obstacles[.resources] != nil || obstacles[.affinity] != nil
         }
     }

@@ -11,6 +11,9 @@ public struct NodesLoop: ControlLoop {
     private var agenda = Agenda<NodeID>()
     /// For each node, the slots whose task waits for a successor, and since when.
     private var waiting: [NodeID: [TaskSlot: Timestamp]] = [:]
+    /// The reverse of `waiting`.
+    private var waitingNodes: [TaskSlot: [NodeID]] = [:]
+    private var backlog = Backlog<NodeID>()
     /// For each down node, the services with a task that stays there; see ``ClusterTables/staysOnLostNode(_:)``.
     private var staying: [NodeID: Set<ServiceID>] = [:]
 
@@ -20,7 +23,9 @@ public struct NodesLoop: ControlLoop {
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
         var batch = ChangeBatch()
-        let due = agenda.take(touched(tables, changes), now: now)
+        var touched = changes.map { self.touched(tables, $0) } ?? beginRescan(tables)
+        touched.formUnion(backlog.take { _ in tables.tasks.count / max(1, tables.nodes.count) })
+        let due = agenda.take(touched, now: now)
         let drained = due.filter { tables.nodes[$0]?.spec.availability == .drain }
         var outlook = Departures.Outlook(from: drained, tables, now: now)
         for id in due {
@@ -39,8 +44,10 @@ public struct NodesLoop: ControlLoop {
             var departures = node.map {
                 Departures(from: $0, tables, former: waiting[id] ?? [:], isFirstLook: changes == nil, now: now)
             }
+            let isInService = node?.isInService ?? false
             for task in tables.tasks(on: id) where !task.status.state.isTerminal {
                 isOccupied = true
+                if isInService, !task.isActive || node?.satisfies(task.spec.placement) == true { continue }
                 if tables.isDrained(task), tables.transfer(moving: task) != nil || tables.takesVolumesAlong(task) {
                     // `VolumesLoop` stops the task, unless the move ends or never begins.
                     agenda.wake(id, at: now + OrchestrationLimits.movingTaskInterval)
@@ -64,20 +71,36 @@ public struct NodesLoop: ControlLoop {
                     batch.add(.update(updated))
                 }
             }
-            waiting[id] = departures.flatMap { $0.waiting.isEmpty ? nil : $0.waiting }
+            setWaiting(departures?.waiting ?? [:], on: id)
             agenda.wake(id, at: departures?.wakeAt)
             if batch.count != before { agenda.repeatNextRun(id) }
             if isOccupied, let orphaning, orphaning > now { agenda.wake(id, at: orphaning) }
         }
-        return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
+        return LoopOutput(transactions: batch.transactions(at: now), wakeAt: backlog.isEmpty ? agenda.nextWake : .zero)
     }
 
-    private func touched(_ tables: ClusterTables, _ changes: [StateChange]?) -> Set<NodeID> {
-        var touched: Set<NodeID> = []
-        guard let changes else {
-            tables.nodes.forEachUnordered { touched.insert($0.id) }
-            return touched.union(tables.nodesWithTasks)
+    private mutating func setWaiting(_ slots: [TaskSlot: Timestamp], on node: NodeID) {
+        let former = waiting[node] ?? [:]
+        for slot in former.keys where slots[slot] == nil {
+            let others = (waitingNodes[slot] ?? []).filter { $0 != node }
+            waitingNodes[slot] = others.isEmpty ? nil : others
         }
+        for slot in slots.keys where former[slot] == nil { waitingNodes[slot, default: []].append(node) }
+        waiting[node] = slots.isEmpty ? nil : slots
+    }
+
+    /// Returns the nodes to check at once. Those in service, where only a changed label can stop a task, follow later.
+    private mutating func beginRescan(_ tables: ClusterTables) -> Set<NodeID> {
+        var (urgent, later): (Set<NodeID>, [NodeID]) = (tables.nodesWithTasks, [])
+        tables.nodes.forEachUnordered { node in
+            if node.isInService { later.append(node.id) } else { urgent.insert(node.id) }
+        }
+        backlog.add(later.sorted())
+        return urgent.subtracting(later).union(waiting.keys).union(staying.keys)
+    }
+
+    private func touched(_ tables: ClusterTables, _ changes: [StateChange]) -> Set<NodeID> {
+        var touched: Set<NodeID> = []
         for change in changes {
             // A task's home depends on its slot, on its service, and on the volumes and transfers of all nodes.
             for (node, services) in staying {
@@ -85,8 +108,7 @@ public struct NodesLoop: ControlLoop {
                 touched.insert(node)
             }
             if !waiting.isEmpty, case .task(let task) = change.after ?? change.before {
-                let slot = TaskSlot(of: task)
-                for (node, slots) in waiting where slots[slot] != nil { touched.insert(node) }
+                if let nodes = waitingNodes[TaskSlot(of: task)] { touched.formUnion(nodes) }
             }
             switch (change.before, change.after) {
             case (.node(let before), .node(let after)):
@@ -136,6 +158,11 @@ public struct NodesLoop: ControlLoop {
         if node.status.state == .down || node.spec.availability == .drain { return true }
         return !node.satisfies(task.spec.placement) && !(placement.map(node.satisfies) ?? false)
     }
+}
+
+extension Node {
+    /// Whether the node keeps the tasks whose placement it satisfies.
+    fileprivate var isInService: Bool { status.state != .down && spec.availability != .drain }
 }
 
 extension ClusterTask {

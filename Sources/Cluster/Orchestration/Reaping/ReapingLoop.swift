@@ -18,9 +18,13 @@ public struct ReapingLoop: ControlLoop {
     public mutating func run(
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
+        if changes == nil { filled = [] }
         var touched: Set<TaskSlot> = []
         var due = Set(
-            services.take(tables, changes, now: now, isNodeNews: { _ in false }) { [filled] before, after in
+            services.take(
+                tables, changes, now: now, isUrgent: { _ in false }, isRosterNews: { [filled] in !filled.contains($0) },
+                isNodeNews: { _ in false }
+            ) { [filled] before, after in
                 guard let task = after ?? before else { return false }
                 let isFilled = filled.contains(task.serviceID)
                 // A task that keeps running changes nothing. An additional task may close an empty slot, whose ended

@@ -8,10 +8,31 @@ public import Primitives
 /// This is the only writer of tasks in slots without an active task, of the desired state in surplus slots, and of
 /// `Service.homes`. `RestartsLoop` and `UpdatesLoop` handle slots with an active task, whatever its state; `JobsLoop`
 /// handles jobs.
-public struct ReplicasLoop: ControlLoop {
+public struct ReplicasLoop: CachingLoop {
     private var agenda = ServiceAgenda()
     /// Replicated services with one task per slot. Node changes do not affect how many tasks they need.
     private var plain: Set<ServiceID> = []
+    /// The replicated services that had exactly their slots at the last pass. As long as these slots stay occupied, a
+    /// task change affects only its own.
+    private var complete: [ServiceID: Occupancy] = [:]
+
+    /// The slots of these services that may have several active tasks. Node changes can make twins of them.
+    private var crowded: [ServiceID: Set<UInt64>] = [:]
+
+    private struct Occupancy: Equatable, Sendable {
+        /// The slots with an active task, sorted.
+        let slots: [UInt64]
+
+        func contains(_ slot: UInt64) -> Bool {
+            var range = slots.indices
+            while !range.isEmpty {
+                let middle = range.lowerBound + range.count / 2
+                if slots[middle] == slot { return true }
+                range = slots[middle] < slot ? middle + 1..<range.upperBound : range.lowerBound..<middle
+            }
+            return false
+        }
+    }
 
     public init() {}
 
@@ -19,24 +40,83 @@ public struct ReplicasLoop: ControlLoop {
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
         var batch = ChangeBatch()
-        let due = agenda.take(
-            tables, changes, now: now, isNodeNews: { [plain] in !plain.contains($0) },
-            isNews: { ReplicasLoop.isNews($0, $1, tables) })
-        for id in due {
-            plain.remove(id)
-            guard let service = tables.services[id], !service.spec.mode.isJob else { continue }
+        if changes == nil { (plain, complete, crowded) = ([], [:], [:]) }
+        var slots: [ServiceID: Set<UInt64>] = [:]
+        var rechecked: Set<ServiceID> = []
+        func isAffected(_ id: ServiceID, _ isSlotwise: Bool, otherwise: Bool) -> Bool {
+            if isSlotwise { rechecked.insert(id) }
+            return !isSlotwise && otherwise
+        }
+        var whole = Set(
+            agenda.take(
+                tables, changes, now: now, isUrgent: { !$0.hasItsNumberOfTasks(in: tables) },
+                isRosterNews: { [complete] in isAffected($0, complete[$0] != nil, otherwise: true) },
+                isNodeNews: { [complete, plain] in isAffected($0, complete[$0] != nil, otherwise: !plain.contains($0)) }
+            ) { [complete] before, after in
+                guard let task = after ?? before, ReplicasLoop.isNews(before, after, tables) else { return false }
+                if complete[task.serviceID] == nil { return true }
+                slots[task.serviceID, default: []].insert(task.slot)
+                return false
+            })
+        for id in rechecked { if let found = crowded[id] { slots[id, default: []].formUnion(found) } }
+        for id in whole.union(slots.keys).sorted() {
+            guard let service = tables.services[id], !service.spec.mode.isJob else {
+                forget(id)
+                continue
+            }
             if batch.isFull {
+                forget(id)
                 agenda.repeatNextRun(id)
                 continue
             }
             let before = batch.count
-            var pass = Pass(tables: tables, service: service, now: now, batch: batch)
-            pass.run(&random)
-            batch = pass.batch
-            if pass.isPlain { plain.insert(id) }
+            var pass = Pass(tables: tables, service: service, now: now, batch: batch.take())
+            if !whole.contains(id), !check(slots[id] ?? [], &pass) { whole.insert(id) }
+            if whole.contains(id) {
+                forget(id)
+                pass.run(&random)
+                if pass.isPlain { plain.insert(id) }
+                complete[id] = pass.completeSlots.map(Occupancy.init)
+                if pass.completeSlots != nil, !pass.crowdedSlots.isEmpty { crowded[id] = pass.crowdedSlots }
+            }
+            batch = pass.batch.take()
             if batch.count != before { agenda.repeatNextRun(id) }
         }
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
+    }
+
+    private mutating func forget(_ service: ServiceID) {
+        plain.remove(service)
+        (complete[service], crowded[service]) = (nil, nil)
+    }
+
+    /// Checks some slots of a complete service.
+    ///
+    /// - Returns: false, without any change, if a slot was vacated or added, so that all must be checked.
+    private mutating func check(_ slots: Set<UInt64>, _ pass: inout Pass) -> Bool {
+        let id = pass.service.id
+        guard let known = complete[id], !slots.contains(0) else { return false }
+        var several: [(slot: UInt64, tasks: [ClusterTask])] = []
+        for slot in slots.sorted() {
+            var active = pass.tables.tasks(in: TaskSlot(service: id, number: slot)).filter(\.isActive)
+            guard known.contains(slot) == !active.isEmpty else { return false }
+            active.sortOldestFirst()
+            if active.count > 1 { several.append((slot, active)) }
+        }
+        crowded[id, default: []].subtract(slots)
+        crowded[id, default: []].formUnion(several.map(\.slot))
+        if crowded[id]?.isEmpty == true { crowded[id] = nil }
+        for (_, tasks) in several { pass.removeTwins(tasks) }
+        return true
+    }
+
+    func contradiction(to tables: ClusterTables) -> String? {
+        let stale = complete.filter { id, known in
+            let active = Dictionary(grouping: tables.activeTasks(of: id), by: \.slot)
+            return active.keys.sorted() != known.slots
+                || active.contains { $0.value.count > 1 && crowded[id]?.contains($0.key) != true }
+        }
+        return stale.keys.min().map { "the known slots of service \($0) are outdated" }
     }
 
     /// Whether a task change can affect the number of tasks. Mere startup progress cannot.
@@ -62,6 +142,14 @@ public struct ReplicasLoop: ControlLoop {
     }
 }
 
+extension Service {
+    /// Whether the service is replicated, and has as many active tasks as it should. Reads no task.
+    fileprivate func hasItsNumberOfTasks(in tables: ClusterTables) -> Bool {
+        guard case .replicated(let replicas) = spec.mode else { return false }
+        return UInt64(tables.activeTaskCount(of: id)) == (isAsleep ? 0 : replicas)
+    }
+}
+
 /// One reconciliation of one service.
 private struct Pass {
     let tables: ClusterTables
@@ -70,6 +158,19 @@ private struct Pass {
     var batch: ChangeBatch
     /// Whether the service is replicated and has one task per slot; see ``ReplicasLoop/plain``.
     private(set) var isPlain = false
+    /// The occupied slots, if they are exactly those that the service needs; see ``ReplicasLoop/complete``.
+    private(set) var completeSlots: [UInt64]?
+    private(set) var crowdedSlots: Set<UInt64> = []
+    private var test = OutdatedTest()
+    // These read all tasks of the service or all nodes, so they are computed once per pass.
+    private lazy var formerVersion = FormerVersion(of: service, tables)
+    private lazy var mayOverlap =
+        service.spec.update.order == .startFirst && service.spec.volumeTie != .firm && !tables.handsOnVolumes(service)
+    private lazy var taskSpec = service.spec.taskWithLabels
+
+    init(tables: ClusterTables, service: Service, now: Timestamp, batch: consuming ChangeBatch) {
+        (self.tables, self.service, self.now, self.batch) = (tables, service, now, batch)
+    }
 
     mutating func run(_ random: inout SeededRandom) {
         noteHomes()
@@ -95,6 +196,10 @@ private struct Pass {
             }
             for slot in strays { remove(active[slot]) }
             isPlain = active.tasks.values.allSatisfy { $0.count == 1 }
+            if slots.count == wanted, strays.isEmpty, !service.spec.isSticky, service.homes.isEmpty {
+                completeSlots = slots.compactMap { active[$0].first?.slot }
+                for tasks in active.tasks.values where tasks.count > 1 { crowdedSlots.insert(tasks[0].slot) }
+            }
         case .global:
             addNodes(active, &random)
         case .replicatedJob, .globalJob: return
@@ -137,15 +242,12 @@ private struct Pass {
     /// Creates the slot's task. Its predecessor may still be stopping, so it waits as in an update, unless the service
     /// uses start-first.
     private mutating func fill(_ slot: SlotKey, _ random: inout SeededRandom) {
-        var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
+        var task = TaskFactory.task(of: service, slot: slot, spec: taskSpec, now: now, random: &random)
         let others = tables.tasks(in: TaskSlot(of: task))
-        if let former = FormerVersion(of: service, tables)?.task(forEmptySlot: others) {
+        if let former = formerVersion?.task(forEmptySlot: others) {
             task = TaskFactory.again(former, of: service, slot: slot, now: now, random: &random)
         }
-        let mayOverlap =
-            service.spec.update.order == .startFirst && service.spec.volumeTie != .firm
-            && !tables.handsOnVolumes(service)
-        if !mayOverlap && tables.hasPredecessor(in: others, now: now) || tables.isVolumeInUse(for: task) {
+        if tables.hasPredecessor(in: others, now: now) && !mayOverlap || tables.isVolumeInUse(for: task) {
             task.desiredState = .ready
         }
         batch.add(.create(.task(task)))
@@ -202,11 +304,9 @@ private struct Pass {
 
     /// Keeps the better of two up-to-date tasks in a slot. They occur when a node becomes active again while a task was
     /// about to leave it.
-    private mutating func removeTwins(_ tasks: [ClusterTask]) {
+    mutating func removeTwins(_ tasks: [ClusterTask]) {
         if tasks.count < 2 { return }
-        let current = tasks.filter {
-            !tables.isLeaving($0) && !service.isOutdated($0, on: $0.nodeID.flatMap { tables.nodes[$0] })
-        }
+        let current = tasks.filter { !test.isOutdated($0, of: service, tables) && !tables.isLeaving($0) }
         guard current.count > 1 else { return }
         func worth(_ task: ClusterTask) -> UInt16 {
             if task.status.state.isTerminal { return 0 }

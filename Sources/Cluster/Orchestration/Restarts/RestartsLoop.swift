@@ -7,7 +7,7 @@ public import Primitives
 ///
 /// Except for jobs, this is the only writer of successors of ended tasks, and of the desired state's step from `ready`
 /// or `preparing` to `running`.
-public struct RestartsLoop: ControlLoop {
+public struct RestartsLoop: CachingLoop {
     private var agenda = SlotAgenda()
 
     public init() {}
@@ -16,14 +16,21 @@ public struct RestartsLoop: ControlLoop {
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
         var batch = ChangeBatch()
+        var last: Service?
         for key in agenda.take(tables, changes, now: now) {
-            guard let service = tables.services[key.service], !service.spec.mode.isJob else { continue }
             if batch.isFull {
                 agenda.repeatNextRun(key)
                 continue
             }
             let before = batch.count
-            let slot = tables.tasks(in: key).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+            var slot = tables.tasks(in: key)
+            guard slot.contains(where: \.awaitsRestartsLoop) else {
+                agenda.close(key)
+                continue
+            }
+            slot.sortOldestFirst()
+            if last?.id != key.service { last = tables.services[key.service] }
+            guard let service = last, !service.spec.mode.isJob else { continue }
             for task in slot where task.isActive {
                 if task.status.state.isTerminal {
                     replace(task, in: slot, service, tables, now, &random, &batch)
@@ -34,6 +41,11 @@ public struct RestartsLoop: ControlLoop {
             if batch.count != before { agenda.repeatNextRun(key) }
         }
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
+    }
+
+    func contradiction(to tables: ClusterTables) -> String? {
+        let missing = tables.activeTasks.first { $0.awaitsRestartsLoop && !agenda.isOpen(TaskSlot(of: $0)) }
+        return missing.map { "task \($0.id) is neither replaced nor started" }
     }
 
     private func replace(

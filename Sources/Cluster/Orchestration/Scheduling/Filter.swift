@@ -6,6 +6,14 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
 
     public static func < (a: Filter, b: Filter) -> Bool { a.rawValue < b.rawValue }
 
+    /// Whether the filter depends on the node's tasks.
+    var concernsLoad: Bool {
+        switch self {
+        case .ready, .constraints, .platforms, .versions: false
+        case .resources, .hostPorts, .maxReplicas, .affinity: true
+        }
+    }
+
     /// Docker's wording, which users search for.
     func explanation(nodes: Int) -> String {
         let plural = nodes == 1 ? "1 node" : "\(nodes) nodes"
@@ -48,17 +56,26 @@ struct Demand: Sendable {
 
     /// Like `obstacle(on:replicas:)`, with details.
     func reason(on load: NodeLoad, replicas: Int) -> PlacementObstacle? {
-        let node = load.node
-        if !node.isAvailable { return .unavailable(node.status.state, node.spec.availability) }
+        if !load.node.isAvailable { return .unavailable(load.node.status.state, load.node.spec.availability) }
         if let shortage = load.shortage(of: reservations) { return shortage }
+        if isSelective, let mismatch = mismatch(with: load.node) { return mismatch }
+        if let port = hostPorts.first(where: { !load.isFree($0) }) { return .hostPort(port.port, port.protocol) }
+        let limit = placement.maxReplicasPerNode
+        if limit > 0, UInt64(replicas) >= limit { return .replicaLimit(limit) }
+        return nil
+    }
+
+    private var isSelective: Bool {
+        !placement.constraints.isEmpty || !placement.platforms.isEmpty || oldestVersion != nil
+    }
+
+    /// Why the node can never take the task, whatever its load; nil if it can.
+    func mismatch(with node: Node) -> PlacementObstacle? {
         if let constraint = placement.constraints.first(where: { !$0.isSatisfied(by: node) }) {
             return .constraint(constraint)
         }
         if !node.runsImage(of: placement) { return .platform(of: placement.platforms) }
         if let oldestVersion, node.runsVersion(before: oldestVersion) { return .version(before: oldestVersion) }
-        if let port = hostPorts.first(where: { !load.isFree($0) }) { return .hostPort(port.port, port.protocol) }
-        let limit = placement.maxReplicasPerNode
-        if limit > 0, UInt64(replicas) >= limit { return .replicaLimit(limit) }
         return nil
     }
 }

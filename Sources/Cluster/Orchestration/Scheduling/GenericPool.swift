@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 
 /// A node's generic resources that are not assigned to a task.
-struct GenericPool: Sendable {
+struct GenericPool: Equatable, Sendable {
     private let all: [String: GenericResource.Amount]
     private var free: [String: GenericResource.Amount]
 

@@ -14,19 +14,33 @@ struct ServiceVersion: Hashable, Comparable, Sendable {
 
 /// The scheduler's accounting of a node and its tasks.
 struct NodeLoad: Sendable {
-    private struct Failure: Sendable {
+    private struct Failure: Hashable, Sendable {
         let version: ServiceVersion
         let at: Timestamp
         let weight: Int
+
+        init(of task: ClusterTask) {
+            (version, at) = (ServiceVersion(of: task), task.status.timestamp)
+            // One rejection is enough to prefer other nodes: this node would reject the task again, and backoff makes
+            // attempts rare.
+            weight = task.status.state == .rejected ? OrchestrationLimits.failuresPerNode : 1
+        }
     }
 
-    let node: Node
+    /// Boxed, since each round copies the loads.
+    private var sharedNode: Shared<Node>
+    var node: Node { sharedNode.value }
+    let id: NodeID
+    /// The raft index of the state that the tasks were counted in.
+    let countedAt: UInt64
+    /// The node's processors and memory; nil before it has described itself.
+    private var total: (nanoCPUs: Int64, memoryBytes: Int64)?
     /// Reserved by tasks that have not ended.
     private(set) var reserved = Resources()
     /// The number of active tasks of all services.
     private(set) var taskCount = 0
     /// The number of active tasks by service.
-    private var tasks: [ServiceID: Int] = [:]
+    private(set) var tasks: [ServiceID: Int] = [:]
     /// Active tasks that are about to stop, by service. They are not included in `taskCount` and `tasks`.
     private var leaving: [ServiceID: Int] = [:]
     /// Failures of tasks that are still in the store.
@@ -36,15 +50,31 @@ struct NodeLoad: Sendable {
     /// The estimated usage of the active tasks, including those without reservations.
     private var estimate = Resources()
 
-    init(_ node: Node) {
-        self.node = node
+    init(_ node: Node, countedAt: UInt64 = 0) {
+        (sharedNode, id, self.countedAt) = (Shared(node), node.id, countedAt)
+        total = node.description.map { ($0.resources.nanoCPUs, $0.resources.memoryBytes) }
         generic = GenericPool(node.description?.resources.generic ?? [])
     }
 
     /// Counts the node's tasks from the state.
     init(_ node: Node, _ tables: ClusterTables) {
-        self.init(node)
+        self.init(node, countedAt: tables.index)
         for task in tables.tasks(on: node.id) where !task.isUnassigned { add(task) }
+    }
+
+    /// Takes the node's new state. Returns false if its resources have changed, so that the tasks must be counted again.
+    mutating func update(_ node: Node) -> Bool {
+        guard node.description?.resources == self.node.description?.resources else { return false }
+        sharedNode = Shared(node)
+        return true
+    }
+
+    /// Whether the loads are equal in all that is counted from the state.
+    func counts(like other: NodeLoad) -> Bool {
+        func counted<Item: Hashable>(_ items: [Item]) -> [Item: Int] { items.reduce(into: [:]) { $0.add(1, for: $1) } }
+        return node == other.node && reserved == other.reserved && estimate == other.estimate
+            && taskCount == other.taskCount && tasks == other.tasks && generic == other.generic
+            && counted(failures) == counted(other.failures) && counted(hostPorts) == counted(other.hostPorts)
     }
 
     /// The service's active tasks, excluding those about to stop.
@@ -65,7 +95,7 @@ struct NodeLoad: Sendable {
     /// Excludes a task that is about to stop from spreading. Its resources stay reserved.
     mutating func release(_ task: ClusterTask) {
         taskCount -= 1
-        tasks[task.serviceID, default: 0] -= 1
+        tasks.add(-1, for: task.serviceID)
         leaving[task.serviceID, default: 0] += 1
         estimate.remove(task.spec)
     }
@@ -98,13 +128,7 @@ struct NodeLoad: Sendable {
     /// Counts a task that is on this node or about to be assigned to it.
     mutating func add(_ task: ClusterTask) {
         guard task.takesResources else {
-            if task.hasFailed {
-                // One rejection is enough to prefer other nodes: this node would reject the task again, and backoff
-                // makes attempts rare.
-                let weight = task.status.state == .rejected ? OrchestrationLimits.failuresPerNode : 1
-                failures.append(
-                    Failure(version: ServiceVersion(of: task), at: task.status.timestamp, weight: weight))
-            }
+            if task.hasFailed { failures.append(Failure(of: task)) }
             return
         }
         // Saturating, since a service may reserve the maximum integer.
@@ -113,22 +137,42 @@ struct NodeLoad: Sendable {
         generic.take(task.genericResources)
         if task.isActive {
             taskCount += 1
-            tasks[task.serviceID, default: 0] += 1
+            tasks.add(1, for: task.serviceID)
             estimate.add(task.spec)
         }
         hostPorts += OccupiedPort.all(of: task.ports)
     }
 
+    /// Undoes ``add(_:)``. Returns false if that is not possible: a sum has saturated, or the task has generic resources.
+    mutating func remove(_ task: ClusterTask) -> Bool {
+        guard task.takesResources else {
+            if task.hasFailed, let index = failures.firstIndex(of: Failure(of: task)) { failures.remove(at: index) }
+            return true
+        }
+        guard task.genericResources.isEmpty, !reserved.isSaturated, !estimate.isSaturated else { return false }
+        reserved.nanoCPUs = reserved.nanoCPUs.saturatingSubtract(task.spec.reservations.nanoCPUs)
+        reserved.memoryBytes = reserved.memoryBytes.saturatingSubtract(task.spec.reservations.memoryBytes)
+        if task.isActive {
+            taskCount -= 1
+            tasks.add(-1, for: task.serviceID)
+            estimate.remove(task.spec)
+        }
+        for port in OccupiedPort.all(of: task.ports) {
+            if let index = hostPorts.firstIndex(of: port) { hostPorts.remove(at: index) }
+        }
+        return true
+    }
+
     /// The higher of CPU and memory usage, in whole percent, so that smaller differences compare as equal.
     var occupancy: Int64 {
-        guard let total = node.description?.resources else { return 100 }
+        guard let total else { return 100 }
         return max(
             estimate.nanoCPUs / max(1, total.nanoCPUs / 100), estimate.memoryBytes / max(1, total.memoryBytes / 100))
     }
 
     /// The first resource that is insufficient; nil if everything fits.
     func shortage(of wanted: Resources) -> PlacementObstacle? {
-        let total = node.description?.resources ?? Resources()
+        let total = total ?? (nanoCPUs: 0, memoryBytes: 0)
         let processors = total.nanoCPUs.saturatingSubtract(reserved.nanoCPUs)
         if wanted.nanoCPUs > 0, wanted.nanoCPUs > processors {
             return .processors(reserved: wanted.nanoCPUs, free: max(0, processors))
@@ -151,6 +195,8 @@ struct NodeLoad: Sendable {
 }
 
 extension Resources {
+    fileprivate var isSaturated: Bool { nanoCPUs == .max || memoryBytes == .max }
+
     fileprivate mutating func add(_ spec: TaskSpec) {
         let estimate = Resources(estimateOf: spec)
         nanoCPUs = nanoCPUs.saturatingAdd(estimate.nanoCPUs)

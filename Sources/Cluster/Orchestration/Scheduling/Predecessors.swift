@@ -9,7 +9,7 @@ struct Predecessors: Sendable {
     private(set) var pairs: [(successor: ClusterTask, former: [ClusterTask])] = []
 
     init(_ tables: ClusterTables) {
-        for task in tables.tasks(desiring: .preparing).sorted(by: { $0.id < $1.id }) {
+        for task in tables.tasks(desiring: .preparing) {
             // Predecessors that were told to stop are waited for too.
             let former = tables.tasks(in: TaskSlot(of: task)).filter {
                 $0.id != task.id && !$0.isUnassigned && $0.takesResources && !$0.awaitsPredecessor

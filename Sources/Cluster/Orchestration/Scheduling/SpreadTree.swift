@@ -32,8 +32,8 @@ struct SpreadTree {
         /// The number of candidates in this subtree.
         var open = 0
         var parent: Int?
-        /// Ordered by label value.
         var children: [(value: String, branch: Int)] = []
+        var childrenByValue: [String: Int] = [:]
         var heap = Heap<Candidate>()
     }
 
@@ -43,19 +43,24 @@ struct SpreadTree {
 
     init(preferences: [String]) { self.preferences = preferences }
 
-    /// Adds a node, with a candidate if it has room. Call in node order.
-    mutating func add(_ node: Node, index: Int, serviceTasks: Int, candidate: Candidate?) {
+    /// The best candidate of a tree without preferences.
+    var best: Candidate? { branches[0].heap.min }
+
+    private func leaf(of index: Int) -> Int? { preferences.isEmpty ? 0 : leafOfNode[index] }
+
+    /// Adds a node, with a candidate if it has room.
+    mutating func add(_ node: @autoclosure () -> Node, index: Int, serviceTasks: Int, candidate: Candidate?) {
         var position = 0
         for preference in preferences {
-            position = child(of: position, value: node.value(of: preference))
+            position = child(of: position, value: node().value(of: preference))
         }
-        leafOfNode[index] = position
+        if position != 0 { leafOfNode[index] = position }
         walk(from: position) { $0.tasks += serviceTasks }
         if let candidate { put(candidate) }
     }
 
     mutating func put(_ candidate: Candidate) {
-        guard let leaf = leafOfNode[candidate.index] else { return }
+        guard let leaf = leaf(of: candidate.index) else { return }
         branches[leaf].heap.insert(candidate)
         walk(from: leaf) { $0.open += 1 }
     }
@@ -65,8 +70,12 @@ struct SpreadTree {
         var position = 0
         guard branches[0].open > 0 else { return nil }
         while !branches[position].children.isEmpty {
-            let open = branches[position].children.filter { branches[$0.branch].open > 0 }
-            guard let next = open.min(by: { branches[$0.branch].tasks < branches[$1.branch].tasks }) else { return nil }
+            var next: (value: String, branch: Int)?
+            for child in branches[position].children where branches[child.branch].open > 0 {
+                let tasks = branches[child.branch].tasks
+                if next.map({ (tasks, child.value) < (branches[$0.branch].tasks, $0.value) }) ?? true { next = child }
+            }
+            guard let next else { return nil }
             position = next.branch
         }
         guard let candidate = branches[position].heap.popMin() else { return nil }
@@ -82,7 +91,7 @@ struct SpreadTree {
         guard let own else { return take() }
         put(own)
         let best = take()
-        if best?.index != own.index, let leaf = leafOfNode[own.index] {
+        if best?.index != own.index, let leaf = leaf(of: own.index) {
             branches[leaf].heap = Heap(branches[leaf].heap.unordered.filter { $0.index != own.index })
             walk(from: leaf) { $0.open -= 1 }
         }
@@ -90,11 +99,11 @@ struct SpreadTree {
     }
 
     private mutating func child(of parent: Int, value: String) -> Int {
-        if let known = branches[parent].children.first(where: { $0.value == value }) { return known.branch }
+        if let known = branches[parent].childrenByValue[value] { return known }
         branches.append(Branch(parent: parent))
         let index = branches.count - 1
         branches[parent].children.append((value, index))
-        branches[parent].children.sort { $0.value < $1.value }
+        branches[parent].childrenByValue[value] = index
         return index
     }
 

@@ -13,7 +13,8 @@ extension UpdatePass {
     /// - Returns: whether it changed any.
     mutating func retireCanaries() -> Bool {
         let before = batch.count
-        for slot in progress.slots {
+        for slot in progress.slots
+        where slot.outdated.contains(where: \.isCanary) || slot.current.contains(where: \.isCanary) {
             let hasOther = (slot.outdated + slot.current).contains { !$0.isCanary }
             for task in slot.outdated where task.isCanary && hasOther { batch.add(.update(task.dropped)) }
             for var task in slot.current where task.isCanary && !service.isTestingCanary {

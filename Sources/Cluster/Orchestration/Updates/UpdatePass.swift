@@ -12,7 +12,9 @@ struct UpdatePass {
     /// Slots whose new task could start, but whose old task stays because too many other slots do not serve.
     private var heldBack = 0
 
-    init(service: Service, tables: ClusterTables, progress: UpdateProgress, now: Timestamp, batch: ChangeBatch) {
+    init(
+        service: Service, tables: ClusterTables, progress: UpdateProgress, now: Timestamp, batch: consuming ChangeBatch
+    ) {
         (self.service, self.tables, self.progress, self.now, self.batch) = (service, tables, progress, now, batch)
     }
 

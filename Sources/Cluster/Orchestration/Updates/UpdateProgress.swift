@@ -42,7 +42,7 @@ struct UpdateProgress {
         /// Whether the slot's new task finds no node, and an old one is at most on a lost node. The update goes on without it.
         var isVacant = false
 
-        var isServing: Bool { (outdated + current).contains(where: \.status.isServing) }
+        var isServing: Bool { isOutdatedServing || current.contains(where: \.status.isServing) }
         /// Whether the new task waits for the old one, which keeps running until the new one is ready.
         var isBeingPrepared: Bool {
             !outdated.isEmpty && !current.isEmpty && current.allSatisfy(\.awaitsPredecessor)
@@ -62,16 +62,21 @@ struct UpdateProgress {
     private(set) var memory = UpdateMemory()
     var wakeAt: Timestamp?
 
-    init(_ service: Service, _ tables: ClusterTables, now: Timestamp, memory known: UpdateMemory?) {
-        let tasks = SlotTable(tables.tasks(of: service.id))
+    /// - Parameter tasks: all tasks of the service.
+    init(_ service: Service, _ tasks: SlotTable, _ tables: ClusterTables, now: Timestamp, memory known: UpdateMemory?) {
         let config = service.updateConfig
         wanted = 0
         isUniform = service.spec.mode.kind == .replicated
         let isWatched = service.isRollingOut || service.isUpdatePaused
+        var test = OutdatedTest()
+        slots.reserveCapacity(tasks.keys.count)
+        memory.survivors.reserveCapacity(known?.survivors.count ?? 0)
+        memory.seenServing.reserveCapacity(known?.seenServing.count ?? 0)
         for key in tasks.keys {
             var slot = Slot(key: key)
+            let own = tasks[key]
             if isWatched, let known {
-                for task in tasks[key] where known.survivors.contains(task.id) { memory.survivors.insert(task.id) }
+                for task in own where known.survivors.contains(task.id) { memory.survivors.insert(task.id) }
             }
             if case .node(let id) = key {
                 // `NodesLoop` and `ReplicasLoop` handle tasks on ineligible nodes.
@@ -79,10 +84,9 @@ struct UpdateProgress {
                     continue
                 }
             }
-            for task in tasks[key] where task.isActive {
+            for task in own where task.isActive {
                 if task.serviceVersion != service.taskVersion { isUniform = false }
-                let node = task.nodeID.flatMap { tables.nodes[$0] }
-                if service.isOutdated(task, on: node) || isLeftBehind(task, in: tasks[key], service, now) {
+                if test.isOutdated(task, of: service, tables) || isLeftBehind(task, in: own, service, now) {
                     slot.outdated.append(task)
                 } else {
                     slot.current.append(task)
@@ -99,7 +103,7 @@ struct UpdateProgress {
                 for task in slot.current where task.isAwaited(byUpdateOf: service) {
                     memory.seenUnready[task.id] = since(task, now: now, seen: known?.seenUnready)
                 }
-                watch(tasks[key], service, &slot, tables, monitor: config.monitor, now: now)
+                watch(own, service, &slot, tables, monitor: config.monitor, now: now)
             }
             if !slot.outdated.isEmpty || !slot.current.isEmpty { slots.append(slot) }
         }
@@ -197,7 +201,8 @@ struct UpdateProgress {
         }
         // A tolerated failure does not block the other slots.
         if slot.settledAt == nil { slot.settledAt = slot.failure?.at }
-        slot.upSince = [slot.upSince, slot.settledAt, slot.failure?.at].compactMap { $0 }.min()
+        if let time = slot.settledAt { slot.upSince = min(time, slot.upSince ?? time) }
+        if let time = slot.failure?.at { slot.upSince = min(time, slot.upSince ?? time) }
         if service.isUpdatePaused, let failed = slot.failure?.task,
             !slot.current.contains(where: \.status.isFullyServing)
         {

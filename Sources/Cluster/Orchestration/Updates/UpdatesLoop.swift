@@ -7,16 +7,19 @@ public import Primitives
 /// This is the only writer of `Service.update` (except that the API clears it for a new spec, resumes a paused update,
 /// and begins or promotes a canary), of `Service.spec` in an automatic rollback, and of successors of outdated tasks.
 /// Progress is derived from the tasks and the stored status on every run, so a new leader continues from there.
-public struct UpdatesLoop: TrafficLoop {
+public struct UpdatesLoop: TrafficLoop, CachingLoop {
     private var agenda = ServiceAgenda()
     private var memories: [ServiceID: UpdateMemory] = [:]
     /// The canaries under test, with the name under which entry nodes report their service.
     private var trials: [ServiceID: (name: String, trial: CanaryTrial)] = [:]
     private var recent = RecentTraffic()
-    /// Services with no update and no outdated tasks. They need no work until they change.
-    private var settled: Set<ServiceID> = []
+    /// Services with no update and no outdated tasks. They need no work until they change. The value is their `taskVersion`.
+    private var settled: [ServiceID: UInt64] = [:]
     /// The settled services whose tasks all have the current version, so that node changes do not affect them.
     private var uniform: Set<ServiceID> = []
+    /// The tasks of the services that are not settled, and their slots that have changed since. An update takes many
+    /// passes, and reading all tasks is most of each.
+    private var slots: [ServiceID: (table: SlotTable, changed: Set<TaskSlot>)] = [:]
 
     public init() {}
 
@@ -31,22 +34,12 @@ public struct UpdatesLoop: TrafficLoop {
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
         var batch = ChangeBatch()
-        for change in changes ?? [] {
-            guard let id = tables.serviceWithOtherPorts(after: change) else { continue }
-            let count = tables.taskCount(of: id, desiring: .running)
-            agenda.wake(id, at: now + OrchestrationLimits.portReviewDelayPerTask * count)
-        }
-        let due = agenda.take(
-            tables, changes, now: now, isNodeNews: { [uniform] in !uniform.contains($0) }
-        ) { [settled] before, after in
-            guard let task = after ?? before, settled.contains(task.serviceID) else { return true }
-            return tables.services[task.serviceID]?.taskVersion != task.serviceVersion
-        }
+        let due = takeDue(tables, changes, now: now)
         for id in due {
-            settled.remove(id)
+            settled[id] = nil
             uniform.remove(id)
             guard let service = tables.services[id], !service.spec.mode.isJob else {
-                (memories[id], trials[id]) = (nil, nil)
+                (memories[id], trials[id], slots[id]) = (nil, nil, nil)
                 continue
             }
             if batch.isFull {
@@ -54,24 +47,63 @@ public struct UpdatesLoop: TrafficLoop {
                 continue
             }
             let before = batch.count
-            var progress = UpdateProgress(service, tables, now: now, memory: memories[id])
+            let tasks = tasks(of: id, tables)
+            var progress = UpdateProgress(service, tasks, tables, now: now, memory: memories[id])
             memories[id] = service.isRollingOut || !progress.memory.isEmpty ? progress.memory : nil
-            var pass = UpdatePass(service: service, tables: tables, progress: progress, now: now, batch: batch)
+            var pass = UpdatePass(service: service, tables: tables, progress: progress, now: now, batch: batch.take())
             var trial = service.isTestingCanary ? CanaryTrial(version: service.taskVersion) : nil
             if let known = trials[id]?.trial, known.version == trial?.version { trial = known }
             trial?.isObserved = recent.isComplete(tables, at: now)
             pass.run(&trial, &random)
             trials[id] = trial.map { (service.spec.name, $0) }
-            batch = pass.batch
+            batch = pass.batch.take()
             progress = pass.progress
             if batch.count != before { agenda.repeatNextRun(id) }
             agenda.wake(id, at: progress.wakeAt)
             let isSettled = batch.count == before && progress.wakeAt == nil && !progress.hasOutdated
-            guard isSettled, !service.isRollingOut, !service.isUpdatePaused else { continue }
-            settled.insert(id)
+            guard isSettled, !service.isRollingOut, !service.isUpdatePaused else {
+                slots[id] = (tasks, [])
+                continue
+            }
+            settled[id] = service.taskVersion
             if progress.isUniform { uniform.insert(id) }
         }
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
+    }
+
+    private mutating func takeDue(_ tables: ClusterTables, _ changes: [StateChange]?, now: Timestamp) -> [ServiceID] {
+        if changes == nil { (settled, uniform, slots) = ([:], [], [:]) }
+        for change in changes ?? [] {
+            if case .task(let task) = change.after ?? change.before, let index = slots.index(forKey: task.serviceID) {
+                slots.values[index].changed.insert(TaskSlot(of: task))
+                if task.slot == 0, case .task(let old) = change.before {
+                    slots.values[index].changed.insert(TaskSlot(of: old))
+                }
+            }
+            guard let id = tables.serviceWithOtherPorts(after: change) else { continue }
+            let count = tables.taskCount(of: id, desiring: .running)
+            agenda.wake(id, at: now + OrchestrationLimits.portReviewDelayPerTask * count)
+        }
+        return agenda.take(
+            tables, changes, now: now, isUrgent: \.isRollingOut, isRosterNews: { [uniform] in !uniform.contains($0) },
+            isNodeNews: { [uniform] in !uniform.contains($0) }
+        ) { [settled] before, after in
+            guard let task = after ?? before, let version = settled[task.serviceID] else { return true }
+            return version != task.serviceVersion
+        }
+    }
+
+    /// Removes the service's entry from `slots`, and returns its current tasks.
+    private mutating func tasks(of service: ServiceID, _ tables: ClusterTables) -> SlotTable {
+        guard var known = slots.removeValue(forKey: service) else { return SlotTable(tables.tasks(of: service)) }
+        known.table.refresh(known.changed, tables)
+        return known.table
+    }
+
+    func contradiction(to tables: ClusterTables) -> String? {
+        var copy = self
+        let stale = slots.keys.filter { copy.tasks(of: $0, tables) != SlotTable(tables.tasks(of: $0)) }
+        return stale.min().map { "the update of service \($0) sees outdated tasks" }
     }
 }
 

@@ -10,6 +10,15 @@ extension ClusterTables {
         return !service.volumeBindings.isEmpty || handsOnVolumes(service) ? service.spec.localVolumeTie : tie
     }
 
+    /// The services that own a volume on any node. For the others, ``handsOnVolumes(_:)`` is false.
+    var volumeOwners: Set<ServiceID> {
+        var found: Set<ServiceID> = []
+        nodes.forEachUnordered { node in
+            for volume in node.description?.volumes ?? [] { if let service = volume.service { found.insert(service) } }
+        }
+        return found
+    }
+
     /// Whether a slot's next task inherits volumes that two tasks must not write concurrently: anonymous volumes, and
     /// named ones at the image's data paths. The previous task must then end first.
     func handsOnVolumes(_ service: Service) -> Bool {

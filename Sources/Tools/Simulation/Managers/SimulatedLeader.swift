@@ -19,6 +19,8 @@ final class SimulatedLeader {
     private var backlog = ChangeBacklog()
     private var isKnocked = false
     private var isWorking = false
+    /// The raft index at which the loops' caches were last compared with the state.
+    private var checkedIndex: UInt64 = 0
     private var sessions: [SessionID: AgentSession] = [:]
 
     init(_ process: ManagerProcess, term: Term, in world: Simulation) {
@@ -85,6 +87,10 @@ final class SimulatedLeader {
         }
         guard !duties.isWaiting, isWorking else { return }
         isWorking = false
+        if checkedIndex != tables.index {
+            checkedIndex = tables.index
+            invariant(duties.contradiction(to: tables) == nil, duties.contradiction(to: tables) ?? "")
+        }
         if isKnocked {
             isKnocked = false
             knock()
