@@ -141,7 +141,7 @@ public struct LeaderDuties: Sendable {
     }
 
     /// See ``LoopSchedule/contradiction(to:)``.
-    public func contradiction(to tables: ClusterTables) -> String? { schedule.contradiction(to: tables) }
+    public func contradiction(to tables: ClusterTables) -> String? { schedule?.contradiction(to: tables) }
 
     /// Renews a node's leases. Call it only after a majority has confirmed this term, later than the request arrived.
     public mutating func onLeaseRequest(
