@@ -48,7 +48,7 @@ public struct Swarmctl: AsyncParsableCommand {
                 InitCommand.self, JoinCommand.self, LeaveCommand.self, TokenCommand.self, NodeCommand.self,
                 UpdateCommand.self, DashboardCommand.self, EventsCommand.self, AuthorityCommand.self,
                 UnlockCommand.self, UnlockKeyCommand.self, BackupCommand.self, RestoreCommand.self,
-                RecoverCommand.self,
+                RecoverCommand.self, MigrateCommand.self,
             ]),
         CommandGroup(
             name: "Application",

@@ -18,6 +18,8 @@ struct EngineClient: Sendable {
     private let certificates: ClientCertificates?
     /// Retries ``send(_:_:_:_:headers:)`` while the daemon restarts; nil fails at once. Streams are never retried.
     var restart: DaemonRestart?
+    /// False for Docker's daemon, which then uses its own version: its releases have none in common.
+    var namesAPIVersion = true
 
     enum Endpoint: Sendable {
         case socket(String)
@@ -31,7 +33,11 @@ struct EngineClient: Sendable {
     /// - Parameters:
     ///   - host: the `--host` option, preferred to the environment.
     ///   - certificates: for a daemon that uses TLS.
-    init(host: String?, certificates: ClientCertificates? = nil, environment: [String: String]) throws {
+    ///   - remoteDaemon: see ``SSHDestination/daemon``.
+    init(
+        host: String?, certificates: ClientCertificates? = nil, environment: [String: String],
+        remoteDaemon: String? = nil
+    ) throws {
         if case .address(let named, _) = DaemonChoice(
             host: host, context: nil, environment: environment, current: { nil })
         {
@@ -53,7 +59,7 @@ struct EngineClient: Sendable {
         if parts[0] == "unix" {
             endpoint = .socket(parts[1])
         } else if parts[0] == "ssh" {
-            endpoint = .ssh(try SSHTunnel(address))
+            endpoint = .ssh(try SSHTunnel(address, daemon: remoteDaemon))
         } else {
             guard let url = URL(string: base), let host = url.host else {
                 throw CommandFailure("host \"\(address)\" is not \(EngineClient.addressForms)")
@@ -168,7 +174,7 @@ struct EngineClient: Sendable {
         }
         var base = base
         if case .ssh(let tunnel) = endpoint { base = EngineClient.base(ofSocket: try await tunnel.socket()) }
-        var request = HTTPClientRequest(url: base + EngineClient.target(path, query))
+        var request = HTTPClientRequest(url: base + EngineClient.target(path, query, namesVersion: namesAPIVersion))
         request.method = HTTPMethod(rawValue: method)
         request.headers.add(name: "User-Agent", value: SpecClient.ownAgent)
         // The client derives no Host from a socket's path, and HTTP/1.1 requires one.
@@ -208,7 +214,7 @@ struct EngineClient: Sendable {
         return failure
     }
 
-    static func target(_ path: [String], _ query: [(String, String)]) -> String {
+    static func target(_ path: [String], _ query: [(String, String)], namesVersion: Bool = true) -> String {
         func escaped(_ text: String) -> String {
             var allowed = CharacterSet.alphanumerics.intersection(CharacterSet(charactersIn: "\0"..."\u{7f}"))
             allowed.insert(charactersIn: "-._~")
@@ -217,7 +223,8 @@ struct EngineClient: Sendable {
         let pairs = query.map { escaped($0) + "=" + escaped($1) }.joined(separator: "&")
         // An image's name keeps its slashes: registries' names are paths.
         let segments = path.flatMap { $0.split(separator: "/").map { escaped(String($0)) } }
-        return "/v\(Docker.commonAPIVersion)/" + segments.joined(separator: "/") + (pairs.isEmpty ? "" : "?" + pairs)
+        let root = namesVersion ? "/v\(Docker.commonAPIVersion)/" : "/"
+        return root + segments.joined(separator: "/") + (pairs.isEmpty ? "" : "?" + pairs)
     }
 
     /// Reads and decodes the whole response body.

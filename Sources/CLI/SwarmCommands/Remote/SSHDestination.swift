@@ -7,6 +7,8 @@ struct SSHDestination: Hashable, Sendable {
     var user: String?
     var host: String
     var port: UInt16?
+    /// The address of a daemon on the node other than swarmd. The node's shell reads it, so it is never a user's text.
+    var daemon: String?
 
     /// - Throws: ``CommandFailure`` for anything that `ssh` could take for an option, or pass to a shell through `%h`
     ///   or `%r` in its configuration.
@@ -54,7 +56,7 @@ struct SSHDestination: Hashable, Sendable {
         var words = ["-T", "-x", "-a"] + options.flatMap { ["-o", $0] }
         if let user { words += ["-l", user] }
         if let port { words += ["-p", String(port)] }
-        return words + ["--", host, "swarmctl", "system", "dial-stdio"]
+        return words + ["--", host, "swarmctl", "system", "dial-stdio"] + (daemon.map { ["--host", $0] } ?? [])
     }
 
     /// Explains why `ssh` ended before the daemon answered.

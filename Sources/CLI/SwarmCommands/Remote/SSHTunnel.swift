@@ -26,9 +26,11 @@ final class SSHTunnel: Sendable {
     private let login = Mutex<Task<String, any Error>?>(nil)
     private let link = Mutex<SharedLink?>(nil)
 
-    init(_ address: String) throws {
+    init(_ address: String, daemon: String? = nil) throws {
         self.address = address
-        destination = try SSHDestination(address)
+        var destination = try SSHDestination(address)
+        destination.daemon = daemon
+        self.destination = destination
     }
 
     /// Returns the socket's path. The first call logs in; a failed login is not repeated.

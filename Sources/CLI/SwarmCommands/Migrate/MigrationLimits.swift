@@ -1,0 +1,15 @@
+/// The limits of `migrate docker`.
+enum MigrationLimits {
+    /// How long the same tasks must keep running before their services count as started.
+    static let steadySeconds = 3
+    /// Timeout for a daemon's first answer, and for a helper that only starts and ends.
+    static let answerSeconds: Int64 = 60
+    /// Lifetime of the task that holds Docker's secrets, in case swarmctl is killed before it removes the service.
+    static let secretHelperSeconds = 600
+    /// Secrets per helper service. Docker gives a task a tmpfs that has room for them.
+    static let secretsPerHelper = 100
+    /// Images per node that are tried as the helper's image, smallest first.
+    static let helperImageAttempts = 20
+    /// Replica slots for which a volume name with `{{.Task.Slot}}` is expanded.
+    static let slots: UInt64 = 10_000
+}
