@@ -74,8 +74,19 @@ import Testing
         #expect(replaced(run([changes[0]])) == [first.id])
         // The transaction may have been rejected, so the loop repeats it.
         #expect(replaced(run([])) == [first.id])
-        let service = StateChange(before: .service(web), after: .service(web))
-        #expect(replaced(run([service])) == [first.id, second.id])
+        #expect(replaced(run([changes[1]])) == [first.id, second.id])
+    }
+
+    @Test func aServiceChangeTriggersACheckOfTheSlotsWhoseTaskHasEnded() throws {
+        var world = try World()
+        let web = try world.service { $0.task.restart.condition = .none }
+        try world.task(of: web, .failed)
+        var loop = RestartsLoop()
+        #expect(loop.run(world.tables, changes: nil, now: world.now, random: &world.random).transactions.isEmpty)
+        var changed = web
+        changed.spec.task.restart.condition = .any
+        let changes = try world.apply([.update(.service(changed), bySpec: true)])
+        #expect(loop.run(world.tables, changes: changes, now: world.now, random: &world.random).transactions.count == 1)
     }
 
     @Test(arguments: [

@@ -68,17 +68,28 @@ public struct UpdatesLoop: TrafficLoop, CachingLoop {
             settled[id] = service.taskVersion
             if progress.isUniform { uniform.insert(id) }
         }
-        return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
+        let transactions = batch.transactions(at: now)
+        // The state may show these writes before their changes arrive, and the next step must count them.
+        for change in transactions.lazy.flatMap(\.changes) {
+            switch change {
+            case .create(.task(let task)), .update(.task(let task), _): noteChange(of: task)
+            default: break
+            }
+        }
+        return LoopOutput(transactions: transactions, wakeAt: agenda.nextWake)
+    }
+
+    private mutating func noteChange(of task: ClusterTask) {
+        if let index = slots.index(forKey: task.serviceID) { slots.values[index].changed.insert(TaskSlot(of: task)) }
     }
 
     private mutating func takeDue(_ tables: ClusterTables, _ changes: [StateChange]?, now: Timestamp) -> [ServiceID] {
         if changes == nil { (settled, uniform, slots) = ([:], [], [:]) }
         for change in changes ?? [] {
-            if case .task(let task) = change.after ?? change.before, let index = slots.index(forKey: task.serviceID) {
-                slots.values[index].changed.insert(TaskSlot(of: task))
-                if task.slot == 0, case .task(let old) = change.before {
-                    slots.values[index].changed.insert(TaskSlot(of: old))
-                }
+            if case .task(let task) = change.after ?? change.before {
+                noteChange(of: task)
+                // In a global service the slot is the task's node, which this change may have set.
+                if task.slot == 0, case .task(let old) = change.before { noteChange(of: old) }
             }
             guard let id = tables.serviceWithOtherPorts(after: change) else { continue }
             let count = tables.taskCount(of: id, desiring: .running)
