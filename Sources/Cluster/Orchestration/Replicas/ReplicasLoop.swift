@@ -22,6 +22,7 @@ public struct ReplicasLoop: CachingLoop {
     private struct Occupancy: Equatable, Sendable {
         /// The slots with an active task, sorted.
         let slots: [UInt64]
+        let taskVersion: UInt64
 
         func contains(_ slot: UInt64) -> Bool {
             var range = slots.indices
@@ -53,8 +54,10 @@ public struct ReplicasLoop: CachingLoop {
                 isRosterNews: { [complete] in isAffected($0, complete[$0] != nil, otherwise: true) },
                 isNodeNews: { [complete, plain] in isAffected($0, complete[$0] != nil, otherwise: !plain.contains($0)) }
             ) { [complete] before, after in
-                guard let task = after ?? before, ReplicasLoop.isNews(before, after, tables) else { return false }
-                if complete[task.serviceID] == nil { return true }
+                guard let task = after ?? before else { return false }
+                let version = complete[task.serviceID]?.taskVersion
+                guard ReplicasLoop.isNews(before, after, ofComplete: version, tables) else { return false }
+                if version == nil { return true }
                 slots[task.serviceID, default: []].insert(task.slot)
                 return false
             })
@@ -76,7 +79,7 @@ public struct ReplicasLoop: CachingLoop {
                 forget(id)
                 pass.run(&random)
                 if pass.isPlain { plain.insert(id) }
-                complete[id] = pass.completeSlots.map(Occupancy.init)
+                complete[id] = pass.completeSlots.map { Occupancy(slots: $0, taskVersion: service.taskVersion) }
                 if pass.completeSlots != nil, !pass.crowdedSlots.isEmpty { crowded[id] = pass.crowdedSlots }
             }
             batch = pass.batch.take()
@@ -120,7 +123,11 @@ public struct ReplicasLoop: CachingLoop {
     }
 
     /// Whether a task change can affect the number of tasks. Mere startup progress cannot.
-    private static func isNews(_ before: ClusterTask?, _ after: ClusterTask?, _ tables: ClusterTables) -> Bool {
+    ///
+    /// - Parameter version: the service's `taskVersion` if it is complete. The task's slot is then read only once, later.
+    private static func isNews(
+        _ before: ClusterTask?, _ after: ClusterTask?, ofComplete version: UInt64?, _ tables: ClusterTables
+    ) -> Bool {
         // Deleting an inactive task leaves no slot to fill.
         guard let after else { return before?.isActive == true }
         guard let before else { return true }
@@ -130,6 +137,7 @@ public struct ReplicasLoop: CachingLoop {
         let hasNode = before.isUnassigned != after.isUnassigned
         let hasHome = (before.status.container == nil) != (after.status.container == nil)
         if isWantedAsBefore, !hasNode, !hasHome { return false }
+        if let version { return !isWantedAsBefore || hasNode && after.serviceVersion != version }
         guard let service = tables.services[after.serviceID] else { return false }
         if isWantedAsBefore {
             // A task of an older version may turn out to be up to date once it has a node.

@@ -65,15 +65,13 @@ struct SchedulingRound {
         for task in tasks where task.nodeID == nil {
             let transfer = hasTransfers ? tables.transfer(leading: task) : nil
             var data: SlotData?
-            if !untied.contains(task.serviceID), let spec = tables.services[task.serviceID]?.spec,
-                spec.localVolumeTie != .none
-            {
-                let known = users ?? VolumeUsers(tables)
-                users = known
-                if spec.localVolumeTie == .firm {
-                    data = tables.slotData(of: task, known)
-                } else if spec.volumeTie != .none || known.services.contains(task.serviceID) {
-                    preferredHomes[task.id] = tables.preferredHome(of: task, known)
+            if !untied.contains(task.serviceID), let spec = tables.services[task.serviceID]?.spec {
+                let tie = spec.localVolumeTie
+                if tie != .none, users == nil { users = VolumeUsers(tables) }
+                if tie == .firm {
+                    data = tables.slotData(of: task, users)
+                } else if tie != .none, let users, spec.volumeTie != .none || users.services.contains(task.serviceID) {
+                    preferredHomes[task.id] = tables.preferredHome(of: task, users)
                 } else {
                     untied.insert(task.serviceID)
                 }
