@@ -11,6 +11,7 @@ public struct Swarmctl: AsyncParsableCommand {
             EXAMPLES
               swarmctl check                            # find problems of this machine
               swarmctl init                             # create a cluster
+              swarmctl init root@a root@b root@c        # the same on three machines
               swarmctl join TOKEN                       # add this machine to a cluster
               swarmctl stack deploy -c compose.yml      # deploy a compose file
               swarmctl service create --name web --replicas 2 --publish 8080:80 nginx
@@ -48,7 +49,7 @@ public struct Swarmctl: AsyncParsableCommand {
                 InitCommand.self, JoinCommand.self, LeaveCommand.self, TokenCommand.self, NodeCommand.self,
                 UpdateCommand.self, DashboardCommand.self, EventsCommand.self, AuthorityCommand.self,
                 UnlockCommand.self, UnlockKeyCommand.self, BackupCommand.self, RestoreCommand.self,
-                RecoverCommand.self, MigrateCommand.self,
+                RecoverCommand.self, UpgradeCommand.self, MigrateCommand.self,
             ]),
         CommandGroup(
             name: "Application",

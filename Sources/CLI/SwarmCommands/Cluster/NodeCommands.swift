@@ -6,7 +6,8 @@ struct NodeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node", abstract: "Manage nodes of the cluster",
         subcommands: [
-            NodeList.self, NodeInspect.self, NodeUpdate.self, NodeDrain.self, NodeActivate.self, NodePromote.self,
+            NodeList.self, NodeAdd.self, NodeInspect.self, NodeUpdate.self, NodeDrain.self, NodeActivate.self,
+            NodePromote.self,
             NodeDemote.self, NodeRemove.self, NodeTasks.self, NodeRebalance.self,
         ])
 }

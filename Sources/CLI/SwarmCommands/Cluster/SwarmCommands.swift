@@ -4,16 +4,30 @@ import Foundation
 
 struct InitCommand: EngineCommand {
     static let configuration = CommandConfiguration(
-        commandName: "init", abstract: "Create a cluster with this node as its first manager",
+        commandName: "init", abstract: "Create a cluster on this node, or on machines through SSH",
         discussion: """
+            Without machines, this node becomes the first manager. With machines, the command checks them, installs \
+            swarmd, forms the cluster, and saves a context, which --context names. A user other than root needs sudo. \
+            Repeating the command finishes an interrupted one.
+
             EXAMPLES
               swarmctl init
               swarmctl init --advertise-addr 192.0.2.10
               swarmctl init --advertise-addr 2001:db8::1
               swarmctl init --autolock               # managers need a key after a restart
+              swarmctl init root@a root@b root@c
+              swarmctl init --context prod --advertise-addr eth1 admin@a admin@b admin@c
             """)
 
     @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "Machines to install: [USER@]HOST[:PORT]") var machines: [String] = []
+    @Option(
+        name: .customLong("package"),
+        help: ArgumentHelp(
+            "Debian package or archive for the machines (default: this swarmctl's); repeatable", valueName: "file"))
+    var packages: [String] = []
+    @Option(help: "Number of machines that become managers (default: 3, or 1 of fewer machines)") var managers: Int?
+    @Flag(help: "Continue although a check of a machine, its clock or its ports fails") var force = false
     @Option(help: "Address at which other nodes reach this one: ADDRESS|INTERFACE[:PORT]") var advertiseAddr: String?
     @Option(help: "Address to listen on: ADDRESS[:PORT] (default: 0.0.0.0:2377)") var listenAddr: String?
     @Option(help: "Address for traffic between containers (default: the advertised one)") var dataPathAddr: String?
@@ -31,7 +45,26 @@ struct InitCommand: EngineCommand {
     @Option(help: "Validity of node certificates (default: 2160h)") var certExpiry: String?
     @Option(help: "Time between heartbeats of a node (default: 5s)") var dispatcherHeartbeat: String?
 
-    func validate() throws { try ClusterDurations.check(certExpiry: certExpiry, heartbeat: dispatcherHeartbeat) }
+    func validate() throws {
+        try ClusterDurations.check(certExpiry: certExpiry, heartbeat: dispatcherHeartbeat)
+        guard !machines.isEmpty else {
+            if packages.isEmpty, managers == nil, !force { return }
+            throw ValidationError("--package, --managers and --force need machines: swarmctl init root@a root@b root@c")
+        }
+        try NodeAdd.check(availability: availability)
+        if let managers, !(1...machines.count).contains(managers) {
+            throw ValidationError("--managers \(managers): must be from 1 to the number of machines, \(machines.count)")
+        }
+        if [connection.host, connection.tlscacert, connection.tlscert, connection.tlskey].contains(where: { $0 != nil })
+        {
+            throw ValidationError("--host and the TLS options choose a daemon: give either them or machines")
+        }
+    }
+
+    mutating func run() async throws {
+        guard machines.isEmpty else { return try await runOnMachines() }
+        try await run(try connection.engine(ProcessInfo.processInfo.environment, usesCurrentContext: true))
+    }
 
     func run(_ engine: EngineClient) async throws {
         var request = Docker.SwarmInit()

@@ -49,8 +49,9 @@ enum Console {
     }
 
     /// Reads a line of standard input. On a terminal, prompts for it and disables echo.
-    static func secret(_ prompt: String) throws -> String {
-        guard isatty(STDIN_FILENO) == 1 else { return try (inputLine() ?? "").trimmingCharacters(in: .whitespaces) }
+    static func secret(_ prompt: String, isTrimmed: Bool = true) throws -> String {
+        let blanks = isTrimmed ? CharacterSet.whitespaces : CharacterSet()
+        guard isatty(STDIN_FILENO) == 1 else { return try (inputLine() ?? "").trimmingCharacters(in: blanks) }
         var settings = termios()
         guard tcgetattr(STDIN_FILENO, &settings) == 0 else { throw CommandFailure("cannot use the terminal") }
         let before = settings
@@ -62,7 +63,7 @@ enum Console {
             error("")
         }
         write(TerminalText.lines(prompt), to: .standardError)
-        return try (inputLine() ?? "").trimmingCharacters(in: .whitespaces)
+        return try (inputLine() ?? "").trimmingCharacters(in: blanks)
     }
 
     /// Asks for confirmation on the terminal.

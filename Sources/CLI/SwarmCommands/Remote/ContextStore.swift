@@ -45,6 +45,8 @@ struct StoredContext: Codable, Hashable {
 ///     contexts/meta/SHA256(NAME)/meta.json
 ///     contexts/tls/SHA256(NAME)/docker/{ca,cert,key}.pem
 ///     swarmctl-context                      the name that `swarmctl context use` chose
+///     swarmctl-logins/NODE                  the SSH destination of a node, by its ID
+///     swarmctl-backup.key                   the key of the backups that `swarmctl upgrade` makes
 struct ContextStore {
     /// Nil if neither DOCKER_CONFIG nor HOME is set; the store is then empty.
     private let folder: String?
@@ -54,7 +56,7 @@ struct ContextStore {
         folder = given ?? environment["HOME"].flatMap { $0.isEmpty ? nil : $0 + "/.docker" }
     }
 
-    private func path(_ name: String) throws -> String {
+    func path(_ name: String) throws -> String {
         guard let folder else { throw CommandFailure("contexts need a folder: neither DOCKER_CONFIG nor HOME is set") }
         return folder + "/" + name
     }
@@ -101,6 +103,12 @@ struct ContextStore {
         CommandFailure("context \"\(name)\" not found: `swarmctl context ls` lists the contexts")
     }
 
+    static func invalid(_ name: String) -> CommandFailure {
+        CommandFailure(
+            "\"\(name)\" is not a name for a context: use two or more letters, digits and _.+-, beginning with a letter "
+                + "or digit")
+    }
+
     /// Sorted by name. An unreadable context is left out with a warning.
     func all() throws -> [StoredContext] {
         guard let parent = try? path("contexts/meta"), File.exists(parent) else { return [.local] }
@@ -134,11 +142,7 @@ struct ContextStore {
 
     /// Stores the context with copies of the TLS files.
     func add(_ context: StoredContext, _ certificates: ClientCertificates) throws {
-        guard StoredContext.isValid(name: context.Name) else {
-            throw CommandFailure(
-                "\"\(context.Name)\" is not a name for a context: use two or more letters, digits and _.+-, beginning "
-                    + "with a letter or digit")
-        }
+        guard StoredContext.isValid(name: context.Name) else { throw ContextStore.invalid(context.Name) }
         guard try find(context.Name) == nil else { throw CommandFailure("context \"\(context.Name)\" already exists") }
         let (meta, tls) = try folders(of: context.Name)
         let sources = [
@@ -178,6 +182,23 @@ struct ContextStore {
         } else {
             try write(Array("\(name)\n".utf8), to: file)
         }
+    }
+
+    /// Returns nil for an ID that is not a plain name: it comes from a daemon.
+    private func loginFile(ofNode id: String) -> String? {
+        StoredContext.isValid(name: id) ? try? path("swarmctl-logins/" + id) : nil
+    }
+
+    /// The login by which this user last reached a node.
+    func login(ofNode id: String) -> SSHDestination? {
+        guard let file = loginFile(ofNode: id), let bytes = try? bytes(file) else { return nil }
+        return try? SSHDestination(machine: String(decoding: bytes, as: UTF8.self).trimmingCharacters(in: .newlines))
+    }
+
+    /// Only warns of a failure: `upgrade --machine` can name the login again.
+    func remember(_ login: SSHDestination, ofNode id: String) {
+        guard let file = loginFile(ofNode: id), self.login(ofNode: id) != login else { return }
+        do { try write(Array("\(login.name)\n".utf8), to: file) } catch { Console.error("WARNING: \(error)") }
     }
 
     /// The name that `docker context use` chose. It never selects swarmctl's daemon.

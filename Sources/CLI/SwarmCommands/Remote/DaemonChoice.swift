@@ -26,7 +26,10 @@ enum DaemonChoice: Hashable {
     /// Returns the warning for a context that an address overrides.
     func warning(overriding name: String) -> String? {
         guard case .address(let address, let source) = self else { return nil }
-        return "WARNING: context \"\(name)\" is not used, because \(source) is set to \(address)"
+        let remedy = source.hasPrefix("-") ? "leave out \(source)" : "unset \(source)"
+        return
+            "WARNING: context \"\(name)\" is not used, because \(source) is set: commands act on \(address) instead. "
+            + "To use the context, \(remedy)"
     }
 }
 

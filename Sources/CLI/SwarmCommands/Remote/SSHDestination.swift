@@ -47,8 +47,15 @@ struct SSHDestination: Hashable, Sendable {
             && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) || signs.contains($0) }
     }
 
-    /// The options turn off what a configuration may set for interactive logins, as those of `scp` do.
+    /// The start of the fault of a node whose daemon is stopped or restarting.
+    static let silentDaemon = "swarmd does not answer on"
+
     var arguments: [String] {
+        arguments(running: ["swarmctl", "system", "dial-stdio"] + (daemon.map { ["--host", $0] } ?? []))
+    }
+
+    /// The options turn off what a configuration may set for interactive logins, as those of `scp` do.
+    func arguments(running command: [String]) -> [String] {
         let options = [
             "ConnectTimeout=\(SSHLimits.connectSeconds)", "ClearAllForwardings=yes", "RemoteCommand=none",
             "PermitLocalCommand=no",
@@ -56,7 +63,7 @@ struct SSHDestination: Hashable, Sendable {
         var words = ["-T", "-x", "-a"] + options.flatMap { ["-o", $0] }
         if let user { words += ["-l", user] }
         if let port { words += ["-p", String(port)] }
-        return words + ["--", host, "swarmctl", "system", "dial-stdio"] + (daemon.map { ["--host", $0] } ?? [])
+        return words + ["--", host] + command
     }
 
     /// Explains why `ssh` ended before the daemon answered.
@@ -77,7 +84,7 @@ struct SSHDestination: Hashable, Sendable {
             return "the user may not use the daemon's socket on \(host). Log in as root, or add the user to the group "
                 + "swarm there (`usermod -aG swarm \(user ?? "USER")`)"
         case CommandFailure.Status.unreachable.rawValue:
-            return "swarmd does not answer on \(host) (`systemctl status swarmd` there shows why)"
+            return "\(SSHDestination.silentDaemon) \(host) (`systemctl status swarmd` there shows why)"
         default:
             return "`swarmctl system dial-stdio` on \(host) ended with status \(status) and no answer. Check that the "
                 + "user may run commands after \(login)"

@@ -2,7 +2,7 @@ import Foundation
 import LinuxSystem
 import Synchronization
 
-/// A running `ssh` with `swarmctl system dial-stdio` at its other end. It ends when its input does.
+/// A running `ssh` with a command at its other end, by default `swarmctl system dial-stdio`. It ends when its input does.
 final class SSHProcess: Sendable {
     private let id: pid_t
     private let errors = Mutex<[UInt8]>([])
@@ -12,7 +12,7 @@ final class SSHProcess: Sendable {
     private static let loggingIn = Atomic<pid_t>(0)
 
     /// - Parameter socket: becomes its standard input and output, and is closed here.
-    init(_ destination: SSHDestination, socket: Int32) throws {
+    init(_ destination: SSHDestination, socket: Int32, command: [String]? = nil) throws {
         defer { close(socket) }
         let folders = (ProcessInfo.processInfo.environment["PATH"] ?? "/usr/bin:/bin").split(separator: ":")
         let places: [String] = folders.map { "\($0)/ssh" }
@@ -23,9 +23,11 @@ final class SSHProcess: Sendable {
         defer { close(writer) }
         // ssh stays in the terminal's process group for its prompts. It must outlive Ctrl-C, which `run` passes on.
         let launcher = ["/bin/sh", "-c", "trap '' HUP INT QUIT; exec \"$@\"", "sh", program]
+        let arguments = command.map { destination.arguments(running: $0) } ?? destination.arguments
         do {
             id = try Tool.spawn(
-                launcher + destination.arguments, stdin: socket, stdout: socket, stderr: writer, signalMask: sigset_t())
+                launcher + arguments, stdin: socket, stdout: socket, stderr: writer,
+                signalMask: sigset_t())
         } catch {
             close(reader)
             throw error

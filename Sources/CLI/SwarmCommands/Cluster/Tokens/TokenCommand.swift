@@ -99,7 +99,7 @@ struct TokenCommand: EngineCommand {
         Console.line("    swarmctl join \(token.contains("[") ? "'\(token)'" : token)\n")
     }
 
-    private static func token(_ engine: EngineClient, _ role: Role, validity: String?) async throws -> String {
+    static func token(_ engine: EngineClient, _ role: Role, validity: String?) async throws -> String {
         guard let tokens = try await tokens(engine, validity: validity) else {
             throw CommandFailure("the daemon did not return the join tokens: run this on a manager")
         }

@@ -1,0 +1,159 @@
+/// The POSIX shell scripts that run on machines. Each may be repeated. Pure.
+enum MachineScripts {
+    /// Directs swarmctl to the machine's own daemon, whatever the user's settings are.
+    static let environment = """
+        export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \(DaemonChoice.localVariable)=1
+        unset DOCKER_HOST
+        export SWARM_HOST="$(sed -n 's/^SWARM_HOST=//p' /etc/swarm/swarmd.conf 2>/dev/null | tail -n 1 | tr -d \\"\\')"
+        umask 022; cd /
+        """
+
+    /// The package is unpacked in `$stage`. Not in /tmp, which may be small or forbid programs.
+    static let session = """
+        stage=/var/cache/swarmctl-package lock=/run/swarmctl-machine.lock
+        stop_listener() { if [ -s $stage/listener ]; then kill "$(cat $stage/listener)" || :; rm $stage/listener; fi; }
+        (umask 077; : >>$lock); exec 9>>$lock
+        """
+
+    /// Takes the machine's lock, which the shell then holds until it ends. Otherwise prints the holder's name.
+    static func lock(for holder: String, seconds: Int) -> String {
+        """
+        command -v flock >/dev/null || { echo 'flock is missing: install util-linux' >&2; exit 2; }
+        flock -w \(seconds) 9 || { cat $lock; exit 1; }
+        echo \(MachineShell.quoted(holder)) >$lock
+        rm -rf $stage
+        """
+    }
+
+    static let cleanUpAtExit = "trap 'stop_listener; rm -rf $stage' EXIT; trap exit HUP PIPE TERM"
+
+    /// Prints the lines that ``MachineFacts`` reads.
+    static let facts = """
+        echo "time $(date +%s)"
+        echo "hostname $(uname -n)"
+        echo "system $(uname -s)"
+        echo "architecture $(uname -m)"
+        if [ -d /run/systemd/system ]; then echo systemd; fi
+        if command -v apt-get >/dev/null && command -v dpkg >/dev/null; then
+            echo apt
+            echo "dpkg $(dpkg-query -W -f '${db:Status-Status}' swarmd 2>/dev/null)"
+        fi
+        if command -v swarmctl >/dev/null && systemctl cat swarmd.service >/dev/null 2>&1; then
+            echo "program $(systemctl show --property ExecStart --value swarmd.service | sed -n 's/^{ path=\\([^ ]*\\).*/\\1/p')"
+            echo "version $(swarmctl --version | sed 's/.* //')"
+        fi
+        ip -o address show scope global 2>/dev/null | while read -r _ link _ address _; do echo "address $link ${address%/*}"; done
+        """
+
+    /// Prints the machine's own address on the route to another.
+    static func source(toward address: String) -> String {
+        "ip -o route get \(MachineShell.quoted(address)) 2>/dev/null | sed -n 's/.* src \\([^ ]*\\).*/\\1/p'"
+    }
+
+    static let emptyStage = "rm -rf $stage; mkdir -p $stage/root"
+
+    static func file(_ kind: NodePackage.Kind) -> String { "$stage/swarmd." + (kind == .deb ? "deb" : "tar.gz") }
+    static func staged(_ kind: NodePackage.Kind) -> String { "$stage/root" + kind.folder }
+
+    /// Unpacks the package without installing it, and prints the `e_machine` field of its swarmd.
+    static func unpack(_ kind: NodePackage.Kind) -> String {
+        """
+        \(kind == .deb ? "dpkg-deb -x \(file(kind)) $stage/root" : "tar -C $stage/root -xzf \(file(kind))")
+        for program in swarmd swarmctl container-init; do
+            [ -x \(staged(kind))/$program ] || { echo "it has no \(kind.folder)/$program" >&2; exit 1; }
+        done
+        od -An -j18 -N1 -tu1 \(staged(kind))/swarmd
+        """
+    }
+
+    /// Prints the staged version. apt installs the libraries that a Debian package needs; nothing does for an archive.
+    static func stagedVersion(_ kind: NodePackage.Kind) -> String {
+        (kind == .archive ? "\(staged(kind))/swarmd --help >/dev/null\n" : "") + "\(staged(kind))/swarmctl --version"
+    }
+
+    /// Succeeds if the daemon runs the staged programs. Builds of one version differ, so it compares the files.
+    static func runsStaged(_ kind: NodePackage.Kind) -> String {
+        """
+        [ "/proc/$(\(mainProcess))/exe" -ef \(kind.folder)/swarmd ]
+        for program in swarmd swarmctl container-init; do
+            [ "$(cksum <\(staged(kind))/$program)" = "$(cksum <\(kind.folder)/$program)" ]
+        done
+        """
+    }
+
+    static let mainProcess = "systemctl show --property MainPID --value swarmd.service"
+
+    /// Installs the staged package, and restarts the daemon unless the package has done so.
+    ///
+    /// - Parameter isFirst: also installs what the package recommends.
+    static func install(_ kind: NodePackage.Kind, isFirst: Bool) -> String {
+        let apt =
+            "apt-get -qq -o DPkg::Lock::Timeout=\(MachineLimits.dpkgLockSeconds) -o Dpkg::Use-Pty=0 "
+            + "-o Dpkg::Options::=--force-confold install --reinstall --allow-downgrades --no-remove "
+            + (isFirst ? "" : "--no-install-recommends ") + file(kind)
+        let debian = """
+            export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+            if [ -n "$(ls /var/lib/dpkg/updates)" ]; then dpkg --force-confold --configure -a || :; fi
+            \(isFirst ? "" : apt + " || ") { apt-get -qq update || :; \(apt); }
+            """
+        let archive = """
+            tar -C / -xzf \(file(kind))
+            if command -v restorecon >/dev/null; then tar -tzf \(file(kind)) | sed 's|^|/|' | restorecon -f - || :; fi
+            systemd-sysusers swarmd.conf
+            systemctl daemon-reload
+            \(isFirst ? "systemctl restart systemd-sysctl || :" : "systemctl try-restart swarm-dashboard || :")
+            """
+        return (kind == .deb ? debian : archive) + """
+
+            [ "/proc/$(\(mainProcess))/exe" -ef \(kind.folder)/swarmd ] || systemctl restart --no-block swarmd
+            """
+    }
+
+    static let start = """
+        systemctl --quiet is-enabled swarmd || systemctl --quiet enable swarmd
+        systemctl start --no-block swarmd
+        """
+
+    static let log = "journalctl --quiet --no-pager --output cat --lines \(MachineLimits.errorLines) --unit swarmd"
+
+    /// Runs swarmctl with a secret on its standard input. `printf` is built into the shell.
+    static func swarmctl(_ arguments: [String], input: String) -> String {
+        "printf '%s\\n' \(MachineShell.quoted(input)) | swarmctl \(MachineShell.command(arguments))"
+    }
+
+    /// Starts a listener in the background, and prints its report. The listener closes its output after that.
+    static func listen(_ swarmctl: String, at ports: [ProbedPort]) -> String {
+        """
+        mkdir -p $stage
+        \(swarmctl) system probe --listen \(MachineShell.command(ports.map(\.description))) 9>&- &
+        echo $! >$stage/listener
+        """
+    }
+
+    /// Writes a package of the installed files to the folder `$1`. Runs on swarmctl's own machine.
+    static func repack(_ kind: NodePackage.Kind) -> String {
+        let debian = """
+            mkdir -m 755 "$1/root" "$1/root/DEBIAN"
+            dpkg-query -L swarmd | while read -r file; do
+                if [ -f "$file" ]; then echo "${file#/}"; fi
+            done | tar -C / -cf - -T - | tar -C "$1/root" -xpf -
+            for name in $(dpkg-query --control-list swarmd); do
+                dpkg-query --control-show swarmd "$name" >"$1/root/DEBIAN/$name"
+                case $name in pre* | post*) chmod 755 "$1/root/DEBIAN/$name" ;; esac
+            done
+            dpkg-query -s swarmd | sed -e '/^Status:/d' -e '/^Config-Version:/d' -e '/^Conffiles:/d' -e '/^ \\//d' \\
+                >"$1/root/DEBIAN/control"
+            dpkg-deb --root-owner-group -Zgzip -z1 --build "$1/root" "$1/package" >/dev/null
+            """
+        let archive = """
+            cd /
+            [ -f usr/local/lib/systemd/system/swarmd.service ]
+            find usr/local/bin/swarmd usr/local/bin/swarmctl usr/local/bin/container-init usr/local/lib/systemd/system/swarm* \\
+                usr/local/lib/*.d/*swarmd.conf usr/local/lib/swarm usr/local/share/doc/swarmd usr/local/share/man/man?/swarm* \\
+                etc/needrestart/conf.d/swarmd-local.conf etc/swarm/swarmd.conf.example -type f 2>/dev/null |
+                tar --owner=0 --group=0 -cf "$1/package.tar" -T -
+            gzip -1 <"$1/package.tar" >"$1/package"
+            """
+        return "set -e; umask 022\n" + (kind == .deb ? debian : archive)
+    }
+}

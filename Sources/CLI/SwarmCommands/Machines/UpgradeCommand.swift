@@ -1,0 +1,168 @@
+import ArgumentParser
+import DockerSchema
+import Foundation
+import LinuxSystem
+
+struct UpgradeCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "upgrade", abstract: "Install a package on all nodes through SSH, one node at a time",
+        discussion: """
+            Makes a backup, then upgrades the workers, the managers, and the leader last. Containers keep running. It stops \
+            at the first node that does not return. Repeating the command continues with the nodes that are left.
+
+            It logs in as `init` and `node add` did. For other nodes it uses their address, with the user of the context; \
+            --machine names another login.
+
+            EXAMPLES
+              swarmctl upgrade --dry-run swarmd_0.5.0_amd64.deb
+              swarmctl upgrade swarmd_0.5.0_amd64.deb
+              swarmctl upgrade --machine n4=admin@192.0.2.14 swarmd_0.5.0_amd64.deb
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Argument(help: "Debian package or archive; several for nodes of different kinds") var packages: [String]
+    @Option(
+        name: .customLong("machine"),
+        help: ArgumentHelp("Login of a node: NODE=[USER@]HOST[:PORT]; repeatable", valueName: "login"))
+    var logins: [String] = []
+    @Option(help: ArgumentHelp("Leave this node as it is; repeatable", valueName: "node")) var skip: [String] = []
+    @Option(help: ArgumentHelp("File for the backup (default: swarm-TIME.backup)", valueName: "file")) var backup:
+        String?
+    @Option(
+        help: ArgumentHelp(
+            "Key of the backup, created if missing (default: ~/.docker/swarmctl-backup.key)", valueName: "file"))
+    var keyFile: String?
+    @Option(help: "Time that a node has to return") var timeout = "2m"
+    @Flag(help: "Check the nodes and show the steps, but change nothing") var dryRun = false
+    @Flag(name: .shortAndLong, help: "Do not ask before the last node") var yes = false
+
+    private var environment: [String: String] { ProcessInfo.processInfo.environment }
+
+    func run(_ first: EngineClient) async throws {
+        let limit = Duration.nanoseconds(try FlagValue.duration(timeout))
+        let given = try packages.map { try NodePackage(path: $0) }
+        if let backup, File.exists(backup) {
+            throw CommandFailure("\(backup) exists, and may be the only way back from an upgrade: name a new file")
+        }
+        let (engine, info) = try await contact(first)
+        let key = try await unlockKey(engine, info)
+        let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
+        let contacted = try await engine.get(["info"], as: Docker.Info.self).Swarm.NodeID
+        let skipped = try skip.map { try UpgradeCommand.node($0, among: nodes).ID }
+        let chosen = nodes.filter { !skipped.contains($0.ID) }.sorted { UpgradeNode($0).name < UpgradeNode($1).name }
+        guard chosen.contains(where: { $0.ManagerStatus != nil }) else {
+            throw CommandFailure("--skip names all managers, but one is needed to watch the nodes return")
+        }
+        let destinations = try destinations(of: chosen, among: nodes, engine, contacted: contacted)
+        let machines = try await MachineLogin.open(
+            destinations, advice: ". --machine NODE=USER@HOST names another login, and --skip NODE leaves a node out")
+        var upgrade = ClusterUpgrade(
+            ids: chosen.map(\.ID), machines: machines, nodes: nodes.map { UpgradeNode($0) }, unlockKey: key,
+            timeout: limit)
+        try await upgrade.check(given, addresses: chosen.map { $0.Status.Addr ?? "" })
+        let store = ContextStore(environment: environment)
+        if !dryRun { for (node, login) in zip(chosen, destinations) { store.remember(login, ofNode: node.ID) } }
+        guard !upgrade.pending.isEmpty else {
+            if !dryRun { try await upgrade.awaitUpgraded() }
+            return Console.line("Nothing to do: \(skip.isEmpty ? "all" : "the other") nodes run this package.")
+        }
+        let time = Date.ISO8601FormatStyle(dateSeparator: .omitted, timeSeparator: .omitted).format(Date())
+        let file = backup ?? "swarm-\(time).backup"
+        let keyPath = try keyFile ?? store.path("swarmctl-backup.key")
+        Console.line("Steps:\n  back up the cluster to \(file), with the key in \(keyPath)")
+        for line in upgrade.steps { Console.line("  " + line) }
+        if dryRun { return Console.line("Nothing was changed.") }
+
+        try await upgrade.awaitUpgraded()
+        if keyFile == nil { try? File.createFolders(store.path(""), mode: 0o700) }
+        // A new connection: the daemon may have restarted while this command waited for an interrupted one.
+        try await BackupCommand.parse(["--key-file=\(keyPath)", "--", file]).run(try await contact(engine).0)
+        let restoring = UpgradePlan.restoring(file, keyFile: keyPath)
+        try await upgrade.run(restoring: restoring) { last in
+            guard skip.isEmpty else { return }
+            Console.error("WARNING: \(last) is the last node. After it, only the backup leads back: \(restoring).")
+            guard !yes, isatty(STDIN_FILENO) == 1, try !Console.confirms("Upgrade \(last) now? [y/N] ") else { return }
+            throw CommandFailure(
+                "\(last) was not upgraded. The versions work together; run this command again to finish")
+        }
+        Console.line("The upgrade is complete.")
+    }
+
+    /// Waits for a daemon that is restarting. A failed SSH login is final for its client, so each attempt has a new one.
+    private func contact(_ first: EngineClient) async throws -> (EngineClient, Docker.SwarmInfo) {
+        let deadline = ContinuousClock.now + .seconds(MachineLimits.contactSeconds)
+        var engine = first
+        while true {
+            do {
+                let swarm = try await engine.get(["info"], as: Docker.Info.self).Swarm
+                return (engine, swarm)
+            } catch var failure as CommandFailure
+                where failure.disconnection != nil || failure.message.contains(SSHDestination.silentDaemon)
+            {
+                guard ContinuousClock.now < deadline else {
+                    failure.message +=
+                        "\nAny other manager can run the upgrade: swarmctl -H ssh://USER@MANAGER upgrade …"
+                    throw failure
+                }
+                try await Task.sleep(for: .seconds(1))
+                engine = try connection.engine(environment, usesCurrentContext: true)
+            }
+        }
+    }
+
+    /// Asks for the key although the API would tell it: if the upgrade stops, the user needs it to unlock a manager.
+    private func unlockKey(_ engine: EngineClient, _ info: Docker.SwarmInfo) async throws -> String? {
+        let isLocked = info.LocalNodeState == "locked"
+        if isLocked, dryRun { throw CommandFailure("the manager is locked: run `swarmctl unlock` first") }
+        if !isLocked {
+            let spec = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec
+            guard spec.EncryptionConfig?.AutoLockManagers == true else { return nil }
+        }
+        if dryRun {
+            Console.line("Managers are locked after a restart: the upgrade will ask for the unlock key.")
+            return nil
+        }
+        let key = Pasted.key(try Console.secret("Managers are locked after a restart. Enter unlock key: "))
+        guard !key.isEmpty else {
+            throw CommandFailure(
+                "managers need the unlock key after their restart: type it, or give it on standard input")
+        }
+        if isLocked { try await engine.send("POST", ["swarm", "unlock"], [], Docker.UnlockKey(UnlockKey: key)) }
+        guard try await engine.get(["swarm", "unlockkey"], as: Docker.UnlockKey.self).UnlockKey == key else {
+            throw CommandFailure(
+                "this is not the cluster's unlock key (`swarmctl unlock-key` shows it). Nothing was changed")
+        }
+        return key
+    }
+
+    private static func node(_ name: String, among nodes: [Docker.Node]) throws -> Docker.Node {
+        let named = nodes.filter { $0.Description?.Hostname == name }
+        let found = named.isEmpty ? nodes.filter { !name.isEmpty && $0.ID.hasPrefix(name) } : named
+        guard found.count == 1 else {
+            throw CommandFailure("\(found.count) nodes have the name or ID \"\(name)\": `swarmctl node ls` lists them")
+        }
+        return found[0]
+    }
+
+    private func destinations(
+        of chosen: [Docker.Node], among nodes: [Docker.Node], _ engine: EngineClient, contacted: String
+    ) throws -> [SSHDestination] {
+        var named: [String: SSHDestination] = [:]
+        for text in logins {
+            let (name, login) = try FlagValue.pair(text)
+            guard !login.isEmpty else { throw CommandFailure("--machine \(text) is not NODE=[USER@]HOST[:PORT]") }
+            named[try UpgradeCommand.node(name, among: nodes).ID] = try SSHDestination(machine: login)
+        }
+        let (store, own) = (ContextStore(environment: environment), SSHDestination(of: engine))
+        return try chosen.map { node in
+            if let known = named[node.ID] ?? store.login(ofNode: node.ID) { return known }
+            if node.ID == contacted, let own { return own }
+            guard let address = node.Status.Addr, AddressText.isValid(address) else {
+                throw CommandFailure("no login is known for \(UpgradeNode(node).name): add --machine NODE=USER@HOST")
+            }
+            var destination = try SSHDestination(machine: address.contains(":") ? "[\(address)]" : address)
+            (destination.user, destination.port) = (own?.user, own?.port)
+            return destination
+        }
+    }
+}
