@@ -31,6 +31,16 @@ import Testing
         #expect(text.contains("del-header upgrade if") && text.contains("405 if { method CONNECT }"))
     }
 
+    @Test func rulesForPathsAndWildcardsExistOnlyWithSuchRoutes() throws {
+        func has(_ rule: String, _ labels: [String: String]) throws -> Bool {
+            ProxyConfiguration(try ProxyPlan.sample(labels), name: "").text().contains(rule)
+        }
+        let (byPath, byWildcard) = ("map_beg(/paths.map)", #"regsub("^[^.]+",*)"#)
+        #expect(try !has(byPath, [:]) && !has(byWildcard, [:]))
+        #expect(try has(byPath, ["swarm.http.path": "/api"]))
+        #expect(try has(byWildcard, ["swarm.http.2": "*.b.test"]))
+    }
+
     @Test(arguments: [["auth": "users"], ["rate": "5/s"]])
     func aGuardCoversTheOtherReadingsOfItsPath(settings: [String: String]) throws {
         let made = try configuration(settings, ["swarm.http.3": "a.test", "swarm.http.3.path": "/api"])

@@ -83,6 +83,7 @@ struct ProxyConfiguration: Sendable {
 
     private mutating func addGlobal() {
         section("global")
+        // The cache of pattern matches costs more than a search of these short lists and trees.
         add(
             """
             description \(folder)
@@ -94,6 +95,7 @@ struct ProxyConfiguration: Sendable {
             tune.bufsize \(ProxyLimits.bufferBytes)
             tune.h2.initial-window-size \(ProxyLimits.streamWindowBytes)
             tune.maxrewrite \(ProxyLimits.rewriteBytes)
+            tune.pattern.cache-size 0
             ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets
             ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
             """)
@@ -235,20 +237,39 @@ extension ProxyConfiguration {
     private mutating func addRouting() {
         let backends = backends.sorted { $0.key < $1.key }
         let hosts = file(
-            "hosts.map", backends.map { "\($0.key) \(($0.value.count == 1 ? $0.value[""] : nil) ?? Self.byPath)" })
+            "hosts.map", backends.map { "\($0.key) \(Self.onlyBackend(among: $0.value) ?? Self.byPath)" })
         let paths = file(
             "paths.map", backends.flatMap { host, paths in paths.map { "\(host)\($0.key)/ \($0.value)" }.sorted() })
-        let (isKnown, isByPath) = ("{ var(txn.backend) -m found }", "{ var(txn.backend) -m str \(Self.byPath) }")
+        let isKnown = "{ var(txn.backend) -m found }"
+        // Every request pays for each rule, so those that cannot apply to any host are left out.
         add(
             """
             http-request set-var(txn.host) req.fhdr(host),lower,field(1,:),rtrim(.)
             http-request set-var(txn.backend) var(txn.host),map_str(\(hosts))
-            http-request set-var(txn.host) 'var(txn.host),regsub("^[^.]+",*)' unless \(isKnown)
-            http-request set-var(txn.backend) var(txn.host),map_str(\(hosts)) unless \(isKnown)
-            http-request deny deny_status 404 unless \(isKnown)
             """)
+        if backends.contains(where: \.key.isWildcard) {
+            add(
+                """
+                http-request set-var(txn.host) 'var(txn.host),regsub("^[^.]+",*)' unless \(isKnown)
+                http-request set-var(txn.backend) var(txn.host),map_str(\(hosts)) unless \(isKnown)
+                """)
+        }
+        add("http-request deny deny_status 404 unless \(isKnown)")
         addCertificateRules()
-        // Route by the path as a task would read it, so that no spelling of it avoids a route's login.
+        if backends.contains(where: { Self.onlyBackend(among: $0.value) == nil }) { addPathRules(paths) }
+        add("http-request disable-l7-retry unless { method GET HEAD OPTIONS }")
+        ambiguity = RouteOverlaps(plan.routes, backends)
+        addSpellingRules()
+        for route in plan.routes { addCanaryChoice(of: route) }
+        add("use_backend %[var(txn.backend)]")
+    }
+
+    /// Nil if a host's backend depends on the path.
+    private static func onlyBackend(among paths: [String: String]) -> String? { paths.count == 1 ? paths[""] : nil }
+
+    /// Routes by the path as a task would read it, so that no spelling of it avoids a route's login.
+    private mutating func addPathRules(_ paths: String) {
+        let isByPath = "{ var(txn.backend) -m str \(Self.byPath) }"
         add(
             """
             http-request deny deny_status 400 if \(isByPath) { path_reg -i '%00|(;|%3b)[^/]*(%2f|%5c|\\x5c)' }
@@ -257,12 +278,7 @@ extension ProxyConfiguration {
             http-request deny deny_status 400 if \(isByPath) { var(txn.path) -m sub /./ /../ }
             http-request set-var(txn.backend) var(txn.host),concat(,txn.path),map_beg(\(paths)) if \(isByPath)
             http-request deny deny_status 404 if \(isByPath)
-            http-request disable-l7-retry unless { method GET HEAD OPTIONS }
             """)
-        ambiguity = RouteOverlaps(plan.routes, backends)
-        addSpellingRules()
-        for route in plan.routes { addCanaryChoice(of: route) }
-        add("use_backend %[var(txn.backend)]")
     }
 
     private mutating func addCertificateRules() {
@@ -279,13 +295,14 @@ extension ProxyConfiguration {
                     + "if { path_beg \(prefix) } \(isChallenged) { path_reg '^\(prefix)[-_a-zA-Z0-9]+$' }")
         }
         let isPlain = "{ var(txn.scheme) -m str http }"
-        let isSecured = isAmong("secured.list", plan.certificates.filter { $0.value != nil }.keys)
-        let isWaiting = isAmong("waiting.list", plan.waitingHosts)
+        let (secured, waiting) = (plan.certificates.filter { $0.value != nil }.keys, plan.waitingHosts)
+        let (isSecured, isWaiting) = (isAmong("secured.list", secured), isAmong("waiting.list", waiting))
         let notice = literal("This host is waiting for its certificate.\n")
-        add(
-            """
-            http-request redirect prefix https://%[req.fhdr(host),field(1,:)] code 308 if \(isPlain) \(isSecured)
-            http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)
-            """)
+        if !secured.isEmpty {
+            add("http-request redirect prefix https://%[req.fhdr(host),field(1,:)] code 308 if \(isPlain) \(isSecured)")
+        }
+        if !waiting.isEmpty {
+            add("http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)")
+        }
     }
 }

@@ -66,6 +66,18 @@ enum ProxyKeeper {
 
     /// The keeper's main function.
     ///
+    /// The C library's settings for HAProxy, which allocates and copies a whole buffer for each request that it may
+    /// repeat. By default the heap shrinks and grows again with each burst of requests. AMD's processors copy such
+    /// buffers faster with vector instructions than with `rep movsb`.
+    ///
+    /// - Parameter processors: the content of /proc/cpuinfo.
+    static func tunables(processors: String) -> String {
+        let copying =
+            processors.contains("AuthenticAMD")
+            ? ":glibc.cpu.x86_rep_movsb_threshold=\(ProxyLimits.vectorCopyBytes)" : ""
+        return "GLIBC_TUNABLES=glibc.malloc.trim_threshold=\(ProxyLimits.spareHeapBytes)" + copying
+    }
+
     /// - Parameter words: the arguments that ``start(_:in:namespace:place:)`` has passed.
     static func run(_ words: [String]) -> Int32 {
         guard words.count == 4, let count = Int32(words[3]) else { return 2 }
@@ -89,10 +101,11 @@ enum ProxyKeeper {
             return 1
         }
         let variables = ProxyConfiguration.socketVariables
-        let environment = variables.enumerated().map { index, variable in
+        var environment = variables.enumerated().map { index, variable in
             let own = stride(from: sockets.lowerBound + Int32(index), to: sockets.upperBound, by: variables.count)
             return variable + "=" + own.map { "fd@\($0)" }.joined(separator: ",")
         }
+        environment.append(tunables(processors: (try? File.readText("/proc/cpuinfo")) ?? ""))
         let arguments = [words[1], "-W", "-S", "unix@\(socketFile)", "-C", words[2], "-f", configurationFile]
         var backoff = RestartBackoff()
         while true {

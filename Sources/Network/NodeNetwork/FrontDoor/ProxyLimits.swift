@@ -3,6 +3,10 @@ enum ProxyLimits {
     /// A request's or response's head must fit into the buffer, less the room for the headers that are added.
     static let bufferBytes = 32 << 10
     static let rewriteBytes = 4 << 10
+    /// The free memory at the end of a thread's heap that is kept for later buffers.
+    static let spareHeapBytes = 16 << 20
+    /// The size up to which memory is copied without `rep movsb` on AMD's processors. It exceeds a buffer.
+    static let vectorCopyBytes = 1 << 20
     /// The bytes of an HTTP/2 upload that may be in flight, which is all that moves in one round trip.
     static let streamWindowBytes = 1 << 20
     /// Allows about 50,000 connections, each with two descriptors.
