@@ -148,6 +148,43 @@ import Testing
             ])
     }
 
+    /// The example's networks with these containers, which are numbered and otherwise like its first one.
+    private func crowded(_ numbers: some Sequence<UInt32>) -> DesiredState {
+        var state = desired
+        state.endpoints = numbers.map { number in
+            var endpoint = desired.endpoints[0]
+            endpoint.task = TaskID(value: UInt128(number))
+            endpoint.address = IPv4Address(value: endpoint.address.value + number)
+            return endpoint
+        }
+        return state
+    }
+
+    @Test func `A change among many containers has the same steps without observing the others`() throws {
+        let before = crowded((1...60).filter { $0 != 20 && $0 != 45 })
+        let after = crowded((1...60).filter { $0 != 30 })
+        var kernel = FakeKernel()
+        _ = kernel.settle(before)
+        let delta = try #require(StateDelta(from: before, to: after))
+        #expect(delta.desired.endpoints == crowded([20, 45]).endpoints)
+        #expect(delta.settled.endpoints == crowded([30]).endpoints)
+        var seen = kernel.observed
+        seen.links.removeAll { !delta.links.contains($0.name) }
+        let steps = Reconciler.plan(after, kernel.observed)
+        #expect(steps.count == 3 && Reconciler.plan(delta.desired, seen) == steps)
+    }
+
+    @Test func `A container with a new namespace is observed, and everything if a network changes`() {
+        let state = crowded(1...60)
+        #expect(StateDelta(from: state, to: state)?.desired.endpoints == [])
+        #expect(
+            StateDelta(from: state, to: state, attaching: TaskID(value: 7))?.desired.endpoints == crowded([7]).endpoints
+        )
+        var changed = state
+        changed.networks[0].mtu -= 1
+        #expect(StateDelta(from: state, to: changed) == nil)
+    }
+
     @Test func `Manual changes to links and addresses are reverted`() {
         var settled = FakeKernel()
         _ = settled.settle(desired)

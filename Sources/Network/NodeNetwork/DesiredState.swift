@@ -33,6 +33,9 @@ enum LinkSegment: Hashable, Sendable {
         }
     }
 
+    /// Whether the link leads to a container on the node-local bridge.
+    static func isLone(_ link: String) -> Bool { link.hasPrefix("c000000") }
+
     /// Whether the link belongs to a local network, which only this machine knows about.
     static func isLocal(_ link: String) -> Bool { link.hasPrefix("lan") || link.hasPrefix("plain") }
 }

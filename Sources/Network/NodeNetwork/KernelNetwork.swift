@@ -62,22 +62,31 @@ final class KernelNetwork: Sendable {
 
     /// Brings links, addresses and rules to the desired state; `namespaces` are those of the tasks' containers.
     ///
-    /// - Parameter isRepair: whether to check the rules for external changes. Ordinary container starts skip that
-    ///   check, so that they need not wait for it.
+    /// - Parameters:
+    ///   - isRepair: whether to check the rules and all containers' links for external changes. Ordinary container
+    ///     starts skip that check, so that they need not wait for it.
+    ///   - attaching: a container with a new namespace.
     /// - Returns: the round to pass to ``relaysFollowed(_:)`` once the network process has released its host ports, or
     ///   nil if it has none to release.
     func reconcile(
-        _ desired: DesiredState, ports wanted: PortTable, namespaces: [TaskID: SharedDescriptor], isRepair: Bool
+        _ desired: DesiredState, ports wanted: PortTable, namespaces: [TaskID: SharedDescriptor], isRepair: Bool,
+        attaching: TaskID? = nil
     ) throws -> Int? {
         let ports = claim(wanted)
         flows.announce(ports)
+        let settled = repairs.withLock { $0.settled }
+        let delta = isRepair ? nil : settled.flatMap { StateDelta(from: $0, to: desired, attaching: attaching) }
         try thread.inside(namespace) {
             var rounds = 0
             while true {
-                let observed = try observe()
-                let possible = possible(Reconciler.plan(desired, observed), namespaces: namespaces)
+                // A bridge that is created anew has lost all its ports, so later rounds observe all links.
+                let delta = rounds == 0 ? delta : nil
+                let observed = try observe(links: delta?.links)
+                let possible = possible(Reconciler.plan(delta?.desired ?? desired, observed), namespaces: namespaces)
                 if possible.isEmpty { break }
-                let repaired = rounds == 0 ? changes(among: possible, observed, namespaces: namespaces) : []
+                let repaired =
+                    rounds == 0
+                    ? changes(among: possible, since: delta?.settled ?? settled, observed, namespaces: namespaces) : []
                 repairs.withLock { $0.settled = nil }
                 rounds += 1
                 guard rounds <= NetworkLimits.reconcileRounds else {
@@ -116,10 +125,19 @@ final class KernelNetwork: Sendable {
         }
     }
 
-    private func observe() throws -> ObservedState {
+    /// - Parameter names: nil for all links.
+    private static func links(named names: [String]?, _ netlink: inout NetlinkSocket) throws -> [NetworkLink] {
+        guard let names else { return try netlink.links() }
+        var found: [NetworkLink] = []
+        for name in names { if let link = try netlink.link(named: name) { found.append(link) } }
+        return found
+    }
+
+    private func observe(links names: [String]? = nil) throws -> ObservedState {
         var netlink = try NetlinkSocket()
         return ObservedState(
-            links: try netlink.links(), addresses: try netlink.addresses(), routes: try netlink.routes(),
+            links: try KernelNetwork.links(named: names, &netlink), addresses: try netlink.addresses(),
+            routes: try netlink.routes(),
             openTAPs: process.taps)
     }
 
@@ -178,6 +196,7 @@ final class KernelNetwork: Sendable {
 
     /// Removes links from the node's namespace, ignoring those that no longer exist.
     func remove(links: Set<String>) throws {
+        repairs.withLock { $0.settled?.endpoints.removeAll { links.contains($0.link) } }
         try thread.inside(namespace) {
             var netlink = try NetlinkSocket()
             for link in links.sorted() { try KernelNetwork.delete(link, &netlink) }
@@ -382,11 +401,13 @@ final class KernelNetwork: Sendable {
     }
 
     /// The addresses in use on the node-local bridge, by task, as read from the link names.
-    func localAddresses() throws -> [String: IPv4Address] {
+    ///
+    /// - Parameter names: the links to look at; nil for all.
+    func localAddresses(ofLinks names: [String]? = nil) throws -> [String: IPv4Address] {
         try thread.inside(namespace) {
             var netlink = try NetlinkSocket()
             var found: [String: IPv4Address] = [:]
-            for link in try netlink.links() where link.name.hasPrefix("c000000") {
+            for link in try KernelNetwork.links(named: names, &netlink) where LinkSegment.isLone(link.name) {
                 guard let value = UInt32(link.name.dropFirst(7), radix: 16), let alias = link.alias else { continue }
                 found[alias] = IPv4Address(value: value)
             }

@@ -108,8 +108,11 @@ extension NodeNetwork {
         if isTakingFormer { return }
         isTakingFormer = true
         defer { isTakingFormer = false }
+        var used: [String: IPv4Address]?
         while let (task, namespace) = former.first {
-            try await take(LocalTask(task: task), namespace)
+            let local = LocalTask(task: task)
+            if used == nil, local.needsLoneAddress { used = try await loneAddresses(ofLinks: nil) }
+            try take(local, namespace, used: used ?? [:])
             if !former.contains(where: { $0.task.id == task.id }) {
                 // The task was detached in the meantime.
                 tasks.removeValue(forKey: task.id)
@@ -278,12 +281,15 @@ extension NodeNetwork {
         try await checkPorts(of: local)
         try checkSubnets(of: local)
         do {
-            try await take(local, namespace)
+            // Besides the addresses of tasks, only those of links that have not disappeared yet are in use.
+            let departing = local.needsLoneAddress ? lingering.links.filter(LinkSegment.isLone).sorted() : []
+            let used = departing.isEmpty ? [:] : try await loneAddresses(ofLinks: departing)
+            try take(local, namespace, used: used)
             services.add(local.task.id, namespace)
             try await removeFormer(links(of: local.task.id))
             if local.isPlain { publishLocalNames() }
             if part?.amendments.ended.remove(local.task.id) != nil { try await followView() }
-            try await reconcile()
+            try await reconcile(attaching: local.task.id)
             try await followLANs(of: local.task.id)
             try await setParameters(of: local, in: namespace)
             try await serveNames(local, namespace, kept: [])
@@ -324,7 +330,7 @@ extension NodeNetwork {
     }
 
     private func links(of id: TaskID) -> Set<String> {
-        let own = tasks.filter { $0.key == id }
+        let own = tasks[id].map { [id: $0] } ?? [:]
         let state = DesiredState(view: part?.view, node: part?.membership.node, tasks: own, locals: locals)
         return Set(state.endpoints.map(\.link))
     }
@@ -351,13 +357,15 @@ extension NodeNetwork {
         services.remove(id)
     }
 
-    private func take(_ local: LocalTask, _ namespace: SharedDescriptor) async throws {
+    private func loneAddresses(ofLinks names: [String]?) async throws -> [String: IPv4Address] {
+        let threads = try started()
+        return try await threads.thread.run { try threads.kernel.open().localAddresses(ofLinks: names) }
+    }
+
+    /// - Parameter used: addresses that links on the node-local bridge have, by task.
+    private func take(_ local: LocalTask, _ namespace: SharedDescriptor, used: [String: IPv4Address]) throws {
         var local = local
-        if !local.isPlain, local.task.networks.isEmpty || local.task.spec.predefinedNetwork == .bridge {
-            let threads = try started()
-            let used = try await threads.thread.run { try threads.kernel.open().localAddresses() }
-            local.place = .lone(try loneAddress(for: local.task.id, used))
-        }
+        if local.needsLoneAddress { local.place = .lone(try loneAddress(for: local.task.id, used)) }
         tasks[local.task.id] = local
         namespaces[local.task.id] = namespace
         lanInterfaces.removeValue(forKey: local.task.id)
@@ -414,11 +422,17 @@ extension ServedContainer {
 extension LocalTask {
     /// The name used in messages.
     var title: String { isPlain ? "container \(task.name)" : "task \(task.name)" }
+
+    fileprivate var needsLoneAddress: Bool {
+        !isPlain && (task.networks.isEmpty || task.spec.predefinedNetwork == .bridge)
+    }
 }
 
 extension LocalNetwork {
     fileprivate func names(of containers: [LocalContainer]) -> LocalNames {
-        let entries = containers.flatMap { container in
+        // In Docker's `bridge` only links resolve names. Without any, a start leaves its table unchanged.
+        let isRead = !isDefault || containers.contains { !$0.links.isEmpty }
+        let entries = (isRead ? containers : []).flatMap { container in
             container.endpoints.filter { $0.network == id }.map {
                 LocalNames.Entry(address: $0.address, names: $0.names, givenIPv6: $0.givenIPv6)
             }

@@ -234,18 +234,23 @@ public actor NodeNetwork {
         local.isPlain ? local.networks.subtracting(locals.keys) : local.networks
     }
 
-    func reconcile(includingForeignRules: Bool = false) async throws {
+    /// - Parameter attaching: the container that has just got its namespace, if that is the only change.
+    func reconcile(includingForeignRules: Bool = false, attaching: TaskID? = nil) async throws {
         let threads = try started()
         guard isRestored, isNeeded || threads.kernel.isOpen else { return }
         let ((state, ports), namespaces) = (desired(), namespaces)
-        let (translations, services, resolvers) = (translations(), services, resolvers)
+        let (translations, services, resolvers) = (translations(of: attaching), services, resolvers)
         let leaving = try await threads.thread.run { () throws -> (kernel: KernelNetwork, round: Int)? in
             if includingForeignRules { services.renew(namespaces, resolvers, threads.thread) }
-            if let translations { services.follow(translations, namespaces, threads.thread) }
+            if let translations {
+                if attaching == nil { services.forget(besides: translations) }
+                services.follow(translations, namespaces, threads.thread)
+            }
             let kernel = try threads.kernel.open()
             kernel.noteRepairs(of: services.takeRepaired())
             guard includingForeignRules else {
-                let round = try kernel.reconcile(state, ports: ports, namespaces: namespaces, isRepair: false)
+                let round = try kernel.reconcile(
+                    state, ports: ports, namespaces: namespaces, isRepair: false, attaching: attaching)
                 return round.map { (kernel: kernel, round: $0) }
             }
             // The changes are needed only for the repair log, so a failure to read them must not stop the repair.

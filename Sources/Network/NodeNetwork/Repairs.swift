@@ -52,9 +52,10 @@ extension KernelNetwork {
 
     /// The external changes among the planned steps, as opposed to the usual steps for containers that start or exit.
     func changes(
-        among steps: [ReconcileStep], _ observed: ObservedState, namespaces: [TaskID: SharedDescriptor]
+        among steps: [ReconcileStep], since settled: DesiredState?, _ observed: ObservedState,
+        namespaces: [TaskID: SharedDescriptor]
     ) -> [String] {
-        guard let settled = repairs.withLock({ $0.settled }) else { return [] }
+        guard let settled else { return [] }
         let areNew = steps.allSatisfy { step in
             if case .attach(let endpoint, _) = step { !settled.endpoints.contains(endpoint) } else { false }
         }

@@ -35,6 +35,9 @@ extension NodeNetwork {
     /// - Throws: ``Failure`` if the container would join a network that overlaps another network in use.
     func checkSubnets(of local: LocalTask) throws(Failure) {
         let new = local.networks.subtracting(tasks[local.task.id]?.networks ?? [])
+        // Subnets rarely overlap, which is known without looking at the other containers.
+        let known = Set((part?.view?.networks ?? []).map(\.id)).union(locals.keys)
+        if SubnetClash.all(part?.view, locals, used: known).isEmpty { return }
         let others = tasks.values.filter { $0.task.id != local.task.id }
         let clash = subnetClashes(others + [local]).first { new.contains($0.overlay) || new.contains($0.local) }
         if let clash { throw Failure(.failedPrecondition, "\(local.title): \(clash)") }

@@ -192,7 +192,7 @@ actor LocalNetworks: ContainerNetworks {
         guard let linked = table.members[container], let address = table.bridgeEndpoint(of: linked)?.ipv4 else {
             return
         }
-        for (other, member) in table.members where attached[other] != nil {
+        for (other, member) in table.members where !member.links.isEmpty && attached[other] != nil {
             let aliases = Set(member.links.filter { $0.value == linked.shortID }.keys)
             if aliases.isEmpty { continue }
             do throws(Failure) {

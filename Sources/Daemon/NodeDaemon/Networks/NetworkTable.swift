@@ -198,10 +198,20 @@ struct NetworkTable: Hashable, Sendable {
 
     // MARK: Addresses
 
-    /// Addresses of other containers: those of running ones and, unless `runningOnly`, the static ones of stopped ones.
-    private func taken(in network: String, besides container: TaskID, runningOnly: Bool) -> Set<IPv4Address> {
-        var taken: Set<IPv4Address> = []
-        for (id, member) in members where id != container && (!runningOnly || running.contains(id)) {
+    /// Whether another running container has the address. Compares texts, because parsing them all is slow.
+    private func isInUse(_ address: IPv4Address, in network: String, besides container: TaskID) -> Bool {
+        let text = address.description
+        return members.contains { id, member in
+            member.endpoints.contains { endpoint in
+                (endpoint.address.map { $0 == text } ?? (endpoint.asked == address)) && endpoint.network == network
+            } && id != container && running.contains(id)
+        }
+    }
+
+    /// Addresses of other containers: those of running ones, and the static ones of stopped ones.
+    private func taken(in network: String, besides container: TaskID) -> Set<IPv4Address> {
+        var taken = Set<IPv4Address>(minimumCapacity: members.count)
+        for (id, member) in members where id != container {
             for endpoint in member.endpoints where endpoint.network == network {
                 if let address = endpoint.ipv4 ?? endpoint.asked { taken.insert(address) }
             }
@@ -224,17 +234,19 @@ struct NetworkTable: Hashable, Sendable {
             }
             guard network.kind != .overlay, let addresses = network.addresses else { continue }
             try checkIPv6(of: endpoint, of: container)
-            let others = taken(in: network.id, besides: container, runningOnly: true)
             if let asked = endpoint.asked {
-                guard !others.contains(asked), asked != addresses.gateway, !addresses.reserved.values.contains(asked)
+                guard !isInUse(asked, in: network.id, besides: container), asked != addresses.gateway,
+                    !addresses.reserved.values.contains(asked)
                 else { throw Failure(.permissionDenied, "Address already in use: \(asked) in network \(network.name)") }
                 member.endpoints[index].address = asked.description
                 continue
             }
-            if let own = endpoint.ipv4, !others.contains(own), AddressPlan.isUsable(own, in: addresses.subnet) {
+            if let own = endpoint.ipv4, !isInUse(own, in: network.id, besides: container),
+                AddressPlan.isUsable(own, in: addresses.subnet)
+            {
                 continue
             }
-            let busy = taken(in: network.id, besides: container, runningOnly: false)
+            let busy = taken(in: network.id, besides: container)
                 .union(addresses.reserved.values).union([addresses.gateway])
                 .union(ipv4AddressesBlockedByIPv6(in: network, besides: container))
             let free = AddressPlan.address(in: addresses.subnet, range: addresses.range, besides: busy)

@@ -128,8 +128,8 @@ extension KernelNetwork {
 
     /// Whether a network has IPv6, or an earlier one may have left something to clean up.
     private func usesIPv6(for networks: [DesiredNetwork]) throws -> Bool {
-        guard KernelNetwork.knowsIPv6 else { return false }
         if networks.isEmpty, let isUsed = ipv6.withLock({ $0.isUsed }) { return isUsed }
+        guard KernelNetwork.knowsIPv6 else { return false }
         var isUsed = !networks.isEmpty
         if !isUsed {
             var netlink = try NetlinkSocket()

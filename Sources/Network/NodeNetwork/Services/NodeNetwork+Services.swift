@@ -42,15 +42,21 @@ extension NodeNetwork {
             view, silent: part?.silentNodes ?? [], unreachable: part?.unreachableNodes ?? [], after: virtualIPs)
         guard isRestored, let threads, let wanted = translations() else { return }
         let (namespaces, services) = (namespaces, services)
-        try? await threads.thread.run { services.follow(wanted, namespaces, threads.thread) }
+        try? await threads.thread.run {
+            services.forget(besides: wanted)
+            services.follow(wanted, namespaces, threads.thread)
+        }
     }
 
     func forgetFormerVirtualIPs() { virtualIPs = virtualIPs?.withoutFormer }
 
     /// The virtual IP table of each local container. Nil while there is no view, so that existing rules are kept.
-    func translations() -> [TaskID: VirtualIPTable]? {
+    ///
+    /// - Parameter only: nil for all containers.
+    func translations(of only: TaskID? = nil) -> [TaskID: VirtualIPTable]? {
         guard let virtualIPs else { return nil }
         var tables: [Set<NetworkID>: VirtualIPTable] = [:]
+        let tasks = only.map { id in self.tasks[id].map { [id: $0] } ?? [:] } ?? self.tasks
         return tasks.mapValues { local in
             let networks = clusterNetworks(of: local)
             if let known = tables[networks] { return known }

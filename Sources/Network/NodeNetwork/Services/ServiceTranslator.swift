@@ -53,15 +53,18 @@ final class ServiceTranslator: Sendable {
         }
     }
 
+    /// Forgets the containers that have exited since they were added.
+    func forget(besides wanted: [TaskID: VirtualIPTable]) {
+        state.withLock { state in
+            for task in Array(state.containers.keys) where wanted[task] == nil { state.containers[task] = nil }
+        }
+    }
+
     /// Writes the rules that differ. Called on the network thread. A failure affects only that container, and is
     /// retried with the next repair.
     func follow(
         _ wanted: [TaskID: VirtualIPTable], _ namespaces: [TaskID: SharedDescriptor], _ thread: NamespaceThread
     ) {
-        state.withLock { state in
-            // A container may have exited since it was added.
-            for task in Array(state.containers.keys) where wanted[task] == nil { state.containers[task] = nil }
-        }
         for (task, table) in wanted.sorted(by: { $0.key < $1.key }) {
             guard let namespace = namespaces[task] else { continue }
             let applied = state.withLock { state in
