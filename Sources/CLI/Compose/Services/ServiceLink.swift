@@ -24,34 +24,40 @@ extension StackReader {
     /// Adds each alias to the linked service in the networks that both services share. An alias is visible to the whole
     /// network, so it can refer to only one service.
     mutating func applyLinks(to services: inout [ServicePlan]) {
+        if links.isEmpty { return }
+        let indexes = Dictionary(services.enumerated().map { ($1.key, $0) }) { first, _ in first }
+        // The indexes of the services that have an alias, by network and alias.
+        var holders: [String: [String: Set<Int>]] = [:]
+        for (index, service) in services.enumerated() {
+            for place in service.networks {
+                for alias in place.aliases { holders[place.network, default: [:]][alias, default: []].insert(index) }
+            }
+        }
         for link in links {
             func ignore(_ why: String) {
                 diagnostics.warn("\(link.field.path) is ignored: \(why)", at: link.field.place)
             }
-            guard let linking = services.first(where: { $0.key == link.service }),
-                let index = services.firstIndex(where: { $0.key == link.other })
-            else {
+            guard let linking = indexes[link.service], let index = indexes[link.other] else {
                 ignore("\(link.other) is not a service in the files")
                 continue
             }
-            let shared = Set(linking.networks.map(\.network)).intersection(
+            let shared = Set(services[linking].networks.map(\.network)).intersection(
                 services[index].networks.filter { !$0.aliases.isEmpty }.map(\.network))
             if shared.isEmpty {
                 ignore("the service shares no network with \(link.other)")
                 continue
             }
-            let namesake = services.first { service in
-                service.key != link.other
-                    && service.networks.contains { shared.contains($0.network) && $0.aliases.contains(link.alias) }
-            }
+            let namesake = shared.flatMap { holders[$0]?[link.alias] ?? [] }.filter { services[$0].key != link.other }
+                .min()
             if let namesake {
-                ignore("\(link.alias) is the service \(namesake.key) there")
+                ignore("\(link.alias) is the service \(services[namesake].key) there")
                 continue
             }
-            for position in services[index].networks.indices
-            where shared.contains(services[index].networks[position].network)
-                && !services[index].networks[position].aliases.contains(link.alias)
-            {
+            for position in services[index].networks.indices {
+                let network = services[index].networks[position].network
+                guard shared.contains(network),
+                    holders[network, default: [:]][link.alias, default: []].insert(index).inserted
+                else { continue }
                 services[index].networks[position].aliases.append(link.alias)
             }
         }

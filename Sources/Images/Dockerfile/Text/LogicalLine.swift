@@ -10,9 +10,14 @@ struct LogicalLine {
     }
 
     func place(at offset: Int) -> SourcePlace {
-        guard let piece = pieces.last(where: { $0.offset <= offset }) ?? pieces.first else {
-            return SourcePlace(line: 1, column: 1)
+        if pieces.isEmpty { return SourcePlace(line: 1, column: 1) }
+        // Binary search for the last piece that starts at or before the offset: one instruction may have many lines.
+        var (low, high) = (0, pieces.count)
+        while high - low > 1 {
+            let middle = (low + high) / 2
+            if pieces[middle].offset <= offset { low = middle } else { high = middle }
         }
+        let piece = pieces[low]
         return SourcePlace(line: piece.place.line, column: piece.place.column + max(0, offset - piece.offset))
     }
 
