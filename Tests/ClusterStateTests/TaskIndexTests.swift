@@ -43,6 +43,17 @@ import Testing
         for service in (0...5).map({ ServiceID(value: $0) }) {
             let own = all.filter { $0.serviceID == service }
             #expect(tables.tasks(of: service) == own, sourceLocation: sourceLocation)
+            let (tally, active) = (tables.tally(of: service), own.filter { $0.desiredState <= .running })
+            let due = active.filter { !$0.awaitsPredecessor }
+            let counted = [
+                active.filter(\.status.state.isTerminal), active.filter { $0.status.state == .complete }, due,
+                due.filter { $0.status.state == .complete },
+            ].map(\.count)
+            #expect(
+                [tally.activeEnded, tally.activeComplete, tally.due, tally.dueComplete] == counted,
+                sourceLocation: sourceLocation)
+            let byState = TaskState.allCases.map { state in own.count { $0.status.state == state } }
+            #expect(TaskState.allCases.map { tally[$0] } == byState, sourceLocation: sourceLocation)
             for state in TaskState.allCases {
                 let wanted = own.filter { $0.desiredState == state }
                 #expect(tables.tasks(of: service, desiring: state) == wanted, sourceLocation: sourceLocation)

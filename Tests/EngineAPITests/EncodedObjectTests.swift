@@ -22,7 +22,8 @@ import Testing
         let services = tables.services.sorted
         try await check("/services", services.map { Docker.Service($0) })
         try await check(
-            "/services?status=true", services.map { Docker.Service($0, status: EngineAPI.status(of: $0, tables)) })
+            "/services?status=true", services.map { Docker.Service($0, status: ServiceStatuses(tables).status(of: $0)) }
+        )
         for service in services { try await check("/services/\(service.id)", Docker.Service(service)) }
         let tasks = tables.tasks.sorted.map { task in Docker.Task(task) { tables.networks[$0] } }
         try await check("/tasks", tasks)

@@ -120,7 +120,7 @@ private final class Complaints: Sendable {
             objects.append(.task(task))
         }
         let tables = ClusterTables(objects: objects, index: 1)
-        return [true, false].map { EngineAPI.status(of: service, tables, expectsFinished: $0).DesiredTasks }
+        return [true, false].map { ServiceStatuses(tables).status(of: service, expectsFinished: $0).DesiredTasks }
     }
 
     @Test func `Completed tasks that do not restart are not counted as desired`() {

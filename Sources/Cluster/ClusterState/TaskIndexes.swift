@@ -47,6 +47,7 @@ struct TaskIndexes: Sendable {
         init(of task: ClusterTask) { self.init(service: task.serviceID, desired: task.desiredState) }
     }
 
+    private(set) var tallies = TaskTallies()
     private var byWish: TreeDictionary<WantedKey, TreeSet<TaskID>> = [:]
     private var byNode: TreeDictionary<NodeID, TreeSet<TaskID>> = [:]
     private var bySlot: TreeDictionary<TaskSlot, SlotTasks> = [:]
@@ -54,17 +55,20 @@ struct TaskIndexes: Sendable {
     mutating func add(_ task: ClusterTask) {
         add(task.id, desired: WantedKey(of: task))
         add(task.id, on: task.nodeID)
+        tallies.add(task)
         add(task.id, in: TaskSlot(of: task))
     }
 
     mutating func remove(_ task: ClusterTask) {
         remove(task.id, desired: WantedKey(of: task))
         remove(task.id, on: task.nodeID)
+        tallies.remove(task)
         remove(task.id, in: TaskSlot(of: task))
     }
 
     /// Updates only the indexes whose key changed. Most changes affect none, and assigning a node affects one.
     mutating func replace(_ before: ClusterTask, by after: ClusterTask) {
+        tallies.replace(before, by: after)
         let (former, wish) = (WantedKey(of: before), WantedKey(of: after))
         if former != wish {
             remove(before.id, desired: former)
@@ -152,11 +156,14 @@ extension TaskIndexes {
     /// Describes a mismatch between the indexes and the tasks; nil if they agree.
     func contradiction(to tasks: Table<TaskTag, ClusterTask>) -> String? {
         var (missing, withNode): (TaskID?, Int) = (nil, 0)
+        var counted = TaskTallies()
         tasks.forEachUnordered { task in
+            counted.add(task)
             if !contains(task) { missing = task.id }
             if task.nodeID != nil { withNode += 1 }
         }
         if let missing { return "task \(missing) is not found by its state, node or slot" }
+        if counted != tallies { return "a service's tally differs from its tasks" }
         // All tasks are indexed, so a different count means extra entries.
         let counts = [
             ("state", byWish.reduce(0) { $0 + $1.value.count }, tasks.count),

@@ -21,7 +21,7 @@ enum Lookup {
 
     static func task(_ text: String, in tables: ClusterTables) throws(Failure) -> ClusterTask {
         try find(text, kind: "task", in: tables.tasks, describe: { "\($0.id) (\($0.status.state))" }) {
-            tables.tasks.sorted.filter { $0.name == text }
+            tables.tasks(named: text)
         }
     }
 

@@ -78,10 +78,9 @@ extension EngineAPI {
 extension ClusterTables {
     /// The tasks that run in a network.
     fileprivate func places(in network: NetworkID) -> [(task: ClusterTask, place: NetworkAttachment)] {
-        tasks.sorted.compactMap { task in
-            guard task.status.state == .running, let place = task.networks.first(where: { $0.network == network })
-            else { return nil }
-            return (task, place)
+        tasks(where: { $0.status.state == .running && $0.networks.contains { $0.network == network } }).compactMap {
+            task in
+            task.networks.first { $0.network == network }.map { (task, $0) }
         }
     }
 

@@ -13,8 +13,12 @@ extension ClusterModel.Node: UpdatableKind {
         try filters.check("role", among: ["manager", "worker"])
         try filters.check("membership", among: ["accepted", "pending"])
         let health = await api.cluster.managerHealth()
-        let nodes = tables.nodes.sorted.filter { node in
-            filters.allowsID(node.id.description) && filters.allowsPrefix("name", of: node.hostname)
+        // Whole ids are looked up, so that asking for some nodes does not read all.
+        let ids = filters["id"].compactMap { text in NodeID(text).flatMap { $0.description == text ? $0 : nil } }
+        let areWhole = !ids.isEmpty && ids.count == filters["id"].count
+        let candidates = areWhole ? Set(ids).sorted().compactMap { tables.nodes[$0] } : tables.nodes.sorted
+        let nodes = candidates.filter { node in
+            (areWhole || filters.allowsID(node.id.description)) && filters.allowsPrefix("name", of: node.hostname)
                 && filters.allowsLabels("label", node.description?.engineLabels ?? [:])
                 && filters.allowsLabels("node.label", node.spec.labels)
                 && filters.allowsExact("role", node.spec.role.dockerName)

@@ -49,10 +49,11 @@ extension Service: UpdatableKind {
                 && filters.allowsExact("mode", service.spec.mode.kind.rawValue)
                 && filters.allowsExact("runtime", "container")
         }
-        let (withStatus, asSent) = (exchange.query.flag("status"), exchange.wantsSpecsAsSent)
+        let statuses = exchange.query.flag("status") ? ServiceStatuses(tables) : nil
+        let asSent = exchange.wantsSpecsAsSent
         return Reply.list(
             texts: try services.map {
-                try api.json($0, tables, status: withStatus ? EngineAPI.status(of: $0, tables) : nil, asSent: asSent)
+                try api.json($0, tables, status: statuses?.status(of: $0), asSent: asSent)
             })
     }
 
@@ -233,35 +234,6 @@ extension EngineAPI {
         case let other?:
             throw Failure(.invalidArgument, "registryAuthFrom: \"\(other)\" is not one of spec, previous-spec")
         }
-    }
-
-    /// Counts a service's desired, completed and running tasks. A task that is not ready does not count as running.
-    ///
-    /// - Parameter expectsFinished: count a replica as desired even if it has completed and will not restart, as Docker
-    ///   does for replicated services but not for global ones.
-    static func status(
-        of service: Service, _ tables: ClusterTables, expectsFinished: Bool = true
-    ) -> Docker.ServiceStatus {
-        if service.spec.mode.isJob { return Jobs.status(of: service, tables) }
-        let runsOnce = service.spec.task.restart.condition != .any
-        var running: UInt64 = 0
-        var completed: UInt64 = 0
-        var wanted: UInt64 = 0
-        var finished: UInt64 = 0
-        for task in tables.tasks(of: service.id) {
-            // The last status from a node that is down may be long out of date.
-            let isLost = task.nodeID.flatMap { tables.nodes[$0] }?.status.state == .down
-            if task.status.state == .running, !task.status.isUnready, !isLost { running += 1 }
-            // If completed tasks are not restarted, count only the current ones, not those of an earlier version of the
-            // service.
-            if task.status.state == .complete, !runsOnce || task.desiredState <= .running { completed += 1 }
-            guard task.desiredState <= .running, !task.awaitsPredecessor else { continue }
-            if runsOnce, task.status.state == .complete { finished += 1 } else { wanted += 1 }
-        }
-        if case .replicated(let count) = service.wantedMode {
-            wanted = expectsFinished ? count : count - min(count, finished)
-        }
-        return Docker.ServiceStatus(RunningTasks: running, DesiredTasks: wanted, CompletedTasks: completed)
     }
 }
 

@@ -72,10 +72,7 @@ struct TaskSelection {
     }
 
     func tasks(in tables: ClusterTables) -> [ClusterTask] {
-        let candidates =
-            services.isEmpty
-            ? tables.tasks.sorted : Set(services).sorted().flatMap { tables.tasks(of: $0) }
-        return candidates.filter { task in
+        let isWanted = { (task: ClusterTask) -> Bool in
             (nodes.isEmpty || task.nodeID.map(nodes.contains) == true)
                 && (desired.isEmpty || desired.contains(task.shownDesiredState)
                     // A job's task has the desired state `complete`, and is meant to run until then.
@@ -88,6 +85,16 @@ struct TaskSelection {
                     wanted == tables.services[task.serviceID].map { isUpToDate(task, of: $0, tables) } ?? false
                 } ?? true
         }
+        return indexed(in: tables)?.filter(isWanted) ?? tables.tasks(where: isWanted)
+    }
+
+    /// The candidates that an index finds for one of the filters; nil if all tasks have to be read.
+    private func indexed(in tables: ClusterTables) -> [ClusterTask]? {
+        if !services.isEmpty { return Set(services).sorted().flatMap { tables.tasks(of: $0) } }
+        if !nodes.isEmpty { return Set(nodes).flatMap { tables.tasks(on: $0) }.sorted { $0.id < $1.id } }
+        if filters["label"].isEmpty { return nil }
+        let labelled = tables.services.sorted.filter { filters.allowsLabels("label", $0.spec.labels) }
+        return labelled.flatMap { tables.tasks(of: $0.id) }.sorted { $0.id < $1.id }
     }
 
     /// Whether a task matches its service's spec. The version alone does not tell: a rollback keeps matching tasks of

@@ -13,10 +13,10 @@ extension Exposition {
         add(ClusterMetric.networks, UInt64(tables.networks.count))
         add(ClusterMetric.secrets, UInt64(tables.secrets.count))
         add(ClusterMetric.configs, UInt64(tables.configs.count))
-        var tasks: [TaskState: UInt64] = [:]
-        tables.tasks.forEachUnordered { tasks[$0.status.state, default: 0] += 1 }
         add(ClusterMetric.tasks) { samples in
-            for state in TaskState.allCases { samples.add(tasks[state] ?? 0, ["state": state.name]) }
+            for state in TaskState.allCases {
+                samples.add(UInt64(tables.taskCount(inState: state)), ["state": state.name])
+            }
         }
         let nodes = tables.nodes.sorted
         add(ClusterMetric.nodes) { samples in
@@ -81,7 +81,7 @@ extension Exposition {
     /// Adds the metrics of the front door, while it is on.
     mutating func add(frontDoorOf tables: ClusterTables, now: Timestamp, _ omitted: inout Omissions) {
         if tables.routedServices.isEmpty { return }
-        let status = Docker.HTTPStatus(tables, now: now)
+        let status = Docker.HTTPStatus(tables, now: now, readsTasks: false)
         var seen: Set<String> = []
         let secured = status.Routes.filter {
             [.acme, .secret].contains($0.Certificate.Kind) && seen.insert($0.Host).inserted
@@ -117,13 +117,14 @@ extension Exposition {
     }
 
     private mutating func add(services: [Service], _ reading: ClusterReading) {
+        let statuses = ServiceStatuses(reading.tables)
         let labelled = services.map { service in
             let labels: MetricLabels = [
                 "service": service.spec.name, "stack": service.spec.labels["com.docker.stack.namespace"] ?? "",
                 "mode": service.spec.mode.kind.rawValue,
             ]
             // A task that has completed its work must not be reported as missing forever.
-            return (service, labels, EngineAPI.status(of: service, reading.tables, expectsFinished: false))
+            return (service, labels, statuses.status(of: service, expectsFinished: false))
         }
         add(ClusterMetric.wantedTasks) { samples in
             for (_, labels, status) in labelled { samples.add(status.DesiredTasks, labels) }

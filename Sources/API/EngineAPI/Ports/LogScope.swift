@@ -19,8 +19,10 @@ public enum LogScope: Hashable, Sendable {
         switch self {
         case .service(let id): return tables.tasks(of: id).filter { $0.nodeID != nil }
         case .cluster(let stack, let node):
-            let tasks = LogScope.services(of: stack, in: tables).flatMap { tables.tasks(of: $0) }
-                .filter { $0.nodeID != nil && (node == nil || $0.nodeID == node) }
+            let services = Set(LogScope.services(of: stack, in: tables))
+            let tasks =
+                node.map { tables.tasks(on: $0).filter { services.contains($0.serviceID) } }
+                ?? services.flatMap { tables.tasks(of: $0) }.filter { $0.nodeID != nil }
             // Sorts the keys, because tasks are large.
             let keys = tasks.map { ($0.status.state.isTerminal ? 0 : 1, $0.meta.createdAt, $0.id) }
             return keys.indices.sorted { keys[$0] > keys[$1] }.map { tasks[$0] }

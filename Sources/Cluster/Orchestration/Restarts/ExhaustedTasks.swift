@@ -8,6 +8,7 @@ extension ClusterTables {
     public func exhaustedTasks(of service: Service) -> [TaskID]? {
         let policy = service.spec.task.restart
         guard policy.maxAttempts > 0, !service.spec.mode.isJob else { return nil }
+        if tally(of: service.id).activeEnded == 0 { return [] }
         return activeTasks(of: service.id).filter { task in
             guard task.hasFailed, task.serviceVersion == service.taskVersion else { return false }
             let slot = tasks(in: TaskSlot(of: task)).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }

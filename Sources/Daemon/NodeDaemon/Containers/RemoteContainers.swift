@@ -67,12 +67,11 @@ extension ClusterTables {
             let slot = text[text.index(after: dot)...]
             return newest(tasks(of: service.id).filter { $0.slotName == slot })
         }
-        let all = tasks.sorted
-        if let named = all.first(where: { $0.name == text || $0.id.description == text }) { return named }
+        if let named = TaskID(text).flatMap({ tasks[$0] }) ?? tasks(named: text).first { return named }
         guard text.utf8.count >= ClusterTables.shortestID else { return nil }
-        let found = all.filter { task in
+        let found = tasks(where: { task in
             task.id.description.hasPrefix(text) || task.status.container?.containerID.hasPrefix(text) == true
-        }
+        })
         return found.count == 1 ? found[0] : nil
     }
 

@@ -41,13 +41,14 @@ enum FrontDoorRoute: SubjectRoute {
 }
 
 extension Docker.HTTPStatus {
-    init(_ tables: ClusterTables, now: Timestamp) {
+    /// - Parameter readsTasks: false leaves out the number and the port of each route's tasks.
+    init(_ tables: ClusterTables, now: Timestamp, readsTasks: Bool = true) {
         self.init()
         let door = tables.cluster?.frontDoor ?? FrontDoor()
         Settings = Docker.HTTPSettings(door)
         let ordered = Set(tables.certifiedHosts)
         for service in tables.routedServices {
-            let tasks = tables.tasks(of: service.id).filter { $0.status.isServing && $0.desiredState == .running }
+            let tasks = readsTasks ? tables.tasks(of: service.id, desiring: .running).filter(\.status.isServing) : []
             let routes = service.spec.httpRoutes
             for route in routes {
                 let ports = tasks.compactMap {
