@@ -68,6 +68,11 @@ enum CommandLimits {
     static let shortIDCharacters = 12
     /// Services whose tasks one list fetches to explain their state.
     static let explainedServices = 50
+    /// Tasks of those services together, and of the dashboard's picture.
+    static let explainedTasks: UInt64 = 5_000
+    static let dashboardPicturedTasks: UInt64 = 10_000
+    /// Nodes that one request names by their IDs. More are fetched by listing all.
+    static let namedNodes = 100
     /// Time in which `node ls` starts to ask nodes for their disks, and the timeout of each request.
     static let diskAnswerSeconds: Int64 = 2
     /// Share of a disk's space or inodes from which `node ls` marks the node; the same as in the alert rules.

@@ -233,9 +233,19 @@ import Testing
             let names = (1...10).map { "shop_web.\($0)" }
             #expect(tasks.map(\.name) == names)
             #expect(tasks.allSatisfy { $0.stack == "shop" && $0.node == node && $0.state == "running" }, "\(tasks)")
+            #expect(try await browser.get("/nodes/\(node)/tasks", as: [DashboardTask].self) == tasks)
             let cost = try await browser.get("/nodes/\(node)/drain", as: [String].self)
             #expect(cost.first == "These tasks stop here: \(names.joined(separator: ", ")).")
         }
+    }
+
+    @Test func `The picture of a large cluster has some nodes, those in trouble first`() {
+        let nodes = (0..<5_000).map { "n\($0)" }
+        #expect(DashboardOverview.pictured(among: nodes, troubled: ["n70"], tasks: 0) == nil)
+        #expect(DashboardOverview.pictured(among: nodes, troubled: ["n70"], tasks: 10_000) == nil)
+        #expect(DashboardOverview.pictured(among: nodes, troubled: ["n70"], tasks: 20_000_000) == ["n70", "n0"])
+        #expect(DashboardOverview.pictured(among: nodes, troubled: [], tasks: 20_000)?.count == 100)
+        #expect(DashboardOverview.pictured(among: ["a", "b"], troubled: [], tasks: 1_000_000) == ["a"])
     }
 
     @Test func `A restart replaces the tasks and keeps the spec`() async throws {

@@ -34,7 +34,7 @@ function nodeView(closed, opened) {
       about.show([["State", row.StatusText], ["Role", roleOf(row)], ["Availability", row.Availability],
         ["Address", row.Address], ["Memory", row.MemUsage], ["Version", row.EngineVersion]]);
       trouble.show(cluster.troubles.filter(item => item.id === row.ID));
-      list.show((await read("tasks")).filter(task => task.node === row.ID));
+      list.show(await read(`nodes/${row.ID}/tasks`));
     },
   };
 }

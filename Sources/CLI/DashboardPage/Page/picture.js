@@ -70,8 +70,11 @@ function withMotion(parent, change) {
 }
 
 function picture() {
-  const columns = box("picture"), legend = box("legend");
-  return Object.assign(section("Nodes and their tasks", [legend], columns), {show({nodes, troubles}, tasks) {
+  const columns = box("picture"), legend = box("legend"), rest = element("p", {className: "faint", hidden: true});
+  return Object.assign(section("Nodes and their tasks", [legend], columns, rest), {show({nodes: all, pictured, troubles}, tasks) {
+    const nodes = pictured ? all.filter(node => pictured.includes(node.ID)) : all;
+    rest.hidden = !pictured;
+    put(rest, pictured ? `Only the tasks of ${nodes.length} of ${all.length} nodes are shown: see Nodes and Services` : "");
     // Between its attempts, a failing slot has a task that only waits.
     const failing = new Set(troubles.filter(item => item.kind === "service" && item.task).map(item => item.id));
     for (const task of tasks) if (task.state === "ready" && failing.has(task.service)) task.state = "restarting";

@@ -7,6 +7,8 @@ actor DashboardBackend {
     private var usage = ClusterUsage()
     /// The stack of each service, by the service's ID.
     private var stacks: [String: String] = [:]
+    /// The ``DashboardOverview/pictured`` nodes of the last overview.
+    private var pictured: [String]?
     private var underWay: Task<DashboardOverview, any Error>?
 
     init(_ engine: EngineClient) { self.engine = engine }
@@ -39,16 +41,22 @@ actor DashboardBackend {
         stacks = Dictionary(found.map { ($0.ID, $0.stackName) }) { first, _ in first }
         let ended = try await endedTasks(of: found)
         let troubled = found.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
-            .sorted { $0.Spec.Name ?? "" < $1.Spec.Name ?? "" }.prefix(CommandLimits.dashboardExplainedServices)
-        let inside = try await tasks(ofServices: troubled.map(\.ID))
+            .sorted { $0.Spec.Name ?? "" < $1.Spec.Name ?? "" }
+        let explained = ServiceTrouble.explained(among: troubled, limit: CommandLimits.dashboardExplainedServices)
+        let inside = try await tasks(ofServices: explained.map(\.ID))
         let volumes = try await troubledVolumes()
-        return try DashboardOverview(
+        let overview = try DashboardOverview(
             nodes: nodes, services: found, ended: ended, inside: inside, usage: usage, volumes: volumes)
+        pictured = overview.pictured
+        return overview
     }
 
     /// The tasks that should run, in the stacks that the last overview found.
-    func tasks() async throws -> [DashboardTask] {
-        let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")])
+    ///
+    /// - Parameter nodes: nil for those in the picture.
+    func tasks(on nodes: [String]? = nil) async throws -> [DashboardTask] {
+        let places = (nodes ?? pictured ?? []).map { ("node", $0) }
+        let filters = try EngineClient.filters([("desired-state", "running"), ("desired-state", "ready")] + places)
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
         return DashboardTask.list(tasks.filter { stacks[$0.ServiceID ?? ""] != nil }, stacks: stacks)
     }
@@ -98,12 +106,12 @@ actor DashboardBackend {
     nonisolated func service(_ id: String) async throws -> DashboardService {
         let service = try await engine.get(["services", id], Inspection.asSent, as: Docker.Service.self)
         let inside = try await tasks(ofServices: [service.ID])[service.ID] ?? .init(tasks: [], current: [])
-        let nodes = try await engine.nodeNames()
+        let nodes = try await engine.nodes(of: inside.tasks)
         let hasNetworks = service.Spec.TaskTemplate?.Networks?.isEmpty == false
         let networks = hasNetworks ? try await engine.get(["networks"], as: [Docker.Network].self) : []
         let names = Dictionary(networks.map { ($0.Id, $0.Name) }) { first, _ in first }
-        var view = try DashboardService(service, inside, nodes: nodes, networks: names, now: LocalTime.now)
-        view.awaitsData = try await !engine.awaitingData(among: inside.tasks).isEmpty
+        var view = try DashboardService(service, inside, nodes: nodes.hostnames, networks: names, now: LocalTime.now)
+        view.awaitsData = try await !engine.awaitingData(among: inside.tasks, on: nodes).isEmpty
         return view
     }
 

@@ -10,6 +10,8 @@ struct DashboardOverview: Codable, Hashable {
     var gaps: [String]
     /// The troubles of nodes, then of services, then of volumes; failures first.
     var troubles: [DashboardTrouble]
+    /// The IDs of the nodes in the picture, if the cluster has too many tasks to show all.
+    var pictured: [String]?
     /// Whether the dashboard has a login, so that users can log out.
     var hasLogin = false
 
@@ -48,6 +50,19 @@ struct DashboardOverview: Codable, Hashable {
             return row.merging(used[service.Spec.Name ?? ""] ?? [:]) { own, _ in own }
         }.sorted { ($0["Stack"] ?? "", $0["Name"] ?? "") < ($1["Stack"] ?? "", $1["Name"] ?? "") }
         gaps = usage.gaps
+        pictured = DashboardOverview.pictured(
+            among: self.nodes.compactMap { $0["ID"] }, troubled: Set(found.filter { $0.kind == .node }.map(\.id)),
+            tasks: services.reduce(0) { $0 + Double($1.expectedTasks) })
+    }
+
+    /// Chooses as many nodes as have ``CommandLimits/dashboardPicturedTasks`` on average, those in trouble first.
+    ///
+    /// - Returns: nil if all tasks fit.
+    static func pictured(among nodes: [String], troubled: Set<String>, tasks: Double) -> [String]? {
+        let share = Double(CommandLimits.dashboardPicturedTasks) / tasks
+        guard share < 1 else { return nil }
+        let count = min(max(1, Int(share * Double(nodes.count))), CommandLimits.namedNodes)
+        return Array((nodes.filter(troubled.contains) + nodes.filter { !troubled.contains($0) }).prefix(count))
     }
 
     private static func byKey(_ key: String, _ rows: [[String: String]]) -> [String: [String: String]] {

@@ -11,7 +11,7 @@ enum DashboardRoute: Hashable {
     case logs(DashboardSubject, DashboardLogQuery)
     /// By the ID of a service, a node and a config.
     case service(String), costOfDraining(String), config(String)
-    case dataOffers(service: String)
+    case dataOffers(service: String), tasksOfNode(String)
     case shell(task: String, ShellSize?)
     case objects(DashboardKind)
     case stack(name: String), preview(DashboardStackDraft), deploy(DashboardStackDraft)
@@ -60,6 +60,7 @@ enum DashboardRoute: Hashable {
         case (2, "objects", let kind): return DashboardKind(rawValue: kind).map { .objects($0) }
         case (3, "objects", let id) where words[1] == "configs": return .config(id)
         case (3, "services", "data"): return .dataOffers(service: words[1])
+        case (3, "nodes", "tasks"): return .tasksOfNode(words[1])
         case (3, "nodes", "drain"): return .costOfDraining(words[1])
         case (3, "tasks", "shell"):
             return .shell(task: words[1], ShellSize(columns: query["columns"], rows: query["rows"]))

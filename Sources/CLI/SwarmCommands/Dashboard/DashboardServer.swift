@@ -133,6 +133,7 @@ final class DashboardServer: Sendable {
             return try .json(try await engine.offers(for: tasks))
         case .change(let change): return try .json(try await look.perform(change))
         case .tasks: return try .json(try await look.tasks())
+        case .tasksOfNode(let id): return try .json(try await look.tasks(on: [id]))
         case .costOfDraining(let id): return try .json(try await look.costOfDraining(id))
         case .events(let since): return .lines(try await engine.eventLines(since: since))
         case .curves(let subject, let span): return try .json(try await engine.curves(of: subject, over: span))

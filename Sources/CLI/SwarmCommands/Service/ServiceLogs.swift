@@ -1,5 +1,6 @@
 import ArgumentParser
 import ByteStreams
+import ClusterModel
 import DockerSchema
 import Foundation
 
@@ -72,15 +73,16 @@ struct TaskLogOptions: ParsableArguments {
         try request.search(for: grep)
         if let since { request.parameters.append(("since", try ServiceLogs.time(since, now: Date()))) }
         var printer = LogPrinter(
-            names: isRaw || noResolve ? [:] : try await names(engine), isWhole: isWhole, showsTaskIDs: !noTaskIds,
+            names: isRaw || noResolve ? [:] : try await names(in: path, query, engine), isWhole: isWhole,
+            showsTaskIDs: !noTaskIds,
             hasTime: timestamps, isRaw: isRaw)
         var asked: Set<String> = []
         var hasFailed = false
         func show(_ frame: LogDemultiplexer.Frame) async throws {
-            // Fetch the names again for a task that was created since the last fetch.
-            if !noResolve, let task = printer.unknownTask(of: frame), !asked.contains(task) {
-                printer.names = try await names(engine)
-                asked.insert(task)
+            // Fetch the names again for a task that was created or placed since the last fetch.
+            if !noResolve, let id = printer.unknownID(of: frame), !asked.contains(id) {
+                printer.names.merge(try await names(in: path, query, engine)) { _, new in new }
+                asked.insert(id)
             }
             Console.write(bytes: printer.text(of: frame), toError: frame.stream != 1)
             // A followed log may be resumed after an error.
@@ -104,13 +106,28 @@ struct TaskLogOptions: ParsableArguments {
         if hasFailed { throw LogResponse.incomplete }
     }
 
-    /// Names of tasks and nodes by id.
-    private func names(_ engine: EngineClient) async throws -> [String: String] {
-        var names: [String: String] = [:]
-        for node in try await engine.get(["nodes"], as: [Docker.Node].self) {
-            names[node.ID] = node.Description?.Hostname
+    /// The tasks whose lines the log at this path has. Empty if its service or task was removed meanwhile.
+    private func tasks(in path: [String], _ query: [(String, String)], _ engine: EngineClient) async throws -> [Docker
+        .Task]
+    {
+        var filters = query.filter { $0.0 == "stack" }.map { ("label", "\(ClusterTask.stackLabel)=\($0.1)") }
+        if path.first == "services" { filters.append(("service", path[1])) }
+        do {
+            if path.first == "tasks" { return [try await engine.get(["tasks", path[1]], as: Docker.Task.self)] }
+            return try await engine.get(["tasks"], try EngineClient.filters(filters), as: [Docker.Task].self)
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            return []
         }
-        for task in try await engine.get(["tasks"], as: [Docker.Task].self) {
+    }
+
+    /// Names of the log's tasks and nodes by id.
+    private func names(in path: [String], _ query: [(String, String)], _ engine: EngineClient) async throws -> [String:
+        String]
+    {
+        let tasks = try await tasks(in: path, query, engine)
+        var names: [String: String] = [:]
+        for node in try await engine.nodes(of: tasks) { names[node.ID] = node.Description?.Hostname }
+        for task in tasks {
             names[task.ID] = (task.Name ?? task.ID).replacingOccurrences(of: "." + task.ID, with: "")
         }
         return names
@@ -142,10 +159,9 @@ struct LogPrinter {
         self.isRaw = isRaw
     }
 
-    /// Returns the ID of the frame's task if its name is unknown.
-    func unknownTask(of frame: LogDemultiplexer.Frame) -> String? {
-        guard let task = record(of: frame)?.task, names[task] == nil else { return nil }
-        return task
+    /// Returns the ID of the frame's task or node if its name is unknown.
+    func unknownID(of frame: LogDemultiplexer.Frame) -> String? {
+        record(of: frame).flatMap { record in [record.task, record.node].first { names[$0] == nil } }
     }
 
     /// Returns nil for a line without details.

@@ -5,11 +5,22 @@ enum ServiceTrouble {
     /// Returns the notes by service ID. If the tasks cannot be fetched, the notes have only the update's state.
     static func notes(on services: [Docker.Service], _ engine: EngineClient) async -> [String: String] {
         let troubled = services.filter { update(of: $0) != nil || lacksTasks($0) }
-        let explained = troubled.filter { $0.JobStatus == nil }.prefix(CommandLimits.explainedServices)
-        let progress = (try? await progress(of: Array(explained), engine)) ?? [:]
+        let chosen = explained(among: troubled.filter { $0.JobStatus == nil }, limit: CommandLimits.explainedServices)
+        let progress = (try? await progress(of: chosen, engine)) ?? [:]
         var notes: [String: String] = [:]
         for service in troubled { notes[service.ID] = note(on: service, progress[service.ID]) }
         return notes
+    }
+
+    /// The first services whose tasks fit into ``CommandLimits/explainedTasks`` together.
+    static func explained(among services: [Docker.Service], limit: Int) -> [Docker.Service] {
+        var room = CommandLimits.explainedTasks
+        var chosen: [Docker.Service] = []
+        for service in services where chosen.count < limit && service.expectedTasks <= room {
+            room -= service.expectedTasks
+            chosen.append(service)
+        }
+        return chosen
     }
 
     /// `update paused: 4 running, 1 of 4 updated; web.2: task: non-zero exit (1)`; nil if there is nothing to add to the
@@ -70,4 +81,9 @@ enum ServiceTrouble {
         }
         return progress
     }
+}
+
+extension Docker.Service {
+    /// The number of its tasks that run or should run.
+    var expectedTasks: UInt64 { max(ServiceStatus?.DesiredTasks ?? 0, ServiceStatus?.RunningTasks ?? 0) }
 }

@@ -7,9 +7,10 @@ enum TaskListing {
     static func print(
         _ tasks: [Docker.Task], _ engine: EngineClient, _ output: OutputOptions, resolves: Bool
     ) async throws {
-        let names = try await engine.nodeNames()
+        let nodes = try await engine.nodes(of: tasks)
         let rows = rows(
-            of: tasks, nodes: resolves ? names : [:], now: LocalTime.now, output, isForTerminal: output.isForTerminal)
+            of: tasks, nodes: resolves ? nodes.hostnames : [:], now: LocalTime.now, output,
+            isForTerminal: output.isForTerminal)
         try Listing(
             columns: [
                 ("ID", "ID"), ("NAME", "Name"), ("IMAGE", "Image"), ("NODE", "Node"),
@@ -18,7 +19,7 @@ enum TaskListing {
             ], rows: rows, whole: "Error", hasTaskNames: true
         ).print(output)
         guard output.format == nil, !output.quiet else { return }
-        for line in await engine.offerLines(for: tasks) { Console.error(line) }
+        for line in await engine.offerLines(for: tasks, on: nodes) { Console.error(line) }
     }
 
     /// Each slot's newest task comes first, with earlier ones indented below it. Tables put the tasks that are wanted
@@ -84,6 +85,23 @@ enum TaskListing {
             return image
         }
         return String(image[..<at])
+    }
+}
+
+extension EngineClient {
+    /// The nodes of these tasks. If they are many, the answer has all nodes.
+    func nodes(of tasks: [Docker.Task]) async throws -> [Docker.Node] {
+        let ids = Set(tasks.compactMap(\.NodeID)).sorted()
+        if ids.isEmpty { return [] }
+        let filters = ids.count > CommandLimits.namedNodes ? [] : try EngineClient.filters(ids.map { ("id", $0) })
+        return try await get(["nodes"], filters, as: [Docker.Node].self)
+    }
+}
+
+extension [Docker.Node] {
+    /// By ID.
+    var hostnames: [String: String] {
+        Dictionary(map { ($0.ID, $0.Description?.Hostname ?? $0.ID) }) { first, _ in first }
     }
 }
 

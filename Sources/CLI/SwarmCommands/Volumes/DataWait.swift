@@ -46,23 +46,25 @@ extension EngineClient {
         }
     }
 
-    func awaitingData(among tasks: [Docker.Task]) async throws -> [Docker.Task] {
-        let lost = Set(try await get(["nodes"], as: [Docker.Node].self).filter { $0.Status.State == "down" }.map(\.ID))
+    /// - Parameter known: the tasks' nodes, if they were just fetched.
+    func awaitingData(among tasks: [Docker.Task], on known: [Docker.Node]? = nil) async throws -> [Docker.Task] {
+        let nodes = if let known { known } else { try await nodes(of: tasks) }
+        let lost = Set(nodes.filter { $0.Status.State == "down" }.map(\.ID))
         return tasks.filter { $0.mayAwaitData(lost: lost) }
     }
 
     /// The offers for those of the tasks that wait for their data.
-    func offers(for tasks: [Docker.Task]) async throws -> [DataOffer] {
-        let waiting = try await awaitingData(among: tasks)
+    func offers(for tasks: [Docker.Task], on nodes: [Docker.Node]? = nil) async throws -> [DataOffer] {
+        let waiting = try await awaitingData(among: tasks, on: nodes)
         if waiting.isEmpty { return [] }
         let services = Set(waiting.compactMap(\.ServiceID)).sorted().prefix(CommandLimits.explainedServices)
         let all = try await slotVolumes(of: Array(services), measures: true)
         return await offers(for: all.filter { $0.Missing && waiting.contains(where: $0.isOfSlot) }, among: all)
     }
 
-    func offerLines(for tasks: [Docker.Task]) async -> [String] {
+    func offerLines(for tasks: [Docker.Task], on nodes: [Docker.Node]? = nil) async -> [String] {
         do {
-            return try await offers(for: tasks).flatMap(\.lines)
+            return try await offers(for: tasks, on: nodes).flatMap(\.lines)
         } catch { return ["cannot list the data that waiting tasks can continue with: \(error)"] }
     }
 
