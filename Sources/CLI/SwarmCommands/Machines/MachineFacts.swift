@@ -112,7 +112,7 @@ struct MachineFinding: Hashable, Sendable {
             guard error >= MachineLimits.clockWarningSeconds else { return nil }
             return MachineFinding(
                 severity: error >= MachineLimits.clockProblemSeconds ? .doubt : .warning,
-                message: "its clock is \(Humanize.duration(.seconds((error + 30) / 60 * 60))) "
+                message: "its clock is \(Humanize.duration(.seconds((error + 30) / 60 * 60)).lowercased()) "
                     + "\(offset > reference ? "ahead of" : "behind") the others: nodes whose clocks differ by more "
                     + "than an hour do not trust each other",
                 remedy: "Synchronize it: timedatectl set-ntp true (on Debian after apt install systemd-timesyncd)")

@@ -44,10 +44,8 @@ struct UpgradeCommand: EngineCommand {
         if let backup, File.exists(backup) {
             throw CommandFailure("\(backup) exists, and may be the only way back from an upgrade: name a new file")
         }
-        let (engine, info) = try await contact(first)
-        let key = try await unlockKey(engine, info)
-        let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
-        let contacted = try await engine.get(["info"], as: Docker.Info.self).Swarm.NodeID
+        var key: String?
+        let (engine, contacted, nodes) = try await contact(first, key: &key)
         let skipped = try skip.map { try UpgradeCommand.node($0, among: nodes).ID }
         let chosen = nodes.filter { !skipped.contains($0.ID) }.sorted { UpgradeNode($0).name < UpgradeNode($1).name }
         guard chosen.contains(where: { $0.ManagerStatus != nil }) else {
@@ -75,8 +73,9 @@ struct UpgradeCommand: EngineCommand {
 
         try await upgrade.awaitUpgraded()
         if keyFile == nil { try? File.createFolders(store.path(""), mode: 0o700) }
-        // A new connection: the daemon may have restarted while this command waited for an interrupted one.
-        try await BackupCommand.parse(["--key-file=\(keyPath)", "--", file]).run(try await contact(engine).0)
+        // The daemon may have restarted while this command waited for an interrupted one.
+        let current = try await contact(engine, key: &key).engine
+        try await BackupCommand.parse(["--key-file=\(keyPath)", "--", file]).run(current)
         let restoring = UpgradePlan.restoring(file, keyFile: keyPath)
         try await upgrade.run(restoring: restoring) { last in
             guard skip.isEmpty else { return }
@@ -88,51 +87,59 @@ struct UpgradeCommand: EngineCommand {
         Console.line("The upgrade is complete.")
     }
 
-    /// Waits for a daemon that is restarting. A failed SSH login is final for its client, so each attempt has a new one.
-    private func contact(_ first: EngineClient) async throws -> (EngineClient, Docker.SwarmInfo) {
-        let deadline = ContinuousClock.now + .seconds(MachineLimits.contactSeconds)
-        var engine = first
+    /// Reads the nodes and the contacted one's ID. Retries, because an interrupted upgrade may still restart a manager.
+    private func contact(
+        _ first: EngineClient, key: inout String?
+    ) async throws -> (engine: EngineClient, id: String, nodes: [Docker.Node]) {
+        var (engine, deadline) = (first, ContinuousClock.Instant?.none)
         while true {
             do {
-                let swarm = try await engine.get(["info"], as: Docker.Info.self).Swarm
-                return (engine, swarm)
+                try await unlock(engine, key: &key)
+                let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
+                let id = try await engine.get(["info"], as: Docker.Info.self).Swarm.NodeID
+                return (engine, id, nodes)
             } catch var failure as CommandFailure
-                where failure.disconnection != nil || failure.message.contains(SSHDestination.silentDaemon)
+                where failure.disconnection != nil || failure.httpStatus == 503
+                || failure.message.contains(SSHDestination.silentDaemon)
             {
-                guard ContinuousClock.now < deadline else {
-                    failure.message +=
-                        "\nAny other manager can run the upgrade: swarmctl -H ssh://USER@MANAGER upgrade …"
+                let end = deadline ?? .now + .seconds(MachineLimits.contactSeconds)
+                deadline = end
+                guard ContinuousClock.now < end else {
+                    failure.message += "\nAny manager can run the upgrade: swarmctl -H ssh://USER@MANAGER upgrade …"
                     throw failure
                 }
                 try await Task.sleep(for: .seconds(1))
-                engine = try connection.engine(environment, usesCurrentContext: true)
+                // A failed SSH login is final for its client.
+                if failure.httpStatus == nil { engine = try connection.engine(environment, usesCurrentContext: true) }
             }
         }
     }
 
-    /// Asks for the key although the API would tell it: if the upgrade stops, the user needs it to unlock a manager.
-    private func unlockKey(_ engine: EngineClient, _ info: Docker.SwarmInfo) async throws -> String? {
-        let isLocked = info.LocalNodeState == "locked"
+    /// Gets and verifies the key of a cluster that locks its managers, and unlocks the contacted one. It asks although
+    /// the API would tell the key: if the upgrade stops, the user needs it.
+    private func unlock(_ engine: EngineClient, key: inout String?) async throws {
+        let swarm = try await engine.get(["info"], as: Docker.Info.self).Swarm
+        let isLocked = swarm.LocalNodeState == "locked"
         if isLocked, dryRun { throw CommandFailure("the manager is locked: run `swarmctl unlock` first") }
         if !isLocked {
+            if swarm.LocalNodeState == "inactive" || swarm.LocalNodeState == "active" && !swarm.ControlAvailable {
+                throw CommandFailure("the daemon at \(engine.address) is not a manager: name one with -H or --context")
+            }
             let spec = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec
-            guard spec.EncryptionConfig?.AutoLockManagers == true else { return nil }
+            guard spec.EncryptionConfig?.AutoLockManagers == true else { return }
         }
-        if dryRun {
-            Console.line("Managers are locked after a restart: the upgrade will ask for the unlock key.")
-            return nil
-        }
-        let key = Pasted.key(try Console.secret("Managers are locked after a restart. Enter unlock key: "))
-        guard !key.isEmpty else {
+        if dryRun { return Console.line("Managers are locked after a restart: the upgrade will ask for the key.") }
+        let given = try key ?? Pasted.key(Console.secret("Managers are locked after a restart. Enter unlock key: "))
+        guard !given.isEmpty else {
             throw CommandFailure(
                 "managers need the unlock key after their restart: type it, or give it on standard input")
         }
-        if isLocked { try await engine.send("POST", ["swarm", "unlock"], [], Docker.UnlockKey(UnlockKey: key)) }
-        guard try await engine.get(["swarm", "unlockkey"], as: Docker.UnlockKey.self).UnlockKey == key else {
+        key = given
+        if isLocked { try await engine.send("POST", ["swarm", "unlock"], [], Docker.UnlockKey(UnlockKey: given)) }
+        guard try await engine.get(["swarm", "unlockkey"], as: Docker.UnlockKey.self).UnlockKey == given else {
             throw CommandFailure(
                 "this is not the cluster's unlock key (`swarmctl unlock-key` shows it). Nothing was changed")
         }
-        return key
     }
 
     private static func node(_ name: String, among nodes: [Docker.Node]) throws -> Docker.Node {
