@@ -54,6 +54,26 @@ import Testing
         #expect(agent[task.id]?.status.isServing == true)
     }
 
+    @Test mutating func aCompleteSetKeepsOnlyThePartsThatItNames() {
+        let networks = [1, 2].map { Network(id: NetworkID(value: $0), spec: NetworkSpec(name: "n\($0)")) }
+        let services = networks.map {
+            ServiceEndpoint(network: $0.id, service: ServiceID(value: 3), virtualIPs: [], name: "web")
+        }
+        let peer = AssignmentItem.peer(OverlayPeer(node: NodeID(value: 4), key: [1], endpoint: "10.1.1.1:4789"))
+        _ = assign(networks.map { .network($0) } + services.map { .service($0) } + [peer], complete: true)
+        let held = agent.digests()
+        let sum = AssignmentItem.network(networks[0]).digest &+ AssignmentItem.service(services[0]).digest
+        let first = ViewDigest(.network(networks[0].id), value: sum)
+        #expect(held.count == 3 && held.starts(with: [ViewDigest(.peers, value: peer.digest), first]))
+        let message = AssignmentMessage(
+            kind: .complete, sequence: 1, updates: [], managers: [], heartbeatPeriod: .seconds(5), kept: [first])
+        _ = agent.onAssignments(message, now: start, wallClock: clock)
+        #expect(Array(agent.networks.values) == [networks[0]] && Array(agent.services.values) == [services[0]])
+        #expect(agent.peers.isEmpty)
+        let left = agent.digests()
+        #expect(left == [first])
+    }
+
     private mutating func writer(readOnly: Bool = false) -> ClusterTask {
         var mount = Mount(source: .volume(name: "data", copiesImageContent: true), target: "/d")
         mount.readOnly = readOnly

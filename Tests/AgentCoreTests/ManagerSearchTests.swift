@@ -73,4 +73,13 @@ import Testing
         #expect(waits(after: "a", naming: nil))
         #expect(next(["a", "b"]) == "b")
     }
+
+    @Test func aConnectionIsDroppedOnceWhenItFailsAfterAnAnswer() {
+        var search = ManagerSearch()
+        let attempts: [(end: ManagerSearch.End, hasAnswered: Bool)] = [
+            (.lost, false), (.redirected(leader: ""), true), (.lost, false), (.lost, false), (.lost, true),
+        ]
+        let drops = attempts.map { search.dropsConnection(to: "a:1", after: $0.end, hasAnswered: $0.hasAnswered) }
+        #expect(drops == [false, false, true, false, true])
+    }
 }

@@ -87,7 +87,7 @@ import Testing
         Checked("DoorOrder", DoorOrder.self), Checked("SiteOrder", SiteOrder.self),
         Checked("CertificateOrder", CertificateOrder.self), Checked("DoorStatus", DoorStatus.self),
         Checked("DoorTraffic", DoorTraffic.self), Checked("ServiceTraffic", ServiceTraffic.self),
-        Checked("RequestCounts", RequestCounts.self),
+        Checked("RequestCounts", RequestCounts.self), Checked("ViewDigest", ViewDigest.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {

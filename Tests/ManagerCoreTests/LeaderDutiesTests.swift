@@ -80,6 +80,36 @@ import Testing
         #expect(duties.onChanges([], tables).isEmpty)
     }
 
+    @Test mutating func aFlushOfManyMessagesDelaysTheNext() throws {
+        let nodes = (100..<1_100).map { Node(id: NodeID(value: $0), spec: NodeSpec(role: .worker)) }
+        for (index, node) in nodes.enumerated() {
+            _ = try tables.apply(Transaction([.create(.node(node))], time: .zero), at: UInt64(2 + index)).get()
+        }
+        for node in nodes { _ = register(node.id) }
+        func delays(_ directives: [LeaderDuties.Directive]) -> [Duration] {
+            directives.compactMap { if case .flush(let delay) = $0 { delay } else { nil } }
+        }
+        let manager = Node(
+            id: NodeID(value: 7), spec: NodeSpec(role: .manager), manager: ManagerStatus(raftID: 7, address: "a:1"))
+        let changes = try tables.apply(Transaction([.create(.node(manager))], time: .zero), at: 2_000).get()
+        #expect(delays(duties.onChanges(changes, tables)) == [LeaderLimits.assignmentBatch])
+        #expect(delays(duties.flush(tables)) == [LeaderLimits.pausePerMessage * nodes.count])
+        #expect(delays(duties.onChanges(nil, tables)).isEmpty)
+        #expect(delays(duties.flush(tables)).isEmpty)
+        #expect(delays(duties.onChanges(nil, tables)) == [LeaderLimits.assignmentBatch])
+    }
+
+    @Test mutating func aRegistrationThatChangesNothingIsNotWritten() throws {
+        _ = register(node)
+        let reports = duties.takeReports(at: .zero)
+        _ = try tables.apply(try #require(reports), at: 2).get()
+        duties.onReportsWritten()
+        _ = register(node)
+        #expect(duties.takeReports(at: .zero) == nil)
+        _ = register(node, NodeDescription(hostname: "renamed", resources: Resources()))
+        #expect(duties.takeReports(at: .zero)?.changes.count == 1)
+    }
+
     @Test mutating func aFormerLeaderEndsAllSessionsAndWritesNoReports() {
         _ = register(node)
         guard case .endAll? = duties.end().last else { return #expect(Bool(false), "the agents stay") }

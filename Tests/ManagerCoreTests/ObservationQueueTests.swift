@@ -169,4 +169,19 @@ import Testing
         #expect(lost == [.observeTask(bad, status(.running))])
         #expect(written == 7)
     }
+
+    @Test func furtherBatchesDoNotOvertakeANodesReport() {
+        var queue = ObservationQueue()
+        let tasks = (1...202).map { Change.observeTask(TaskID(value: $0), status(.running)) }
+        let node = Change.observeNode(NodeID(value: 1), NodeStatus(state: .ready), nil)
+        queue.add(Array(tasks[..<201]) + [node, tasks[201]])
+        let together = [queue.takeBatch(), queue.takeFurtherBatch(), queue.takeFurtherBatch()]
+        #expect(together == [Array(tasks[..<200]), [tasks[200]], []])
+        queue.onWritten()
+        let next = queue.takeBatch()
+        #expect(next == [node, tasks[201]])
+        queue.add([tasks[0]])
+        let further = queue.takeFurtherBatch()
+        #expect(further.isEmpty)
+    }
 }

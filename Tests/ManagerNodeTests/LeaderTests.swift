@@ -46,4 +46,31 @@ import Testing
         #expect(await register(leader) != nil)
         await leader.end()
     }
+
+    @Test func agentsThatRegisterAtOnceAllGetASession() async throws {
+        let nodes = (1...50).map { Node(id: NodeID(value: $0), spec: NodeSpec(role: .worker)) }
+        var tables = ClusterTables()
+        _ = try tables.apply(Transaction(nodes.map { .create(.node($0)) }, time: .zero), at: 1).get()
+        let replica = Replica()
+        replica.change { [tables] in $0 = tables }
+        let leader = Leader(
+            replica: replica, hostRoutes: [], mtu: 1398, seed: 1,
+            log: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }, isStuck: { false }
+        ) { _ in }
+        try await leader.begin { [tables] body in Replica.Watch(tables: tables, number: replica.observe(body)) }
+        let hellos = nodes.map {
+            AgentHello(
+                node: $0.id, marks: SessionMarks(), description: NodeDescription(hostname: "n", resources: Resources()),
+                address: "192.0.2.5")
+        }
+        await withDiscardingTaskGroup { group in
+            for hello in hellos {
+                group.addTask {
+                    _ = await leader.register(hello, AsyncStream.makeStream(of: Leader.SessionEvent.self).continuation)
+                }
+            }
+        }
+        #expect(await leader.sessionCount == nodes.count)
+        await leader.end()
+    }
 }

@@ -14,10 +14,12 @@ public struct Registration: StructMessage {
     public var underlayMTU: UInt32
     /// Whether the agent acknowledges assignments that ask for it (``AssignmentMessage/wantsAnswer``).
     public var answers: Bool
+    /// The shared assignments that the agent has from earlier sessions.
+    public var held: [ViewDigest]
 
     public init(
         machine: NodeDescription, mark: [UInt8], earlierMarks: [[UInt8]] = [], lineage: UInt64? = nil,
-        underlayMTU: UInt32 = 0, answers: Bool = false
+        underlayMTU: UInt32 = 0, answers: Bool = false, held: [ViewDigest] = []
     ) {
         self.machine = machine
         self.mark = mark
@@ -25,6 +27,7 @@ public struct Registration: StructMessage {
         self.lineage = lineage
         self.underlayMTU = underlayMTU
         self.answers = answers
+        self.held = held
     }
 
     public static let blank = Registration(machine: .blank, mark: [])
@@ -36,6 +39,7 @@ public struct Registration: StructMessage {
         try coder.fixed(4, "lineage", &lineage)
         try coder.field(5, "underlay_mtu", &underlayMTU)
         try coder.field(6, "answers", &answers)
+        try coder.list(7, "held", &held)
     }
 }
 

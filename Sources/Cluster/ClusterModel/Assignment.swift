@@ -145,11 +145,13 @@ public struct AssignmentMessage: Hashable, Sendable {
     /// Whether the agent must acknowledge once its DNS names, virtual IPs and published ports reflect this and all
     /// earlier messages.
     public var wantsAnswer: Bool
+    /// In the last message of a complete set: the parts of the registration that are left out, and that the node keeps.
+    public var kept: [ViewDigest]
 
     public init(
         kind: Kind, sequence: UInt64, isLast: Bool = true, updates: [AssignmentItem], removals: [AssignmentKey] = [],
         managers: [String], managerNodes: [NodeID] = [], removedNodes: [NodeID] = [], heartbeatPeriod: Duration,
-        role: WantedRole? = nil, trustDigest: [UInt8] = [], wantsAnswer: Bool = false
+        role: WantedRole? = nil, trustDigest: [UInt8] = [], wantsAnswer: Bool = false, kept: [ViewDigest] = []
     ) {
         self.kind = kind
         self.sequence = sequence
@@ -163,6 +165,7 @@ public struct AssignmentMessage: Hashable, Sendable {
         self.role = role
         self.trustDigest = trustDigest
         self.wantsAnswer = wantsAnswer
+        self.kept = kept
     }
 }
 
@@ -199,6 +202,7 @@ extension AssignmentMessage: StructMessage {
         try coder.field(11, "wants_answer", &wantsAnswer)
         try coder.ids(12, "manager_nodes", &managerNodes)
         try coder.ids(13, "removed_nodes", &removedNodes)
+        try coder.list(14, "kept", &kept)
     }
 }
 

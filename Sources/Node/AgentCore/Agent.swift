@@ -60,6 +60,8 @@ public struct Agent: Sendable {
     public private(set) var endpoints: [AssignmentKey: NetworkEndpoint] = [:]
     public private(set) var services: [AssignmentKey: ServiceEndpoint] = [:]
     public private(set) var peers: [NodeID: OverlayPeer] = [:]
+    /// The result of ``digests()``, until the next assignments.
+    private var knownDigests: [ViewDigest]?
     /// By key; nil until the first complete assignments have arrived.
     public private(set) var volumeOrders: [String: VolumeOrder]?
     /// Likewise.
@@ -157,6 +159,21 @@ public struct Agent: Sendable {
         return tasks.map { .report($0.task.id, $0.status) }
     }
 
+    /// The digests for a registration, sorted. No assignments of an earlier session may be applied afterwards.
+    public mutating func digests() -> [ViewDigest] {
+        if let knownDigests { return knownDigests }
+        var sums = networks.mapValues { AssignmentItem.network($0).digest }
+        for endpoint in endpoints.values { sums[endpoint.network]? &+= AssignmentItem.endpoint(endpoint).digest }
+        for service in services.values { sums[service.network]? &+= AssignmentItem.service(service).digest }
+        var found = sums.sorted { $0.key < $1.key }.map { ViewDigest(.network($0.key), value: $0.value) }
+        if !peers.isEmpty {
+            found.insert(
+                ViewDigest(.peers, value: peers.values.reduce(0) { $0 &+ AssignmentItem.peer($1).digest }), at: 0)
+        }
+        knownDigests = found
+        return found
+    }
+
     /// The session with the managers is over, if there was one.
     public mutating func onSessionEnd(now: Instant) { aloneSince = aloneSince ?? now }
 
@@ -165,6 +182,7 @@ public struct Agent: Sendable {
     {
         // Reset here and not in `onSession`: opening a session does not prove that a manager responds.
         aloneSince = nil
+        knownDigests = nil
         switch message.kind {
         case .complete:
             incoming = (incoming.take() ?? []) + message.updates
@@ -172,7 +190,8 @@ public struct Agent: Sendable {
             incoming = nil
             (volumeOrders, httpOrders) = ([:], [:])
             let keys = Set(items.map(\.key))
-            let gone = heldKeys.filter { !keys.contains($0) }.sorted()
+            let kept = Set(message.kept.map(\.part))
+            let gone = heldKeys.filter { !($0.viewPart.map(kept.contains) ?? false) && !keys.contains($0) }.sorted()
             return take(items, removals: gone, now: now, wallClock: wallClock)
         case .incremental:
             return take(message.updates, removals: message.removals, now: now, wallClock: wallClock)

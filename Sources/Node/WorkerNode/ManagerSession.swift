@@ -124,11 +124,12 @@ public struct ManagerSession: Sendable {
         let machine = try await describe()
         let underlay = Underlay.mtu(of: host(of: machine.overlayEndpoint), toward: [host(of: address)])
         let client = try connections.sessionClient(to: address)
+        let held = await worker.digests()
         let reports = await worker.beginSession(machine.volumes, machine.frontDoor)
         let silence = SharedManagerTimeout()
         defer { hasAnswered = silence.hasAnswered }
         let write = { @Sendable [worker, marks, lineage] (writer: RPCWriter<AgentMessage>) async throws in
-            try await writer.write(.registration(of: machine, marks.next(), lineage(), underlay: underlay))
+            try await writer.write(.registration(of: machine, marks.next(), lineage(), underlay: underlay, held: held))
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
                     while true {
@@ -210,12 +211,13 @@ extension AgentMessage {
     /// Kept out of the sending function: the compiler (6.3.1) corrupts the stack of an async function that holds a
     /// struct with this many fields.
     fileprivate static func registration(
-        of machine: NodeDescription, _ marks: (own: [UInt8], earlier: [[UInt8]]), _ lineage: UInt64?, underlay: UInt16?
+        of machine: NodeDescription, _ marks: (own: [UInt8], earlier: [[UInt8]]), _ lineage: UInt64?, underlay: UInt16?,
+        held: [ViewDigest]
     ) -> AgentMessage {
         .registration(
             Registration(
                 machine: machine, mark: marks.own, earlierMarks: marks.earlier, lineage: lineage,
-                underlayMTU: UInt32(underlay ?? 0), answers: true))
+                underlayMTU: UInt32(underlay ?? 0), answers: true, held: held))
     }
 
     fileprivate init(_ report: Worker.AgentReport) {

@@ -145,6 +145,8 @@ public actor Worker {
         return stream
     }
 
+    func digests() -> [ViewDigest] { agent.digests() }
+
     func endSession() {
         session?.finish()
         session = nil

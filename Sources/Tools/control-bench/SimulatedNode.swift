@@ -146,7 +146,8 @@ final class SimulatedNode: Sendable {
 
     private func registration() -> AgentMessage {
         let mark = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
-        return .registration(Registration(machine: description, mark: mark, answers: true))
+        let held = state.withLock { $0.agent.digests() }
+        return .registration(Registration(machine: description, mark: mark, answers: true, held: held))
     }
 
     private func take(_ message: AssignmentMessage) {

@@ -42,9 +42,14 @@ import Testing
         return task
     }
 
-    private mutating func register(_ node: NodeID, session: UInt64, at now: Instant) -> [Dispatcher.Directive] {
-        dispatcher.onRegister(
-            SessionID(value: session), node: node, description: description, address: "10.0.0.1", tables: tables,
+    private mutating func register(
+        _ node: NodeID, session: UInt64, at now: Instant, holding items: [AssignmentItem] = []
+    ) -> [Dispatcher.Directive] {
+        var sums: [ViewDigest.Part: UInt64] = [:]
+        for item in items { if let part = item.key.viewPart { sums[part, default: 0] &+= item.digest } }
+        return dispatcher.onRegister(
+            SessionID(value: session), node: node, held: sums.map { ViewDigest($0.key, value: $0.value) },
+            description: description, address: "10.0.0.1", tables: tables,
             now: now, wallClock: clock)
     }
 
@@ -100,6 +105,49 @@ import Testing
         }
         _ = dispatcher.flush(tables: tables)
         return task
+    }
+
+    @Test mutating func aNewLeaderSendsOnlyTheSharedPartsThatDiffer() throws {
+        let nodes = [try node(), try node()]
+        let task = try serve(on: nodes)
+        let network = task.networks[0].network
+        var peer = description
+        (peer.overlayKey, peer.overlayEndpoint) = ([1], "10.1.1.1:4789")
+        try apply([.observeNode(nodes[0], NodeStatus(state: .ready), peer)])
+        dispatcher = Dispatcher()
+        let items = messages(register(nodes[1], session: 1, at: start)).flatMap(\.updates)
+        #expect(items.map(\.key) == [.network(network), .endpoint(network, task.id), .peer(nodes[0])])
+
+        dispatcher = Dispatcher()
+        let same = messages(register(nodes[1], session: 1, at: start, holding: items))
+        #expect(same.flatMap(\.updates).isEmpty)
+        #expect(same.flatMap(\.kept).map(\.part) == [.peers, .network(network)])
+
+        dispatcher = Dispatcher()
+        try apply([.observeTask(task.id, TaskStatus(state: .running, isServing: false))])
+        let changed = messages(register(nodes[1], session: 1, at: start, holding: items))
+        #expect(changed.flatMap(\.updates).map(\.key) == [.network(network), .endpoint(network, task.id)])
+        #expect(changed.flatMap(\.kept).map(\.part) == [.peers])
+    }
+
+    @Test mutating func aChangedNetworkIsSentAloneToItsNodes() throws {
+        let nodes = [try node(), try node()]
+        let id = try serve(on: nodes).networks[0].network
+        var network = try #require(tables.networks[id])
+        network.allocation?.nodeAddresses[nodes[0]] = IPv4Address(10, 0, 0, 9)
+        try apply([.update(.network(network), bySpec: false)])
+        let stored = try #require(tables.networks[id])
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.updates) == [[.network(stored)], [.network(stored)]])
+    }
+
+    @Test mutating func aNodeWithANewTaskIsAwaitedUntilItRegisters() throws {
+        let nodes = [try node(), try node()]
+        _ = dispatcher.onLeadership(tables, now: start)
+        try task(on: nodes[1])
+        _ = dispatcher.flush(tables: tables)
+        #expect(dispatcher.awaited == [nodes[1]])
+        _ = register(nodes[1], session: 1, at: start)
+        #expect(dispatcher.awaited.isEmpty)
     }
 
     /// The other nodes learn it from the next message, without waiting for the control loops.
@@ -746,7 +794,10 @@ import Testing
         var held: [SessionID: [AssignmentKey: AssignmentItem]] = [:]
         func take(_ directives: [Dispatcher.Directive]) {
             for case .send(let session, let message) in directives {
-                if message.kind == .complete { held[session] = [:] }
+                if message.kind == .complete {
+                    let kept = message.kept.map(\.part)
+                    held[session] = held[session, default: [:]].filter { $0.key.viewPart.map(kept.contains) ?? false }
+                }
                 for var item in message.updates {
                     // The started state is sent only once, and requires no action from the agent.
                     if case .task(var task) = item, !task.status.state.isTerminal {
@@ -762,7 +813,10 @@ import Testing
             try changeSomething(nodes, networks)
             // A session opens between a change and its message.
             let node = Int.random(in: 0..<3, using: &random)
-            if step < 3 || step % 17 == 0 { take(register(nodes[node], session: UInt64(node), at: start)) }
+            if step < 3 || step % 17 == 0 {
+                let items = Array(held[SessionID(value: UInt64(node)), default: [:]].values)
+                take(register(nodes[node], session: UInt64(node), at: start, holding: items))
+            }
             if step % 3 == 0 {
                 if step % 30 == 0 {
                     let lost = StateChange(before: nil, after: nil)

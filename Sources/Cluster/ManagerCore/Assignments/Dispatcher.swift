@@ -108,9 +108,12 @@ public struct Dispatcher: Sendable {
     /// Registers an agent: sends its complete assignments and marks its node ready, unless another machine holds the
     /// node's identity.
     ///
-    /// - Parameter answers: whether the agent acknowledges messages on request; older agents do not.
+    /// - Parameters:
+    ///   - answers: whether the agent acknowledges messages on request; older agents do not.
+    ///   - held: the shared assignments that the agent has.
     public mutating func onRegister(
         _ id: SessionID, node: NodeID, marks: SessionMarks = SessionMarks(), answers: Bool = false,
+        held: [ViewDigest] = [],
         description: NodeDescription, address: String, tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let stored = tables.nodes[node] else {
@@ -142,7 +145,7 @@ public struct Dispatcher: Sendable {
         pace.onRegister(node, now: now)
         heartbeatDeadlines[node] = now + session.timeout
         directives.append(.write([.observeNode(node, status, description)]))
-        directives += sendComplete(id, tables: tables)
+        directives += sendComplete(id, held: held, tables: tables)
         assertSound(node)
         return directives
     }
@@ -487,7 +490,7 @@ extension Dispatcher {
             || isDoorStale || !changedNetworks.isEmpty
     }
 
-    private mutating func sendComplete(_ id: SessionID, tables: ClusterTables) -> [Directive] {
+    private mutating func sendComplete(_ id: SessionID, held: [ViewDigest], tables: ClusterTables) -> [Directive] {
         guard var session = sessions[id] else { return [] }
         // Use the view that the other sessions last received; later changes follow in the next flush.
         let shared = shared ?? SharedView(tables)
@@ -501,12 +504,11 @@ extension Dispatcher {
         session.managers = tables.managerList
         session.role = tables.nodes[session.node]?.wantedRole
         session.trustDigest = tables.trustDigest
-        let others = shared.step(
-            SharedView.Delta(), from: [], to: session.own.networks, node: session.node,
-            withServices: session.knowsServices)
+        let (items, kept) = shared.complete(
+            own, in: session.own.networks, node: session.node, held: held, withServices: session.knowsServices)
         let directives = messages(
-            .complete, tables.withPlaces(own + others.updates), [], removed: shared.removedNodes,
-            isAsked: session.answers, &session, id)
+            .complete, tables.withPlaces(items), [], removed: shared.removedNodes, kept: kept, isAsked: session.answers,
+            &session, id)
         sessions[id] = session
         return directives
     }
@@ -553,7 +555,7 @@ extension Dispatcher {
     ///   - isAsked: whether the agent must acknowledge the last message once its node routes clients accordingly.
     private mutating func messages(
         _ kind: AssignmentMessage.Kind, _ updates: [MeasuredItem], _ removals: [AssignmentKey], removed: [NodeID],
-        isAsked: Bool, _ session: inout Session, _ id: SessionID
+        kept: [ViewDigest] = [], isAsked: Bool, _ session: inout Session, _ id: SessionID
     ) -> [Directive] {
         let parts = MessageParts(updates, removals).parts
         let directives = parts.indices.map { index in
@@ -566,7 +568,7 @@ extension Dispatcher {
                     removals: parts[index].removals, managers: session.managers.addresses,
                     managerNodes: session.managers.nodes, removedNodes: index == 0 ? removed : [],
                     heartbeatPeriod: session.period, role: session.role, trustDigest: session.trustDigest,
-                    wantsAnswer: isAsked && isLast))
+                    wantsAnswer: isAsked && isLast, kept: isLast ? kept : []))
         }
         if isAsked { withdrawals.onTold(session.node, session.own.networks, kind, sequence: session.sequence) }
         return directives

@@ -27,23 +27,3 @@ struct ItemMeter: Sendable {
         return measured
     }
 }
-
-extension AssignmentItem {
-    /// A fast hash that is the same in all processes. It is not cryptographic.
-    static func digest(ofEncoding bytes: [UInt8]) -> UInt64 {
-        // The finalizer of SplitMix64, a bijection: encodings that differ in one word never collide.
-        func mixed(_ value: UInt64) -> UInt64 {
-            var value = (value ^ value >> 30) &* 0xbf58_476d_1ce4_e5b9
-            value = (value ^ value >> 27) &* 0x94d0_49bb_1331_11eb
-            return value ^ value >> 31
-        }
-        return bytes.withUnsafeBytes { bytes in
-            let whole = bytes.count & ~7
-            var digest = mixed(UInt64(bytes.count))
-            for offset in stride(from: 0, to: whole, by: 8) {
-                digest = mixed(digest ^ bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self).littleEndian)
-            }
-            return mixed(digest ^ bytes[whole...].reduce(0) { $0 << 8 | UInt64($1) })
-        }
-    }
-}

@@ -15,6 +15,8 @@ struct NetworkMembers<Owner: Hashable & Comparable & Sendable>: Sendable {
 
     private var items: [NetworkID: [Owner: MeasuredItem]] = [:]
     private var networks: [Owner: [NetworkID]] = [:]
+    /// The wrapping sum of the digests of each network's items.
+    private(set) var digests: [NetworkID: UInt64] = [:]
 
     var owners: Set<Owner> { Set(networks.keys) }
 
@@ -23,13 +25,15 @@ struct NetworkMembers<Owner: Hashable & Comparable & Sendable>: Sendable {
     ) {
         for (network, item) in current where items[network]?[owner]?.item != item {
             let measured = MeasuredItem(item)
-            items[network, default: [:]][owner] = measured
+            let former = items[network, default: [:]].updateValue(measured, forKey: owner)
+            digests[network, default: 0] &+= measured.digest &- (former?.digest ?? 0)
             delta.updates[network, default: []].append(measured)
         }
         let wanted = current.map(\.network)
         for network in networks[owner] ?? [] where !wanted.contains(network) {
-            guard items[network]?.removeValue(forKey: owner) != nil else { continue }
-            if items[network]?.isEmpty == true { items[network] = nil }
+            guard let former = items[network]?.removeValue(forKey: owner) else { continue }
+            digests[network, default: 0] &-= former.digest
+            if items[network]?.isEmpty == true { (items[network], digests[network]) = (nil, nil) }
             delta.removals[network, default: []].append(owner)
         }
         networks[owner] = wanted.isEmpty ? nil : wanted

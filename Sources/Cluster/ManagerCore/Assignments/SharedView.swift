@@ -32,6 +32,8 @@ struct SharedView: Sendable {
     private var endpoints = NetworkMembers<TaskID>()
     private var services = NetworkMembers<ServiceID>()
     private var peers: [NodeID: MeasuredItem] = [:]
+    /// The wrapping sum of their digests.
+    private var peerDigest: UInt64 = 0
     /// A copy of ``Cluster/revocations``. While unchanged it shares the buffer, so comparing is free.
     private var revocations: [Revocation] = []
     /// The node ids in `revocations`.
@@ -138,6 +140,7 @@ struct SharedView: Sendable {
             containersOfNode[id] = containers.isEmpty ? nil : Set(containers.keys)
             let peer = tables.nodes[id]?.overlayPeer.map { MeasuredItem(.peer($0)) }
             if peer?.item == peers[id]?.item { continue }
+            peerDigest &+= (peer?.digest ?? 0) &- (peers[id]?.digest ?? 0)
             peers[id] = peer
             if let peer { delta.peers[id] = peer } else { delta.lostPeers.append(id) }
         }
@@ -158,6 +161,37 @@ struct SharedView: Sendable {
         endpoints.replace(id, by: current.map { ($0.network, .endpoint($0)) }, &delta.endpoints)
     }
 
+    /// The items of a new session, and the parts that are left out because its agent has them.
+    ///
+    /// - Parameter own: the node's own items, which include its networks.
+    func complete(
+        _ own: [MeasuredItem], in networks: Set<NetworkID>, node: NodeID, held: [ViewDigest], withServices: Bool
+    ) -> (items: [MeasuredItem], kept: [ViewDigest]) {
+        let held = Set(held)
+        var (items, kept, missing): ([MeasuredItem], [ViewDigest], Set<NetworkID>) = ([], [], networks)
+        for item in own {
+            if case .network(let id) = item.item.key {
+                let members = (endpoints.digests[id] ?? 0) &+ (withServices ? services.digests[id] ?? 0 : 0)
+                let digest = ViewDigest(.network(id), value: item.digest &+ members)
+                if held.contains(digest) {
+                    kept.append(digest)
+                    missing.remove(id)
+                    continue
+                }
+            }
+            items.append(item)
+        }
+        items += endpoints.step(.init(), from: [], to: missing).updates
+        if withServices { items += services.step(.init(), from: [], to: missing).updates }
+        if !networks.isEmpty {
+            let digest = ViewDigest(.peers, value: peerDigest &- (peers[node]?.digest ?? 0))
+            if held.contains(digest) { kept.append(digest) } else { items += peers(of: node) }
+        }
+        return (items, kept.sorted { $0.part < $1.part })
+    }
+
+    private func peers(of node: NodeID) -> [MeasuredItem] { peers.compactMap { $0.key == node ? nil : $0.value } }
+
     /// The updates and removals for a node whose networks change from `before` to `after`.
     func step(
         _ delta: Delta, from before: Set<NetworkID>, to after: Set<NetworkID>, node: NodeID, withServices: Bool
@@ -169,7 +203,7 @@ struct SharedView: Sendable {
         removals += names.removals.map { .service($0.network, $0.owner) }
         switch (before.isEmpty, after.isEmpty) {
         case (true, true): break
-        case (true, false): updates += peers.lazy.filter { $0.key != node }.map(\.value)
+        case (true, false): updates += peers(of: node)
         case (false, true): removals += Set(peers.keys).union(delta.lostPeers).subtracting([node]).map { .peer($0) }
         case (false, false):
             updates += delta.peers.lazy.filter { $0.key != node }.map(\.value)

@@ -165,12 +165,14 @@ public struct LeaderDuties: Sendable {
     /// - Parameters:
     ///   - id: a result of ``newSession()``.
     ///   - answers: whether the agent acknowledges messages on request.
+    ///   - held: the shared assignments that the agent has.
     public mutating func onRegister(
-        _ id: SessionID, node: NodeID, marks: SessionMarks, answers: Bool, description: NodeDescription,
+        _ id: SessionID, node: NodeID, marks: SessionMarks, answers: Bool, held: [ViewDigest] = [],
+        description: NodeDescription,
         address: String, _ tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         let asked = dispatcher.onRegister(
-            id, node: node, marks: marks, answers: answers,
+            id, node: node, marks: marks, answers: answers, held: held,
             description: withheld.readable(description, of: node, in: id, tables), address: address, tables: tables,
             now: now, wallClock: wallClock)
         return follow(news(in: asked, tables))

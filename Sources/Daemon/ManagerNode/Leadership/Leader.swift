@@ -167,7 +167,8 @@ actor Leader {
         sessions[id] = toAgent
         perform(
             duties.onRegister(
-                id, node: hello.node, marks: hello.marks, answers: hello.answers, description: hello.description,
+                id, node: hello.node, marks: hello.marks, answers: hello.answers, held: hello.held,
+                description: hello.description,
                 address: hello.address, replica.tables, now: Clock.now, wallClock: Clock.wallTime))
         return id
     }

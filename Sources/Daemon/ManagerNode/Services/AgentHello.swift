@@ -20,10 +20,12 @@ final class AgentHello: Sendable {
     let answers: Bool
     /// The machine's MTU towards other nodes in bytes; 0 if unknown.
     let underlay: UInt32
+    /// The shared assignments that the agent has from earlier sessions.
+    let held: [ViewDigest]
 
     init(
         node: NodeID, marks: SessionMarks, description: NodeDescription, address: String, answers: Bool = false,
-        underlay: UInt32 = 0
+        underlay: UInt32 = 0, held: [ViewDigest] = []
     ) {
         self.node = node
         self.marks = marks
@@ -31,6 +33,7 @@ final class AgentHello: Sendable {
         self.address = address
         self.answers = answers
         self.underlay = underlay
+        self.held = held
     }
 
     /// - Parameters:
@@ -49,6 +52,6 @@ final class AgentHello: Sendable {
         self.init(
             node: node, marks: SessionMarks(shown: registration.mark, earlier: registration.earlierMarks),
             description: description, address: address, answers: registration.answers,
-            underlay: registration.underlayMTU)
+            underlay: registration.underlayMTU, held: registration.held)
     }
 }

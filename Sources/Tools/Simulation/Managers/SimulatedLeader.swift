@@ -116,7 +116,7 @@ final class SimulatedLeader {
 
     // MARK: Sessions
 
-    func register(_ session: AgentSession, _ description: NodeDescription) {
+    func register(_ session: AgentSession, _ description: NodeDescription, held: [ViewDigest]) {
         let id = duties.newSession()
         session.id = id
         if tables.roster.isRevoked(session.node) { world.coverage.note(.removedNodeTurnedAway) }
@@ -124,7 +124,7 @@ final class SimulatedLeader {
         duties.take(underlay: Self.underlay, of: session.node, tables)
         perform(
             duties.onRegister(
-                id, node: session.node, marks: SessionMarks(), answers: true, description: description,
+                id, node: session.node, marks: SessionMarks(), answers: true, held: held, description: description,
                 address: "192.0.2.1", tables, now: now, wallClock: wallClock))
     }
 

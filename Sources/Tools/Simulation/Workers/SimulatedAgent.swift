@@ -178,7 +178,7 @@ final class SimulatedAgent {
         if mayBeGivenUp { mayBeGivenUpUntil = world.now + WithdrawalChecker.memory }
         heard(by: duties)
         toldVolumes = description.volumes
-        duties.register(session, description)
+        duties.register(session, description, held: daemon?.digests() ?? [])
         act { $0.onSession() }
         beat(session)
     }
