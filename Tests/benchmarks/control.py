@@ -308,7 +308,7 @@ class Bench:
                 browser = urllib.request.build_opener(
                     urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor(http.cookiejar.CookieJar()))
                 began = time.monotonic()
-                for address in (link[0], f"{link[1]}/cluster"):
+                for address in (link[0], f"{link[1]}/cluster", f"{link[1]}/tasks"):
                     with browser.open(address, timeout=WAIT_SECONDS) as answer:
                         answer.read()
                 self.figures["dashboard_s"] = round(time.monotonic() - began, 2)

@@ -130,6 +130,25 @@ import Testing
         #expect(changed.flatMap(\.kept).map(\.part) == [.peers])
     }
 
+    @Test mutating func aChangeForAllNodesIsSpreadOverFlushes() throws {
+        let nodes = [try node(), try node()].sorted()
+        dispatcher.tasksPerFlush = 1
+        try self.task(on: nodes[0])
+        for (number, node) in nodes.enumerated() { _ = register(node, session: UInt64(number), at: start) }
+        _ = dispatcher.flush(tables: tables)
+        var manager = Node(id: NodeID(using: &random), spec: NodeSpec(role: .manager))
+        manager.manager = ManagerStatus(raftID: 7, address: "10.0.0.9:2377")
+        try apply([.create(.node(manager))])
+        let task = try self.task(on: nodes[1])
+        let first = messages(dispatcher.flush(tables: tables))
+        #expect(first.map(\.managerNodes) == [[manager.id]] && first.flatMap(\.updates).isEmpty)
+        #expect(dispatcher.hasUnsentChanges)
+        let second = messages(dispatcher.flush(tables: tables))
+        #expect(
+            second.map(\.managerNodes) == [[manager.id]] && second.flatMap(\.updates).map(\.key) == [.task(task.id)])
+        #expect(!dispatcher.hasUnsentChanges)
+    }
+
     @Test mutating func aChangedNetworkIsSentAloneToItsNodes() throws {
         let nodes = [try node(), try node()]
         let id = try serve(on: nodes).networks[0].network

@@ -20,6 +20,8 @@ public enum AssignmentLimits {
     /// A tick that comes more than this after the previous one skips the deadline check, since heartbeats may be queued
     /// too. In seconds.
     public static let lateTickSeconds = 1
+    /// The number of unchanged tasks after which a flush leaves further nodes to the next one.
+    static let tasksPerFlush = 20_000
     /// Maximum number of updated items in one message.
     public static let itemsPerMessage = 200
     /// Estimated size at which a message is closed. One item may be above it: a task, whose spec is below 256 KiB, or a

@@ -59,6 +59,8 @@ public struct Dispatcher: Sendable {
     private var contests = IdentityContests()
     private var dirty: Set<NodeID> = []
     private var allDirty = false
+    private var stale = StaleNodes()
+    var tasksPerFlush = AssignmentLimits.tasksPerFlush
     /// New or changed tasks, by node. Used if nothing else changed for that node.
     var changedTasks: [NodeID: Set<TaskID>] = [:]
     private var changedNetworks: Set<NetworkID> = []
@@ -189,14 +191,14 @@ public struct Dispatcher: Sendable {
     }
 
     public mutating func onHeartbeat(_ id: SessionID, now: Instant) {
-        guard var session = sessions[id] else { return }
-        session.lastHeard = now
-        heartbeatDeadlines[session.node] = now + session.timeout
-        if let earlier = session.earlier {
-            session.earlier = earlier.beats > 1 ? (earlier.period, earlier.beats - 1) : nil
+        guard let place = sessions.index(forKey: id) else { return }
+        let node = sessions.values[place].node
+        sessions.values[place].lastHeard = now
+        heartbeatDeadlines[node] = now + sessions.values[place].timeout
+        if let earlier = sessions.values[place].earlier {
+            sessions.values[place].earlier = earlier.beats > 1 ? (earlier.period, earlier.beats - 1) : nil
         }
-        sessions[id] = session
-        assertSound(session.node)
+        assertSound(node)
     }
 
     /// Records the volumes that a node reports.
@@ -415,16 +417,20 @@ extension Dispatcher {
         withdrawals.beginRound()
         var directives: [Directive] = []
         let networks = changedNetworks.sorted().compactMap { tables.networks[$0] }
-        let isForAll = allDirty || !delta.isEmpty || !networks.isEmpty || withdrawals.concernAny
-        for node in isForAll ? sessionOfNode.keys.sorted() : dirty.union(changedTasks.keys).sorted() {
+        stale.add(allDirty ? Set(sessionOfNode.keys) : dirty)
+        let renewed = stale.take(upTo: tasksPerFlush) { [sessionOfNode, sessions] in
+            sessionOfNode[$0].flatMap { sessions[$0]?.own.taskCount } ?? 0
+        }
+        let isForAll = !delta.isEmpty || !networks.isEmpty || withdrawals.concernAny
+        for node in isForAll ? sessionOfNode.keys.sorted() : renewed.union(changedTasks.keys).sorted() {
             guard let id = sessionOfNode[node] else { continue }
-            if allDirty || dirty.contains(node) {
-                let own = replaceOwn(of: id, node, tables, ingress)
-                directives += sendChanges(id, own, delta, managers, tables)
-                continue
-            }
-            let own = addOwn(changedTasks[node] ?? [], networks, to: id, node, tables)
-            if changedTasks[node] != nil || !own.updates.isEmpty || delta.concerns(own.networks)
+            // A stale node's tasks wait for its turn, so that it never has a mix of old and new settings.
+            let tasks = stale.contains(node) ? nil : changedTasks[node]
+            let isRenewed = renewed.contains(node)
+            let own =
+                isRenewed
+                ? replaceOwn(of: id, node, tables, ingress) : addOwn(tasks ?? [], networks, to: id, node, tables)
+            if isRenewed || tasks != nil || !own.updates.isEmpty || delta.concerns(own.networks)
                 || withdrawals.concern(own.networks) || !delta.removedNodes.isEmpty
             {
                 directives += sendChanges(id, own, delta, managers, tables)
@@ -434,12 +440,11 @@ extension Dispatcher {
         allDirty = false
         changedTasks = [:]
         changedNetworks = []
-        for node in withdrawals.release().sorted() {
+        for (node, tasks) in withdrawals.release().sorted(by: { $0.key < $1.key }) where !stale.contains(node) {
             guard let id = sessionOfNode[node] else { continue }
-            let own = replaceOwn(of: id, node, tables, ingress)
-            directives += sendChanges(id, own, SharedView.Delta(), managers, tables)
+            directives += sendChanges(id, addOwn(tasks, [], to: id, node, tables), SharedView.Delta(), managers, tables)
         }
-        invariant(!hasUnsentChanges, "what was sent is to be sent again, and again")
+        invariant(!hasNotedChanges, "what was sent is to be sent again, and again")
         return directives
     }
 
@@ -485,7 +490,9 @@ extension Dispatcher {
         return step
     }
 
-    public var hasUnsentChanges: Bool {
+    public var hasUnsentChanges: Bool { hasNotedChanges || !stale.isEmpty }
+
+    private var hasNotedChanges: Bool {
         allDirty || !dirty.isEmpty || !changedTasks.isEmpty || shared?.hasChanges == true || withdrawals.isDue
             || isDoorStale || !changedNetworks.isEmpty
     }

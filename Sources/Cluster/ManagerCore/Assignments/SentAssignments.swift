@@ -8,6 +8,7 @@ struct SentAssignments: Sendable {
     private var others = OwnAssignments()
 
     var networks: Set<NetworkID> { others.networks }
+    var taskCount: Int { tasks.count }
 
     /// Adds a task with its dependencies, and returns the items that are new or changed for the node.
     mutating func add(

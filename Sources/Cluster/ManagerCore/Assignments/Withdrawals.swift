@@ -40,12 +40,12 @@ struct Withdrawals: Sendable {
     private var round: UInt64 = 0
     /// The networks of the tasks withdrawn in the current round.
     private var networks: Set<NetworkID> = []
-    /// Nodes with tasks that need not be held back any more.
-    private var relieved: Set<NodeID> = []
+    /// Tasks that need not be held back any more, by node.
+    private var relieved: [NodeID: Set<TaskID>] = [:]
     /// A task may have become free to stop.
     private var hasNews = false
 
-    /// Whether ``release()`` may return any nodes.
+    /// Whether ``release()`` may return any tasks.
     var isDue: Bool { !relieved.isEmpty || hasNews && !tasks.isEmpty }
 
     /// The node's tasks whose stop is being delayed.
@@ -92,7 +92,7 @@ struct Withdrawals: Sendable {
         untold.remove(id)
         tasksOfNode[task.node]?.remove(id)
         if tasksOfNode[task.node]?.isEmpty == true { tasksOfNode[task.node] = nil }
-        relieved.insert(task.node)
+        relieved[task.node, default: []].insert(id)
     }
 
     // MARK: Nodes
@@ -163,8 +163,8 @@ struct Withdrawals: Sendable {
         }
     }
 
-    /// Releases the tasks that may stop now, and returns the nodes to notify.
-    mutating func release() -> Set<NodeID> {
+    /// Releases the tasks that may stop now, and returns them by node.
+    mutating func release() -> [NodeID: Set<TaskID>] {
         networks = []
         if hasNews, !tasks.isEmpty {
             let slowest = SlowestNodes(laggards.values.filter { !$0.isGivenUp }.map { ($0.round, $0.networks) })
@@ -177,7 +177,7 @@ struct Withdrawals: Sendable {
             }
         }
         hasNews = false
-        defer { relieved = [] }
+        defer { relieved = [:] }
         return relieved
     }
 }

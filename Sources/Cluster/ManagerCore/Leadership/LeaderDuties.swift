@@ -299,7 +299,7 @@ public struct LeaderDuties: Sendable {
         let asked = dispatcher.flush(tables: tables)
         let pause = min(LeaderLimits.pausePerMessage * asked.count, LeaderLimits.longestAssignmentBatch)
         isFlushDue = pause > LeaderLimits.assignmentBatch
-        return follow(asked) + (isFlushDue ? [.flush(after: pause)] : [])
+        return follow(asked) + (isFlushDue ? [.flush(after: pause)] : flushLater())
     }
 
     // MARK: Reports
