@@ -12,14 +12,18 @@ FUZZ_SECONDS ?= 60
 # `make install` installs to PREFIX below DESTDIR, which only packagers set.
 PREFIX ?= /usr/local
 DESTDIR ?=
+KUBERNETES ?= .build/kubernetes
+RELEASE_DIR ?= .build/dist
 # The first seed differs on each run, unless it is set.
 FUZZ_FIRST := $(or $(FUZZ_FIRST),$(shell date +%s)000000)
 
 # Packages needed to build and run.
 DEPS := libsodium-dev libseccomp-dev libarchive-dev libisal-dev libnftables-dev pkg-config iproute2 nftables util-linux procps busybox-static curl python3
-DEPS += node-xterm
+DEPS += node-xterm libzstd-dev liblzma-dev libbz2-dev zlib1g-dev
+# For their notices: see deploy/notices.sh.
+DEPS += libicu-dev libyaml-0-2
 # The pkg-config names of the libraries that the programs link.
-LIBRARIES := libsodium libseccomp libarchive libisal libnftables
+LIBRARIES := libsodium libseccomp libarchive libisal libnftables libzstd liblzma zlib
 # Servers and tools that the tests use.
 TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
 TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
@@ -33,6 +37,8 @@ MOTO := 'moto[s3]==5.2.1' flask==3.1.3 flask-cors==6.0.2
 CGROUP2_DEPS := qemu-system-x86 cpio kmod xz-utils binutils
 # Tools to build the Debian VM that tests the package, and the shells for which the package has completions.
 PACKAGE_DEPS := debootstrap e2fsprogs zsh fish
+# For the tests of a release and of user data. cloud-init and ignition are only unpacked; the rest is what cloud-init imports.
+PACKAGE_DEPS += shellcheck gnupg gpgv python3-yaml python3-jsonschema python3-jinja2 python3-requests python3-configobj python3-jsonpatch
 # File servers and a volume plugin, which run only in the VM that tests shared storage.
 STORAGE_DEPS := nfs-kernel-server samba rclone fuse3
 # Programs that the benchmarks compare with; their services are never started.
@@ -85,6 +91,15 @@ clean: ## Remove .build, and the compiled objects that all checkouts share.
 .PHONY: package
 package: deps build ## Make a Debian package and an archive of the programs, in .build/packages.
 	@deploy/package.sh $(RELEASE) .build/packages
+
+.PHONY: release
+release: deps ## Write package, archive, checksums and an apt repository to RELEASE_DIR, signed with GnuPG's key KEY.
+	@[ -n "$${KEY:-}" ] || { echo "name the key that signs: make release KEY=FINGERPRINT" >&2; exit 1; }
+	@Tests/scripts/install.sh "for a release" gnupg
+	@# Link again: the build does not notice updates of the static libraries.
+	@cache=$$(Tests/scripts/cache-folder.sh); flock "$$cache/lock" rm -f "$$cache"/swarm/.build/release/{swarmd,swarmctl,container-init}
+	@$(MAKE) --no-print-directory build
+	@deploy/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY"
 
 .PHONY: install
 install: deps ## Install the programs with their systemd service, manual and completions: PREFIX, DESTDIR.
@@ -152,6 +167,18 @@ package-deps: test-deps ## Install what `make test-package` needs.
 .PHONY: test-package
 test-package: package-deps build ## Test the package in a Debian virtual machine (QEMU): install, upgrade, reboot, remove.
 	@Tests/scripts/package.sh
+	@Tests/scripts/package.sh cloud-init
+	@DEBIAN_SUITE=trixie Tests/scripts/package.sh lifecycle
+
+.PHONY: kubernetes-deps
+kubernetes-deps: test-deps ## Install what `make test-kubernetes` needs, with micromamba; starts no service.
+	@Tests/scripts/install.sh "to judge manifests" etcd-server python3-yaml
+	@[ -x $(KUBERNETES)/bin/kube-apiserver ] || micromamba create -qy -p $(abspath $(KUBERNETES)) -c conda-forge \
+	    kubernetes-server=1.34 kubernetes-client=1.34
+
+.PHONY: test-kubernetes
+test-kubernetes: kubernetes-deps build ## Let Kubernetes' API server judge the export of every stack in the corpus.
+	@Tests/scripts/inside.sh Tests/kubernetes/export.py $(RELEASE) $(KUBERNETES)/bin
 
 .PHONY: storage-deps
 storage-deps: test-deps ## Install what `make test-storage` needs; starts no service.

@@ -42,7 +42,7 @@ enum Optimization: String {
 /// How a program links Swift's libraries. The tests need the shared ones, so this is no option of the whole build.
 enum Linking {
     case shared
-    /// Runs on machines without Swift. No test target may depend on such a program: it would inherit the flag.
+    /// Needs only glibc, libgcc_s, libnftables and libisal. No test target may depend on such a program: it would inherit the flag.
     case staticSwift
     /// Needs no library at all.
     case staticExecutable
@@ -53,6 +53,17 @@ enum Linking {
         case .staticSwift: ["-static-stdlib"]
         case .staticExecutable: ["-static-executable"]
         }
+    }
+
+    /// The linker finds the scripts in `StaticLibraries` before the system's shared libraries of the same names.
+    /// libisal has no static form in Debian, so the archive ships it in `lib/swarm`. libgcc_s stays shared: glibc
+    /// loads it for `pthread_exit` in any case.
+    var linkerFlags: [String] {
+        guard self == .staticSwift else { return flags }
+        return flags + [
+            "-L", Context.packageDirectory + "/Sources/Base/StaticLibraries",
+            "-Xlinker", "-rpath=$ORIGIN/../lib/swarm",
+        ]
     }
 }
 
@@ -98,7 +109,7 @@ func program(_ name: String, _ dependencies: [Target.Dependency], linking: Linki
     .executableTarget(
         name: name, dependencies: dependencies, path: folder(of: name),
         swiftSettings: settings + (linking == .shared ? [] : [.unsafeFlags(linking.flags)]),
-        linkerSettings: linking == .shared ? [] : [.unsafeFlags(linking.flags)])
+        linkerSettings: linking == .shared ? [] : [.unsafeFlags(linking.linkerFlags)])
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency] = [], resources: [Resource] = []) -> Target {
@@ -107,9 +118,8 @@ func tests(_ name: String, _ dependencies: [Target.Dependency] = [], resources: 
         swiftSettings: settings + [Optimization.none.setting])
 }
 
-func systemLibrary(_ name: String, pkgConfig: String, providers: [SystemPackageProvider]) -> Target {
-    .systemLibrary(name: name, path: folder(of: name), pkgConfig: pkgConfig, providers: providers)
-}
+/// Its module map names the library. pkg-config would put the system's folder before `StaticLibraries`.
+func systemLibrary(_ name: String) -> Target { .systemLibrary(name: name, path: folder(of: name)) }
 
 func product(_ name: String, of package: String) -> Target.Dependency { .product(name: name, package: package) }
 
@@ -154,7 +164,7 @@ let core: [Target] = [
     module("ClusterMessages", ["Primitives", "ClusterModel", "Consensus"]),
     tests(
         "ClusterMessages", ["Primitives", "ClusterModel", "Consensus", "TestSupport"], resources: [.copy("testdata")]),
-    systemLibrary("CSodium", pkgConfig: "libsodium", providers: [.apt(["libsodium-dev"])]),
+    systemLibrary("CSodium"),
     module("Sealing", ["CSodium"]),
     module("DurableLog", ["Primitives", "Consensus", "Sealing", "CSodium"]),
     tests("DurableLog", ["Primitives", "Consensus", "Sealing"]),
@@ -203,11 +213,11 @@ let drivers: [Target] = [
     tests("LaunchProtocol", ["Primitives", "TestSupport"]),
     module("ContainerInit", ["Primitives", "LinuxSystem", "LaunchProtocol"]),
     tests("ContainerInit", ["Primitives", "LaunchProtocol"]),
-    systemLibrary("CSeccomp", pkgConfig: "libseccomp", providers: [.apt(["libseccomp-dev"])]),
+    systemLibrary("CSeccomp"),
     module("ContainerRuntime", ["Primitives", "LinuxSystem", "Telemetry", "LaunchProtocol", "CSeccomp"]),
     tests("ContainerRuntime", ["Primitives", "LinuxSystem", "LaunchProtocol"]),
-    systemLibrary("CArchive", pkgConfig: "libarchive", providers: [.apt(["libarchive-dev"])]),
-    systemLibrary("CIsal", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
+    systemLibrary("CArchive"),
+    systemLibrary("CIsal"),
     module(
         "ImageStore",
         [
@@ -239,7 +249,7 @@ let drivers: [Target] = [
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
     tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
-    systemLibrary("CNftables", pkgConfig: "libnftables", providers: [.apt(["libnftables-dev"])]),
+    systemLibrary("CNftables"),
     // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
     // CNftables is not part of LinuxSystem, which container-init links statically: there is no static libnftables.
     module(

@@ -31,7 +31,9 @@ if [ "$1" = --remove ]; then
     rm -f "${2%/}/$(needrestart_file "$3")"
     cd "${2%/}$3"
     rm -rf share/doc/swarmd/examples
-    rmdir share/doc/swarmd 2>/dev/null || true
+    # Only the archive has these.
+    rm -f share/doc/swarmd/{copyright,notices.gz} lib/swarm/libisal.so.2
+    rmdir share/doc/swarmd lib/swarm 2>/dev/null || true
     rm -f bin/{swarmd,swarmctl,container-init} share/man/man1/swarmctl{,-*}.1.gz share/man/man8/swarmd.8.gz \
         share/bash-completion/completions/{swarmd,swarmctl} share/fish/vendor_completions.d/{swarmd,swarmctl}.fish \
         "$(zsh_folder "$3")"/_{swarmd,swarmctl}

@@ -37,13 +37,17 @@ libraries() {
     echo "libc6 (>= $(objdump -p "$programs/swarmd" "$programs/swarmctl" | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1 | sed 's/GLIBC_//'))"
 }
 
+deploy/notices.sh "$programs" | gzip -9n >"$work/notices.gz"
+add_notices() { # add_notices PREFIX
+    install -D -m 644 LICENSE "$1/share/doc/swarmd/copyright"
+    install -m 644 "$work/notices.gz" "$1/share/doc/swarmd/"
+}
+
 # --- the Debian package, named swarmd because Debian's `swarm` is a bioinformatics tool -------------------------------
 
 root=$work/root
 deploy/install.sh "$programs" "$root" /usr
-install -D -m 644 LICENSE "$root/usr/share/doc/swarmd/copyright"
-# swarmctl contains xterm.js.
-install -m 644 /usr/share/doc/node-xterm/copyright "$root/usr/share/doc/swarmd/copyright.xterm"
+add_notices "$root/usr"
 gzip -9n <CHANGELOG.md >"$root/usr/share/doc/swarmd/changelog.gz"
 # postinst copies this file to /etc/swarm if there are no settings yet.
 install -D -m 644 "$root/etc/swarm/swarmd.conf" "$root/usr/share/swarmd/swarmd.conf"
@@ -80,6 +84,9 @@ dpkg-deb --root-owner-group --threads-max=1 "-Z${PACKAGE_COMPRESSION:-xz}" -z1 -
 
 tree=$work/tree
 deploy/install.sh "$programs" "$tree" /usr/local
+add_notices "$tree/usr/local"
+# Debian has no static libisal, and other systems often none at all. swarmd looks for it in ../lib/swarm.
+install -D -m 644 "$(pkg-config --variable=libdir libisal)/libisal.so.2" "$tree/usr/local/lib/swarm/libisal.so.2"
 # Unpacking a newer archive must not overwrite existing settings.
 mv "$tree/etc/swarm/swarmd.conf" "$tree/etc/swarm/swarmd.conf.example"
 archive=$folder/swarm-$version-$(uname -m).tar.gz

@@ -7,6 +7,7 @@ export NEEDRESTART_MODE=a
 cd /checks || exit
 . ./support.sh
 . ./installations.sh
+. ./cloud-init.sh
 words=/var/lib/swarm/volumes/s_last-words/_data
 
 phase() { echo "# $(cut -d' ' -f1 /proc/uptime) s: $1"; }
@@ -159,7 +160,7 @@ second_start() {
 }
 
 scenario=$(cat scenario)
-if [ "$scenario" != installations ]; then
+if [ "$scenario" = all ] || [ "$scenario" = lifecycle ]; then
     if [ ! -e /begun ]; then
         touch /begun
         first_start
@@ -167,7 +168,8 @@ if [ "$scenario" != installations ]; then
     fi
     second_start
 fi
-if [ "$scenario" != lifecycle ]; then
+[ "$scenario" != cloud-init ] || joins_by_cloud_init
+if [ "$scenario" = all ] || [ "$scenario" = installations ]; then
     own_installation
     own_unit
 fi

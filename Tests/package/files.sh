@@ -24,13 +24,14 @@ done
 echo "# make install"
 # The programs are there: nothing is built.
 make=(make -C "$clone" --no-print-directory "DESTDIR=$installed" "RELEASE=$programs" SWIFT_RELEASE=true)
+shipped_only='/(copyright|notices.gz|libisal.so.2)$'
 files() { (cd "$installed" && find . -type f | sed 's|^\./||' | sort); }
 mkdir -p "$installed/etc/swarm"
 echo SWARMD_OPTIONS=--mine >"$installed/etc/swarm/swarmd.conf"
 for time in "" " again"; do
     does "it installs$time" "${make[@]}" install
     same "settings stay$time" SWARMD_OPTIONS=--mine "$(cat "$installed/etc/swarm/swarmd.conf")"
-    same "it installs what the archive has$time" "$(tar -tzf "$archive" | sed 's/\.example$//' | sort)" "$(files)"
+    same "it installs what the archive has$time" "$(tar -tzf "$archive" | grep -Ev "$shipped_only" | sed 's/\.example$//' | sort)" "$(files)"
 done
 
 echo "# completions"

@@ -16,3 +16,8 @@ says() { # says NAME TEXT FOUND: the text is part of it
     *) not_ok "$1" "\"$2\" is not in \"$3\"" ;;
     esac
 }
+refuses() { # refuses NAME TEXT COMMAND...: it fails, and says the text
+    local name=$1 text=$2 output
+    shift 2
+    if output=$("$@" 2>&1); then not_ok "$name" "it succeeded: $output"; else says "$name" "$text" "$output"; fi
+}

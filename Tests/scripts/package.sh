@@ -1,25 +1,32 @@
 #!/bin/bash
 # package.sh [SCENARIO]: tests the Debian package on a fresh machine. Boots Debian with systemd in a virtual machine (QEMU
-# in software, as KVM is not always available) and runs Tests/package/checks.sh there. The scenarios, by default all:
+# in software, as KVM is not always available) and runs Tests/package/checks.sh there. The scenarios, by default all but the last:
 #   files          the contents of package and archive, without a machine
+#   release        a signed release, which apt verifies; without a machine
+#   first-boot     the user data of `swarmctl token --format`, run against a lab; without a machine
 #   lifecycle      installation, upgrade, reboot and removal
 #   installations  the package alongside `make install` and a handwritten unit
+#   cloud-init     Debian's cloud-init installs the package, and joins a lab
+# DEBIAN_SUITE=trixie boots Debian 13, on the kernel of this machine's Debian.
 # Needs root to create the machine's files. The last line is "package: N passed, N failed".
 set -eu
 cd "$(dirname "$0")/../.."
 programs=${PROGRAMS:-.build/release}
 timeout_seconds=${PACKAGE_TIMEOUT_SECONDS:-1800}
 scenario=${1:-all}
-work=.build/package
+suite=${DEBIAN_SUITE:-bookworm}
+work=.build/package/$suite
+[ "$scenario" != cloud-init ] || work+=-cloud-init
 kernel=.build/cgroup2/kernel
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 # Added to a minimal Debian: init, networking, and the package's dependencies, so that the machine needs no internet.
 packages=systemd,systemd-sysv,dbus,udev,kmod,ifupdown,iproute2,nftables,procps,curl
-packages+=,libsodium23,libseccomp2,libarchive13,libisal2,libnftables1,ca-certificates,tzdata
+packages+=,libisal2,libnftables1,ca-certificates,tzdata
 # Those that it recommends, which apt would fetch.
 packages+=,haproxy,restic
 # It restarts services after upgrades, as on Ubuntu.
 packages+=,needrestart
+[ "$scenario" != cloud-init ] || packages+=,cloud-init
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 
 fail() {
@@ -30,16 +37,16 @@ fail() {
 
 case $scenario in
 all | lifecycle) boots="1 2" ;;
-installations) boots=1 ;;
-files) boots= ;;
-*) fail "there is no scenario $scenario, only: files lifecycle installations" ;;
+installations | cloud-init) boots=1 ;;
+files | release | first-boot) boots= ;;
+*) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations cloud-init" ;;
 esac
 [ "$(id -u)" = 0 ] || fail "only root can make the machine's files"
 [ "$(uname -m)" = x86_64 ] || fail "the virtual machine runs programs for x86_64, this machine's are for $(uname -m)"
 for tool in qemu-system-x86_64 debootstrap mkfs.ext4 cpio busybox dpkg-deb zsh fish; do
     command -v $tool >/dev/null || fail "$tool is missing: make package-deps"
 done
-Tests/scripts/cgroup2.sh fetch || fail "there is no kernel for the virtual machine"
+[ -z "$boots" ] || Tests/scripts/cgroup2.sh fetch || fail "there is no kernel for the virtual machine"
 
 finish() {
     passed=$(grep -c '^ok ' $work/console || true)
@@ -65,10 +72,16 @@ PACKAGE_VERSION=$version deploy/package.sh "$programs" $work/first >/dev/null
 # The file for needrestart is this project's own.
 tar -tzf $work/first/*.tar.gz | grep -vx etc/needrestart/conf.d/swarmd-local.conf | grep -E '/$|^etc/.*\.conf$' &&
     fail "unpacking the archive would change these folders or settings of the machine"
-if [ "$scenario" = all ] || [ "$scenario" = files ]; then
-    PACKAGE_VERSION=$version Tests/package/files.sh "$programs" $work/first $work/files | tee $work/console
-    [ "${PIPESTATUS[0]}" = 0 ] || fail "files.sh did not run to its end"
-fi
+without_machine() { # without_machine SCENARIO COMMAND...
+    [ "$scenario" = all ] || [ "$scenario" = "$1" ] || return 0
+    PACKAGE_VERSION=$version "${@:2}" | tee -a $work/console
+    [ "${PIPESTATUS[0]}" = 0 ] || fail "${*:2} did not run to its end"
+}
+without_machine files Tests/package/files.sh "$programs" $work/first $work/files
+without_machine files Tests/package/archive.sh $work/first $work/files
+without_machine release Tests/package/release.sh "$programs"
+without_machine first-boot Tests/package/tools.sh
+without_machine first-boot Tests/scripts/inside.sh Tests/package/first-boot.sh "$programs" $work/first
 [ -n "$boots" ] || finish
 
 # --- the machine's disk --------------------------------------------------------------------------------------------
@@ -77,7 +90,7 @@ fi
 if [ "$(cat $work/tree/packages 2>/dev/null)" != "$packages" ]; then
     rm -rf $work/tree
     mkdir -p $work
-    debootstrap --variant=minbase --include="$packages" bookworm $work/tree "$mirror" >$work/debootstrap.log 2>&1 || {
+    debootstrap --variant=minbase --include="$packages" "$suite" $work/tree "$mirror" >$work/debootstrap.log 2>&1 || {
         tail -n 5 $work/debootstrap.log >&2
         fail "cannot make a Debian in $work/tree"
     }
@@ -85,6 +98,8 @@ if [ "$(cat $work/tree/packages 2>/dev/null)" != "$packages" ]; then
 fi
 rm -rf $work/start $work/disk
 cp -r $kernel/lib/modules $work/tree/usr/lib/
+# The checks run its stages themselves.
+[ "$scenario" != cloud-init ] || touch $work/tree/etc/cloud/cloud-init.disabled
 echo vm >$work/tree/etc/hostname
 echo "127.0.0.1 localhost vm" >$work/tree/etc/hosts
 echo "nameserver 10.0.2.3" >$work/tree/etc/resolv.conf
@@ -102,7 +117,7 @@ mkdir -p $start/{bin,checks}
 cp -r $kernel/lib $start/
 cp "$(command -v busybox)" $start/bin/busybox
 install -m 755 Tests/package/init $start/init
-install -m 644 Tests/package/{checks,support,installations}.sh Tests/package/stack.yml $start/checks/
+install -m 644 Tests/package/{checks,support,installations,cloud-init}.sh Tests/package/stack.yml $start/checks/
 echo "$scenario" >$start/checks/scenario
 mkdir $start/checks/source
 cp -r deploy $start/checks/source/
