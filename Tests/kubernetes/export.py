@@ -66,6 +66,10 @@ def start_kubernetes(programs, work, cleanup):
     sys.exit("kube-apiserver did not start:\n" + (work / "kube-apiserver.log").read_text()[-2000:])
 
 
+def uses(stack, kind):
+    return [use for service in stack["services"].values() for use in service.get(kind) or []]
+
+
 def self_contained(stack):
     """Replaces what the corpus lacks: build contexts, files and external objects. Drops what waits for a task."""
     stack.pop("name", None)
@@ -75,14 +79,14 @@ def self_contained(stack):
         service.setdefault("image", "built:1")
         if "depends_on" in service:
             service["depends_on"] = list(service["depends_on"])
-    for payloads in [stack.get("secrets") or {}, stack.get("configs") or {}]:
-        payloads.update({name: {"content": "x\n"} for name, given in payloads.items() if "content" not in given})
-    # A file that is meant for `extends` declares no volumes and networks.
-    mounts = [mount for service in stack["services"].values() for mount in service.get("volumes") or []]
-    sources = [mount.get("source", "") if isinstance(mount, dict) else mount.split(":")[0] for mount in mounts]
+    # A file that is meant for `extends` declares none of the objects that it uses.
+    for kind in ["secrets", "configs"]:
+        names = [use["source"] if isinstance(use, dict) else use for use in uses(stack, kind)]
+        payloads = {name: {} for name in names} | (stack.get(kind) or {})
+        stack[kind] = {name: given if "content" in given else {"content": "x\n"} for name, given in payloads.items()}
+    sources = [use.get("source", "") if isinstance(use, dict) else use.split(":")[0] for use in uses(stack, "volumes")]
     stack["volumes"] = {name: {} for name in sources if name[:1].isalnum()} | (stack.get("volumes") or {})
-    used = {name: {} for service in stack["services"].values() for name in service.get("networks") or []}
-    networks = stack["networks"] = used | (stack.get("networks") or {})
+    networks = stack["networks"] = {name: {} for name in uses(stack, "networks")} | (stack.get("networks") or {})
     for name, network in networks.items():
         if external := (network or {}).get("external"):
             outer = external.get("name") if isinstance(external, dict) else network.get("name", name)
