@@ -48,6 +48,19 @@ import Testing
         #expect(Set(tables.tasks.sorted.map(\.sharedSpec.place)).count == 2)
     }
 
+    /// A snapshot is ordered by id, so the tasks of a service's versions alternate.
+    @Test mutating func alternatingVersionsShareTheirSpecs() {
+        let web = service("web")
+        let tasks = (0..<30).map { number in
+            var task = task(of: web, on: nil)
+            task.spec.container.image = "v\(number % 3)"
+            return task
+        }
+        let tables = ClusterTables(objects: [.service(web)] + tasks.map(ClusterObject.task), index: 1)
+        #expect(tables.tasks.sorted == tasks.sorted { $0.id < $1.id })
+        #expect(Set(tables.tasks.sorted.map(\.sharedSpec.place)).count == 3)
+    }
+
     @Test mutating func aTransactionWithTooManyChangesChangesNothing() throws {
         var tables = ClusterTables()
         let changes = (0...StateLimits.changesPerTransaction).map { Change.create(.service(service("s\($0)"))) }

@@ -8,10 +8,15 @@ import Testing
     private func task(_ number: Int, _ random: inout SeededRandom) -> ClusterTask {
         var task = ClusterTask(
             id: TaskID(value: UInt128(number)), serviceID: ServiceID(value: .random(in: 1...4, using: &random)),
-            slot: .random(in: 0...3, using: &random), name: "t\(number)", serviceName: "s", serviceVersion: 0,
+            slot: slot(&random), name: "t\(number)", serviceName: "s", serviceVersion: 0,
             spec: TaskSpec(container: ContainerSpec(image: "v1")))
         task.nodeID = node(&random)
         return task
+    }
+
+    /// Few numbers, so that slots have several tasks; some at the ends of the index's pages.
+    private func slot(_ random: inout SeededRandom) -> UInt64 {
+        [0, 0, 1, 2, 31, 32, .max].randomElement(using: &random) ?? 0
     }
 
     private func node(_ random: inout SeededRandom) -> NodeID? {
@@ -32,7 +37,7 @@ import Testing
             var changed = old
             changed.desiredState = [.ready, .running, .shutdown, .remove].randomElement(using: &random) ?? .running
             if Bool.random(using: &random) { changed.nodeID = node(&random) }
-            if Bool.random(using: &random) { changed.slot = .random(in: 0...3, using: &random) }
+            if Bool.random(using: &random) { changed.slot = slot(&random) }
             return .update(.task(changed), bySpec: false)
         }
     }

@@ -2,7 +2,7 @@
 public struct IPv4Address: Hashable, Comparable, Sendable, CustomStringConvertible, LosslessStringConvertible {
     public var value: UInt32
 
-    public init(value: UInt32) {
+    @inlinable public init(value: UInt32) {
         self.value = value
     }
 

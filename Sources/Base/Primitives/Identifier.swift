@@ -46,6 +46,16 @@ public struct Identifier<Entity>: Hashable, Comparable, Sendable, CustomStringCo
         }
     }
 
+    @inlinable public static func == (a: Self, b: Self) -> Bool { a.low == b.low && a.high == b.high }
+
+    /// Both halves in one word, which halves the cost of hashing. The odd factor keeps swapped or equal halves apart.
+    @inlinable var folded: UInt64 { low ^ high &* 0x9e37_79b9_7f4a_7c15 }
+
+    @inlinable public func hash(into hasher: inout Hasher) { hasher.combine(folded) }
+
+    /// The entry point of sets and dictionaries. An integer is hashed in one step, without a `Hasher`'s buffer.
+    @inlinable public func _rawHashValue(seed: Int) -> Int { folded._rawHashValue(seed: seed) }
+
     @inlinable public static func < (a: Self, b: Self) -> Bool { a.value < b.value }
 }
 

@@ -2,8 +2,18 @@
 public struct Shared<Value: Sendable>: Sendable {
     @usableFromInline final class Box: Sendable {
         @usableFromInline let value: Value
+        @usableFromInline let encoding: Encoding?
 
-        @inlinable init(_ value: Value) { self.value = value }
+        @inlinable init(_ value: Value, _ encoding: Encoding? = nil) {
+            self.value = value
+            self.encoding = encoding
+        }
+    }
+
+    /// The result of writing the value's fields.
+    @usableFromInline struct Encoding: Sendable {
+        @usableFromInline let bytes: [UInt8]
+        @usableFromInline let marks: UInt64
     }
 
     @usableFromInline var box: Box
@@ -24,7 +34,11 @@ public struct Shared<Value: Sendable>: Sendable {
 }
 
 extension Shared: Equatable where Value: Equatable {
-    @inlinable public static func == (a: Self, b: Self) -> Bool { a.box === b.box || a.box.value == b.box.value }
+    @inlinable public static func == (a: Self, b: Self) -> Bool {
+        if a.box === b.box { return true }
+        if let bytes = a.box.encoding?.bytes, bytes == b.box.encoding?.bytes { return true }
+        return a.box.value == b.box.value
+    }
 }
 
 extension Shared: Hashable where Value: Hashable {

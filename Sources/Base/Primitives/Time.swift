@@ -4,13 +4,14 @@
 public struct Timestamp: Hashable, Comparable, Sendable {
     public var nanoseconds: Int64
 
-    public init(nanoseconds: Int64) {
+    @inlinable public init(nanoseconds: Int64) {
         self.nanoseconds = nanoseconds
     }
 
-    public static let zero = Timestamp(nanoseconds: 0)
+    @inlinable public static var zero: Timestamp { Timestamp(nanoseconds: 0) }
 
-    public static func < (a: Timestamp, b: Timestamp) -> Bool { a.nanoseconds < b.nanoseconds }
+    @inlinable public static func == (a: Timestamp, b: Timestamp) -> Bool { a.nanoseconds == b.nanoseconds }
+    @inlinable public static func < (a: Timestamp, b: Timestamp) -> Bool { a.nanoseconds < b.nanoseconds }
     // These operators saturate, because a duration from a user may be as long as Int64 allows, 292 years.
     public static func + (a: Timestamp, b: Duration) -> Timestamp {
         Timestamp(nanoseconds: a.nanoseconds.saturatingAdd(b.wholeNanoseconds))
@@ -27,13 +28,13 @@ public struct Timestamp: Hashable, Comparable, Sendable {
 public struct Instant: Hashable, Comparable, Sendable {
     public var nanoseconds: UInt64
 
-    public init(nanoseconds: UInt64) {
+    @inlinable public init(nanoseconds: UInt64) {
         self.nanoseconds = nanoseconds
     }
 
     public static let distantFuture = Instant(nanoseconds: .max)
 
-    public static func < (a: Instant, b: Instant) -> Bool { a.nanoseconds < b.nanoseconds }
+    @inlinable public static func < (a: Instant, b: Instant) -> Bool { a.nanoseconds < b.nanoseconds }
     public static func + (a: Instant, b: Duration) -> Instant {
         Instant(nanoseconds: UInt64(clamping: Int64(clamping: a.nanoseconds).saturatingAdd(b.wholeNanoseconds)))
     }

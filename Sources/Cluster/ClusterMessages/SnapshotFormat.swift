@@ -158,6 +158,7 @@ public struct SnapshotDecoder: Sendable {
     private enum Phase { case header, objects, ended }
 
     private var phase = Phase.header
+    private var specs = SpecCache()
     private var pending: [UInt8] = []
     private var objectCount: UInt64 = 0
 
@@ -171,7 +172,8 @@ public struct SnapshotDecoder: Sendable {
         var elements: [Element] = []
         var consumed = 0
         while let record = try nextRecord(at: &consumed) {
-            elements += try on(SnapshotRecord(serialized: record, name: "snapshot"))
+            let decoded = try SnapshotRecord(serialized: record, name: "snapshot", specs: &specs)
+            elements += try on(decoded)
         }
         pending.removeFirst(consumed)
         return elements

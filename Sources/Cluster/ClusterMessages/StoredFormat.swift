@@ -23,8 +23,21 @@ extension Transaction {
 
     /// - Throws: ``MessageError`` for a newer format (naming both versions), corrupt data, or an invalid field.
     public init(encoded bytes: [UInt8]) throws(MessageError) {
+        try self.init(encoded: bytes) { () throws(MessageError) in
+            try Transaction(serialized: bytes, from: 1, name: "transaction")
+        }
+    }
+
+    /// Like ``init(encoded:)``, for a reader of many entries.
+    public init(encoded bytes: [UInt8], specs: inout SpecCache) throws(MessageError) {
+        try self.init(encoded: bytes) { () throws(MessageError) in
+            try Transaction(serialized: bytes, from: 1, name: "transaction", specs: &specs)
+        }
+    }
+
+    private init(encoded bytes: [UInt8], decode: () throws(MessageError) -> Transaction) throws(MessageError) {
         let version = try formatVersion(of: bytes, newest: MessageLimits.transactionFormatVersion, what: "transaction")
-        self = try Transaction(serialized: bytes, from: 1, name: "transaction")
+        self = try decode()
         predatesRemovalCount = version == MessageLimits.plainTransactionFormatVersion && countsAsRemoval
     }
 

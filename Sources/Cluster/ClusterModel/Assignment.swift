@@ -2,16 +2,16 @@ public import Primitives
 
 /// One item that a manager sends to a node: a task to run, a dependency of a task, the location of an endpoint or
 /// peer, work on a volume, or a part of the front door. Boxed, like ``ClusterObject``.
-public indirect enum AssignmentItem: Hashable, Sendable {
+public enum AssignmentItem: Hashable, Sendable {
     case task(ClusterTask)
-    case secret(Secret)
-    case config(Config)
-    case network(Network)
-    case endpoint(NetworkEndpoint)
-    case service(ServiceEndpoint)
-    case peer(OverlayPeer)
-    case volume(VolumeOrder)
-    case http(HTTPOrder)
+    indirect case secret(Secret)
+    indirect case config(Config)
+    indirect case network(Network)
+    indirect case endpoint(NetworkEndpoint)
+    indirect case service(ServiceEndpoint)
+    indirect case peer(OverlayPeer)
+    indirect case volume(VolumeOrder)
+    indirect case http(HTTPOrder)
 
     public var key: AssignmentKey {
         switch self {

@@ -1,16 +1,17 @@
 public import Primitives
 
-/// Any object of the store. Boxed, because objects are passed around a lot and a copy then costs a single retain.
-public indirect enum ClusterObject: Hashable, Sendable {
-    case cluster(Cluster)
-    case node(Node)
-    case service(Service)
+/// Any object of the store. Boxed, because objects are passed around a lot and a copy then costs a single retain. A
+/// task is a box already.
+public enum ClusterObject: Hashable, Sendable {
+    indirect case cluster(Cluster)
+    indirect case node(Node)
+    indirect case service(Service)
     case task(ClusterTask)
-    case network(Network)
-    case secret(Secret)
-    case config(Config)
-    case revision(Revision)
-    case certificate(HostCertificate)
+    indirect case network(Network)
+    indirect case secret(Secret)
+    indirect case config(Config)
+    indirect case revision(Revision)
+    indirect case certificate(HostCertificate)
 
     public var key: ObjectKey {
         switch self {

@@ -2,41 +2,7 @@ public import Primitives
 
 /// One run of a service's container on one node. Never run twice, never moved: it is replaced.
 public struct ClusterTask: Sendable {
-    /// The task's data. Boxed, because the leader scans thousands of tasks at a time: a copy costs one retain instead
-    /// of one per field.
-    public struct Fields: Hashable, Sendable {
-        public var id: TaskID
-        public var meta: Meta
-        public var serviceID: ServiceID
-        public var slot: UInt64
-        public var nodeID: NodeID?
-        public var name: String
-        public var serviceName: String
-        public var serviceVersion: UInt64
-        public var sharedSpec: Shared<TaskSpec>
-        public var endpointMode: EndpointMode
-        public var ports: [PortConfig]
-        public var networks: [NetworkAttachment]
-        public var desiredState: TaskState
-        public var status: TaskStatus
-        public var notBefore: Timestamp?
-        public var genericResources: [GenericResource]
-        public var preferredNode: NodeID?
-        public var awaitsSuccessor: Bool
-        public var stopsAfter: Duration?
-        /// Only in assignments: the time without managers after which the node kills the task, whatever its grace period.
-        public var killsAfter: Duration?
-        public var reportsUsage: Bool
-        public var logins: [RegistryLogin]
-        public var isOfJob: Bool
-        public var handsOnVolumes: Bool
-        public var dataTime: Timestamp?
-        public var isCanary: Bool
-        public var predecessorPorts: VersionPorts?
-        public var volumeBindings: [VolumeBinding] = []
-        public var rivals: [ServiceID] = []
-    }
-
+    /// Boxed, because the leader scans thousands of tasks at a time: a copy costs one retain instead of one per field.
     @usableFromInline final class Box: Sendable {
         @usableFromInline let fields: Fields
 
@@ -202,16 +168,16 @@ public struct ClusterTask: Sendable {
         handsOnVolumes: Bool = false, dataTime: Timestamp? = nil, isCanary: Bool = false,
         predecessorPorts: VersionPorts? = nil
     ) {
+        let rare = RareFields(
+            genericResources: genericResources, logins: logins, predecessorPorts: predecessorPorts, dataTime: dataTime,
+            preferredNode: preferredNode, stopsAfter: stopsAfter)
         box = Box(
             Fields(
-                id: id, meta: meta, serviceID: serviceID, slot: slot, nodeID: nodeID, name: name,
-                serviceName: serviceName, serviceVersion: serviceVersion, sharedSpec: sharedSpec ?? Shared(spec()),
-                endpointMode: endpointMode, ports: ports, networks: networks, desiredState: desiredState,
-                status: status, notBefore: notBefore, genericResources: genericResources,
-                preferredNode: preferredNode, awaitsSuccessor: awaitsSuccessor, stopsAfter: stopsAfter,
-                reportsUsage: reportsUsage, logins: logins, isOfJob: isOfJob,
-                handsOnVolumes: handsOnVolumes, dataTime: dataTime, isCanary: isCanary,
-                predecessorPorts: predecessorPorts))
+                id: id, meta: meta, serviceID: serviceID, slot: slot, name: name, serviceName: serviceName,
+                serviceVersion: serviceVersion, sharedSpec: sharedSpec ?? Shared(spec()), ports: ports,
+                networks: networks, rareBox: rare.boxed, status: status, notBefore: notBefore, nodeID: nodeID,
+                endpointMode: endpointMode, desiredState: desiredState, awaitsSuccessor: awaitsSuccessor,
+                reportsUsage: reportsUsage, isOfJob: isOfJob, handsOnVolumes: handsOnVolumes, isCanary: isCanary))
     }
 
     @inlinable public var spec: TaskSpec {
@@ -236,63 +202,6 @@ extension ClusterTask: MessageValue {
     }
 
     private init(box: Box) { self.box = box }
-}
-
-extension ClusterTask.Fields: StructMessage {
-    public static let blank = ClusterTask(
-        id: TaskID(value: 0), serviceID: ServiceID(value: 0), slot: 0, name: "", serviceName: "", serviceVersion: 0,
-        spec: .blank
-    ).box.fields
-
-    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
-        let context = coder.context as? TransactionContext
-        let sharesSpec = context?.sharesSpecs == true
-        try coder.field(1, "id", &id)
-        try coder.field(2, "meta", &meta)
-        try coder.field(3, "service_id", &serviceID)
-        try coder.field(4, "slot", &slot)
-        try coder.field(5, "node_id", &nodeID)
-        try coder.field(6, "name", &name)
-        try coder.field(7, "service_name", &serviceName)
-        try coder.field(8, "service_version", &serviceVersion)
-        var ownSpec = sharesSpec ? nil : sharedSpec
-        try coder.field(9, "spec", &ownSpec)
-        try coder.field(10, "endpoint_mode", &endpointMode)
-        try coder.list(11, "ports", &ports)
-        try coder.list(12, "networks", &networks)
-        try coder.field(13, "desired_state", &desiredState)
-        try coder.field(14, "status", &status)
-        try coder.field(15, "not_before", &notBefore)
-        try coder.list(50, "generic_resources", &genericResources)
-        try coder.field(51, "preferred_node", &preferredNode)
-        try coder.field(52, "awaits_successor", &awaitsSuccessor)
-        try coder.field(53, "stops_after", &stopsAfter)
-        try coder.field(54, "kills_after", &killsAfter)
-        try coder.field(70, "is_of_job", &isOfJob)
-        var number = sharesSpec && !coder.isReading ? context?.number(of: sharedSpec) ?? 0 : 0
-        try coder.field(71, "shared_spec", &number)
-        try coder.field(110, "reports_usage", &reportsUsage)
-        try coder.list(111, "logins", &logins)
-        try coder.field(112, "hands_on_volumes", &handsOnVolumes)
-        try coder.field(113, "data_time", &dataTime)
-        try coder.field(114, "is_canary", &isCanary)
-        try coder.field(115, "predecessor_ports", &predecessorPorts)
-        try coder.list(116, "volume_bindings", &volumeBindings)
-        try coder.list(140, "rivals", &rivals)
-        coder.uses(.frontDoor, if: isCanary)
-        coder.uses(.volumeTransfer, if: dataTime != nil)
-        coder.uses(.genericResource, if: !genericResources.isEmpty)
-        coder.uses(.rebalance, if: awaitsSuccessor || preferredNode != nil)
-        coder.uses(.job, if: isOfJob)
-        // Not in the status itself: an agent's report must not decide a transaction's format.
-        coder.uses(.readiness, if: status.container?.isReady != nil)
-        if let ownSpec {
-            sharedSpec = ownSpec
-        } else if coder.isReading {
-            guard let context else { throw MessageError("spec", "missing") }
-            sharedSpec = try context.spec(number)
-        }
-    }
 }
 
 extension ClusterTask {
@@ -329,10 +238,10 @@ public enum TaskState: UInt16, FieldEnum, Hashable, Comparable, Sendable, CaseIt
     case remove = 800
     case orphaned = 832
 
-    public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
+    @inlinable public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 
     /// Whether the state comes after `running`: the task has ended, or the managers have given it up.
-    public var isTerminal: Bool { self > .running }
+    @inlinable public var isTerminal: Bool { self > .running }
 
     public var name: String { String(describing: self) }
 }
@@ -345,7 +254,12 @@ public struct TaskStatus: Hashable, Sendable {
     public var message: String
     /// Why the task failed or is waiting; empty if nothing is wrong.
     public var error: String
-    public var statedCause: Cause?
+    public var statedCause: Cause? {
+        get { causeBox?.value }
+        set { causeBox = newValue.map(Shared.init) }
+    }
+    /// Boxed, because few tasks have a cause.
+    private var causeBox: Shared<Cause>?
     public var container: ContainerStatus?
     /// Whether the task takes traffic: it is running, passes its health check and readiness probe (if any), and is not
     /// being drained.
@@ -374,7 +288,7 @@ extension TaskStatus: StructMessage {
         try coder.field(4, "error", &error)
         try coder.field(5, "container", &container)
         try coder.field(6, "is_serving", &isServing)
-        try coder.field(7, "cause", &statedCause)
+        try coder.field(7, "cause", &causeBox)
     }
 }
 

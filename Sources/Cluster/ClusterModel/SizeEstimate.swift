@@ -11,19 +11,20 @@ public struct SizeMeter: Sendable {
     /// Tags and lengths around a value.
     static let frameBytes = 16
 
-    private var spec: Shared<TaskSpec>?
-    private var specBytes = 0
+    /// The previous task's spec, as it was given and with its encoding.
+    private var spec: (given: Shared<TaskSpec>, encoded: Shared<TaskSpec>)?
+    private var buffer: [UInt8] = []
 
     public init() {}
 
-    /// Like ``MessageValue/estimatedBytes``, but reuses the size of the previous task's spec if it is shared.
+    /// Like ``MessageValue/estimatedBytes``, but reuses the encoding of the previous task's spec if it is shared.
     public mutating func estimatedBytes(of task: ClusterTask) -> Int {
-        if spec?.place != task.sharedSpec.place {
-            spec = task.sharedSpec
-            specBytes = task.spec.estimatedBytes
-        }
-        // With this context the task is encoded without its spec.
-        return specBytes + task.serialized(context: TransactionContext(sharesSpecs: true)).count
+        if spec?.given.place != task.sharedSpec.place { spec = (task.sharedSpec, task.sharedSpec.preEncoded) }
+        var task = task
+        if let encoded = spec?.encoded, encoded.place != task.sharedSpec.place { task.sharedSpec = encoded }
+        buffer.removeAll(keepingCapacity: true)
+        buffer = task.serialized(after: exchange(&buffer, with: []))
+        return buffer.count + SizeMeter.frameBytes
     }
 
     public mutating func estimatedBytes(of change: Change) -> Int {

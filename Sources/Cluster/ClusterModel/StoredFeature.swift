@@ -7,7 +7,7 @@ public import Primitives
 /// From then on, older nodes cannot join.
 ///
 /// A message declares the features that it uses in its `fields(_:)`, with `MessageCoder.uses(_:if:)`.
-public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvertible {
+public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomStringConvertible {
     case swapLimit
     case volumeDriver
     case volumeLabels
@@ -82,6 +82,12 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
     /// a format.
     public var format: UInt8 { since < EngineVersion(0, 3, 0) ? 3 : since < EngineVersion(0, 5, 0) ? 4 : 5 }
 
+    /// The feature's bit in `MessageCoder.marks`. It is never stored.
+    var mark: UInt64 {
+        precondition(rawValue < UInt64.bitWidth, "there are more features than marks")
+        return 1 << UInt64(rawValue)
+    }
+
     /// The format of the newest feature. A state in this format already allows every feature.
     public static let newestFormat = allCases.map(\.format).max() ?? 1
 
@@ -135,9 +141,12 @@ public enum StoredFeature: Hashable, Sendable, CaseIterable, CustomStringConvert
 /// State shared by the messages of a transaction during encoding or decoding.
 public final class TransactionContext {
     /// Task specs, each stored once, because tasks that change together usually belong to one service.
-    public private(set) var specs: [Shared<TaskSpec>]
-    /// The features used by the messages encoded so far.
-    public fileprivate(set) var features: Set<StoredFeature> = []
+    public internal(set) var specs: [Shared<TaskSpec>]
+    /// The features that the encoded transaction uses.
+    public var features: [StoredFeature] { StoredFeature.allCases.filter { marks & $0.mark != 0 } }
+    var marks: UInt64 = 0
+    /// Set while decoding with a cache.
+    var cache: SpecCache?
     /// Whether tasks refer to their spec by its position in ``specs``.
     public let sharesSpecs: Bool
     private var numbers: [ObjectIdentifier: UInt32] = [:]
@@ -145,12 +154,6 @@ public final class TransactionContext {
     public init(sharesSpecs: Bool) {
         self.sharesSpecs = sharesSpecs
         specs = []
-    }
-
-    /// Creates the context for decoding a transaction.
-    init(_ specs: [Shared<TaskSpec>]) {
-        sharesSpecs = true
-        self.specs = specs
     }
 
     /// Returns the spec's 1-based position in the list, adding it if necessary.
@@ -172,8 +175,8 @@ public final class TransactionContext {
 
 extension MessageCoder {
     /// Records that a message contains data that programs without the feature would drop.
-    func uses(_ feature: StoredFeature, if isUsed: Bool) {
-        if isUsed, !isReading, let context = context as? TransactionContext { context.features.insert(feature) }
+    mutating func uses(_ feature: StoredFeature, if isUsed: Bool) {
+        if isUsed { marks |= feature.mark }
     }
 }
 
@@ -187,14 +190,27 @@ extension Transaction {
         }
     }
 
+    private var isOfTasks: Bool {
+        changes.allSatisfy { change in
+            switch change {
+            case .create(.task), .update(.task, _), .delete(.task, _), .observeTask: true
+            default: false
+            }
+        }
+    }
+
     /// The features in the transaction that older programs could not read.
     public var features: [StoredFeature] { features(above: 0) }
 
-    /// - Parameter format: features of this or an older format are omitted.
-    public func features(above format: UInt8) -> [StoredFeature] {
+    /// - Parameters:
+    ///   - format: features of this or an older format are omitted.
+    ///   - entryFormat: the first byte of the transaction's log entry, if there is one. It covers all features, which
+    ///     saves encoding the numerous transactions of tasks again. Others are examined whatever their writer said.
+    public func features(above format: UInt8, entryFormat: UInt8? = nil) -> [StoredFeature] {
         if format >= StoredFeature.newestFormat || isOfReports { return [] }
+        if let entryFormat, entryFormat <= format, isOfTasks { return [] }
         let context = TransactionContext(sharesSpecs: true)
         _ = serialized(context: context)
-        return StoredFeature.allCases.filter { $0.format > format && context.features.contains($0) }
+        return context.features.filter { $0.format > format }
     }
 }

@@ -57,9 +57,11 @@ extension Transaction: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         if coder.isReading {
             // The specs are encoded after the tasks that share them, so read ahead.
-            var specs: [Shared<TaskSpec>] = []
+            var specs: [SpecField] = []
             try coder.ahead { (coder) throws(MessageError) in try coder.list(50, "task_specs", &specs) }
-            coder.context = TransactionContext(specs)
+            let context = coder.context as? TransactionContext ?? TransactionContext(sharesSpecs: true)
+            context.specs = specs.map(\.spec)
+            coder.context = context
         }
         try coder.list(1, "changes", &changes)
         try coder.field(2, "time", &time)
@@ -70,6 +72,7 @@ extension Transaction: StructMessage {
         if !coder.isReading, let context = coder.context as? TransactionContext {
             var specs = context.specs
             try coder.list(50, "task_specs", &specs)
+            context.marks = coder.marks
         }
     }
 }
@@ -84,9 +87,9 @@ public enum Change: Hashable, Sendable {
     case delete(ObjectKey, version: UInt64?)
     /// A task status reported by an agent. The agent is the only writer from `assigned` on, so there is no version to
     /// check. The status is ignored if it would move the task backwards, or if the task no longer exists.
-    case observeTask(TaskID, TaskStatus)
+    indirect case observeTask(TaskID, TaskStatus)
     /// A node status observed by the dispatcher. A nil description keeps the stored one.
-    case observeNode(NodeID, NodeStatus, NodeDescription?)
+    indirect case observeNode(NodeID, NodeStatus, NodeDescription?)
 }
 
 extension Change: ChoiceMessage {

@@ -28,8 +28,7 @@ public struct ClusterTables: Sendable {
     private var revisionIDs: TreeDictionary<Revision.Subject, [RevisionID]> = [:]
     private var certificateHosts: TreeDictionary<String, CertificateID> = [:]
     private var routedServiceIDs: TreeSet<ServiceID> = []
-    /// The spec of each service's newest task. The next task usually has an equal spec and shares its memory.
-    private var taskSpecs: TreeDictionary<ServiceID, Shared<TaskSpec>> = [:]
+    private var templates = TaskTemplates()
 
     public init() {}
 
@@ -116,7 +115,9 @@ public struct ClusterTables: Sendable {
     /// Inserts a batch of objects from a raft snapshot. ``restore(index:lastRemoval:format:)`` sets the remaining
     /// fields.
     public mutating func restore(_ objects: some Sequence<ClusterObject>) {
-        for object in objects { put(object) }
+        for object in objects {
+            if case .task(let task) = object { put(.task(sharing(task) { _ in })) } else { put(object) }
+        }
     }
 
     /// Sets the fields that a raft snapshot stores besides its objects.
@@ -158,12 +159,16 @@ extension ClusterTables {
     /// Applies a committed transaction atomically: nothing is applied if a version or name conflicts.
     ///
     /// The outcome is a function of the state and the arguments alone, so it is the same on every manager.
-    public mutating func apply(_ transaction: Transaction, at index: UInt64) -> Result<
+    ///
+    /// - Parameter entryFormat: see `Transaction.features(above:entryFormat:)`.
+    public mutating func apply(_ transaction: Transaction, at index: UInt64, entryFormat: UInt8? = nil) -> Result<
         [StateChange], TransactionRefusal
     > {
         invariant(index > self.index, "entry \(index) is applied to a state that has \(self.index)")
         defer { taskIndexes.assertSound(for: tasks, at: index) }
-        for feature in transaction.features(above: format) { format = max(format, feature.format) }
+        let features = transaction.features(above: format, entryFormat: entryFormat)
+        invariant(features == transaction.features(above: format), "entry \(index) has features above its format")
+        for feature in features { format = max(format, feature.format) }
         // A single change needs no copy for rollback: only the conflict check refuses it after modifying the state.
         let before = transaction.changes.count > 1 || transaction.refusesConflicts ? withoutTasks : nil
         let lastRemoval = lastRemoval
@@ -228,7 +233,12 @@ extension ClusterTables {
         case .create(var object):
             if self[object.key] != nil { throw .exists(object.key) }
             try checkName(of: object, current: nil)
-            object.meta = Meta(version: index, specVersion: index, createdAt: time, updatedAt: time)
+            let meta = Meta(version: index, specVersion: index, createdAt: time, updatedAt: time)
+            if case .task(let task) = object {
+                object = .task(sharing(task) { $0.meta = meta })
+            } else {
+                object.meta = meta
+            }
             put(object)
             return StateChange(before: nil, after: object)
         case .update(var object, let bySpec):
@@ -239,12 +249,16 @@ extension ClusterTables {
                 }
             #endif
             try checkName(of: object, current: current)
-            object.keepObservations(of: current)
             var meta = current.meta
             meta.version = index
             meta.updatedAt = time
             if bySpec { meta.specVersion = index }
-            object.meta = meta
+            if case (.task(let task), .task(let stored)) = (object, current) {
+                object = .task(sharing(task) { ($0.meta, $0.status) = (meta, task.status(over: stored)) })
+            } else {
+                object.keepObservations(of: current)
+                object.meta = meta
+            }
             replace(current, by: object)
             if case (.node(let before), .node(let after)) = (current, object) { roster.revoke(from: before, to: after) }
             return StateChange(before: current, after: object)
@@ -256,6 +270,7 @@ extension ClusterTables {
             remove(current)
             if case .node(let node) = current { roster.revoke(from: node, to: nil) }
             if case .service(let service) = current {
+                templates.remove(service.id)
                 // Revisions are deleted here rather than by the proposer, which would miss one added by a concurrent
                 // update.
                 for revision in revisions(of: .service(service.id)) { remove(.revision(revision)) }
@@ -322,9 +337,23 @@ extension ClusterTables {
         return taskIndexes.contains(task)
     }
 
+    /// Changes the task and lets it share memory with its service's other tasks, in one copy.
+    private mutating func sharing(_ task: ClusterTask, _ change: (inout ClusterTask.Fields) -> Void) -> ClusterTask {
+        var template = templates.template(for: task)
+        // Only the removal of a service removes its templates.
+        if template == nil, services.contains(task.serviceID) { template = templates.add(task) }
+        var task = task
+        task.change { fields in
+            change(&fields)
+            guard let template else { return }
+            fields.sharedSpec = template.sharedSpec
+            fields.shareMemory(with: template)
+        }
+        return task
+    }
+
     private mutating func replace(_ current: ClusterObject, by object: ClusterObject) {
-        if case .task(let before) = current, case .task(var after) = object {
-            after.share(before.sharedSpec)
+        if case .task(let before) = current, case .task(let after) = object {
             tasks.set(after, for: after.id)
             taskIndexes.replace(before, by: after)
         } else {
@@ -341,10 +370,7 @@ extension ClusterTables {
             services.set(value, for: value.id)
             serviceNames[value.spec.name] = value.id
             if !value.spec.task.httpPorts.isEmpty { routedServiceIDs.insert(value.id) }
-        case .task(var value):
-            if taskSpecs[value.serviceID].map({ value.share($0) }) != true, services[value.serviceID] != nil {
-                taskSpecs[value.serviceID] = value.sharedSpec
-            }
+        case .task(let value):
             tasks.set(value, for: value.id)
             taskIndexes.add(value)
         case .network(let value):
@@ -373,7 +399,6 @@ extension ClusterTables {
             services.set(nil, for: value.id)
             serviceNames[value.spec.name] = nil
             routedServiceIDs.remove(value.id)
-            taskSpecs[value.id] = nil
         case .task(let value):
             tasks.set(nil, for: value.id)
             taskIndexes.remove(value)
@@ -398,27 +423,19 @@ extension ClusterTables {
 }
 
 extension ClusterTask {
-    /// Shares the memory of `other` if the specs are equal; returns false otherwise.
-    @discardableResult
-    fileprivate mutating func share(_ other: Shared<TaskSpec>) -> Bool {
-        if sharedSpec.place == other.place { return true }
-        guard sharedSpec == other else { return false }
-        sharedSpec = other
-        return true
+    /// The status that an update leaves: the stored one, once the agent has the task.
+    fileprivate func status(over stored: ClusterTask) -> TaskStatus {
+        let (new, old) = (status.state, stored.status.state)
+        // A manager may still orphan a task whose agent will never report again.
+        return (old > .assigned || old > new) && new != .orphaned ? stored.status : status
     }
 }
 
 extension ClusterObject {
-    /// Fields that have another writer keep their stored values: a node's status and description, a task's status once
-    /// its agent has it, and the cluster's revocations.
+    /// Fields that have another writer keep their stored values: a node's status and description, and the cluster's
+    /// revocations.
     mutating func keepObservations(of current: ClusterObject) {
         switch (self, current) {
-        case (.task(var task), .task(let stored)):
-            guard stored.status.state > .assigned || stored.status.state > task.status.state else { return }
-            // A manager may still orphan a task whose agent will never report again.
-            if task.status.state == .orphaned { return }
-            task.status = stored.status
-            self = .task(task)
         case (.node(var node), .node(let stored)):
             node.status = stored.status
             node.description = stored.description

@@ -5,6 +5,8 @@ public enum StateLimits {
     public static let transactionBytes = 3 << 19
     /// Estimated size at which a transaction is closed: half the limit, to allow for estimation errors.
     public static let estimatedTransactionBytes = 3 << 18
+    /// The number of a service's recent specs that new tasks can share. A slot keeps five ended tasks by default.
+    static let sharedSpecsPerService = 8
     /// Up to about this many tasks, assertions check all of them after every transaction; with more, they check less
     /// often.
     static let inspectedTasks = 32

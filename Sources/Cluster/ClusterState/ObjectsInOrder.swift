@@ -3,7 +3,7 @@ public import ClusterModel
 /// Every object of a state, the cluster first, then each kind ordered by id.
 ///
 /// The state is immutable, so another thread can iterate while further transactions are applied. The only extra memory
-/// is the ids and object pointers of one kind.
+/// is the ids and references of one kind.
 public struct ObjectsInOrder: Sequence, Sendable {
     private let tables: ClusterTables
 
@@ -42,7 +42,7 @@ public struct ObjectsInOrder: Sequence, Sendable {
             }
         }
 
-        private static func over<Tag, Object>(
+        private static func over<Tag, Object: TableObject>(
             _ table: Table<Tag, Object>, _ wrap: @escaping (Object) -> ClusterObject
         ) -> AnyIterator<ClusterObject> {
             var objects = table.inOrder

@@ -1,19 +1,41 @@
-import ClusterModel
+public import ClusterModel
 internal import HashTreeCollections
 public import Primitives
 
+/// An object that a ``Table`` holds by one reference: a map of references is updated twice as fast as one of inline
+/// structs.
+public protocol TableObject: Sendable {
+    associatedtype Entry: Sendable = Shared<Self>
+
+    init(entry: Entry)
+    var entry: Entry { get }
+}
+
+extension TableObject where Entry == Shared<Self> {
+    public init(entry: Entry) { self = entry.value }
+    public var entry: Entry { Shared(self) }
+}
+
+extension Node: TableObject {}
+extension Service: TableObject {}
+extension Network: TableObject {}
+extension Secret: TableObject {}
+extension Config: TableObject {}
+extension Revision: TableObject {}
+extension HostCertificate: TableObject {}
+
+/// A task is a reference already.
+extension ClusterTask: TableObject {
+    public init(entry: ClusterTask) { self = entry }
+    public var entry: ClusterTask { self }
+}
+
 /// One kind of object by id: a persistent map, so a copy costs O(1) and is a consistent snapshot.
 ///
-/// Objects are boxed: a map of references is updated twice as fast as one of inline structs. Accessors that other
-/// modules call are `@specialized` for the numerous kinds, since generic code takes several times as long to read a
-/// task.
-public struct Table<Tag: Sendable, Object: Sendable>: Sendable {
-    final class Entry: Sendable {
-        let object: Object
-        init(_ object: Object) { self.object = object }
-    }
-
-    private var entries: TreeDictionary<Identifier<Tag>, Entry> = [:]
+/// Accessors that other modules call are `@specialized` for the numerous kinds, since generic code takes several times
+/// as long to read a task.
+public struct Table<Tag: Sendable, Object: TableObject>: Sendable {
+    private var entries: TreeDictionary<Identifier<Tag>, Object.Entry> = [:]
 
     init() {}
 
@@ -23,42 +45,42 @@ public struct Table<Tag: Sendable, Object: Sendable>: Sendable {
         @specialized(where Tag == TaskTag, Object == ClusterTask)
         @specialized(where Tag == ServiceTag, Object == Service)
         @specialized(where Tag == NodeTag, Object == Node)
-        get { entries[id]?.object }
+        get { entries[id].map(Object.init(entry:)) }
     }
+
+    func contains(_ id: Identifier<Tag>) -> Bool { entries[id] != nil }
 
     /// Every object, ordered by id: the map's own order differs from process to process.
     public var sorted: [Object] {
         @specialized(where Tag == TaskTag, Object == ClusterTask)
         @specialized(where Tag == ServiceTag, Object == Service)
         @specialized(where Tag == NodeTag, Object == Node)
-        get { entries.sorted { $0.key < $1.key }.map(\.value.object) }
+        get { Array(IteratorSequence(inOrder)) }
     }
 
     /// An iterator over all objects, ordered by id.
     var inOrder: InOrder { InOrder(self) }
 
-    /// Collects pointers to the entries in the map's own order, since looking each one up by id would jump all over
-    /// memory.
+    /// Collects the entries in the map's own order, since looking each one up by id would jump all over memory.
     struct InOrder: IteratorProtocol {
-        /// Keeps the immutable entries alive that `places` points to.
-        private let table: Table
-        private let places: [(id: Identifier<Tag>, entry: Unmanaged<Entry>)]
-        private var position = 0
+        private let entries: [Object.Entry]
+        /// Sorted apart from the entries, so that sorting counts no references.
+        private var places: IndexingIterator<[(id: Identifier<Tag>, position: Int)]>
 
         fileprivate init(_ table: Table) {
-            self.table = table
-            var places: [(id: Identifier<Tag>, entry: Unmanaged<Entry>)] = []
+            var entries: [Object.Entry] = []
+            var places: [(id: Identifier<Tag>, position: Int)] = []
+            entries.reserveCapacity(table.count)
             places.reserveCapacity(table.count)
-            for (id, entry) in table.entries { places.append((id, .passUnretained(entry))) }
+            for (id, entry) in table.entries {
+                places.append((id, entries.count))
+                entries.append(entry)
+            }
             places.sort { $0.id < $1.id }
-            self.places = places
+            (self.entries, self.places) = (entries, places.makeIterator())
         }
 
-        mutating func next() -> Object? {
-            guard position < places.count else { return nil }
-            defer { position += 1 }
-            return withExtendedLifetime(table) { places[position].entry.takeUnretainedValue().object }
-        }
+        mutating func next() -> Object? { places.next().map { Object(entry: entries[$0.position]) } }
     }
 
     /// Visits every object in an unspecified order. Use only where order does not matter (counts, sets, lookups).
@@ -66,7 +88,7 @@ public struct Table<Tag: Sendable, Object: Sendable>: Sendable {
     @specialized(where Tag == ServiceTag, Object == Service)
     @specialized(where Tag == NodeTag, Object == Node)
     public func forEachUnordered(_ body: (Object) throws -> Void) rethrows {
-        for entry in entries { try body(entry.value.object) }
+        for entry in entries { try body(Object(entry: entry.value)) }
     }
 
     /// Ids that begin with the given text, ordered.
@@ -75,6 +97,6 @@ public struct Table<Tag: Sendable, Object: Sendable>: Sendable {
     }
 
     mutating func set(_ object: Object?, for id: Identifier<Tag>) {
-        entries[id] = object.map(Entry.init)
+        entries[id] = object?.entry
     }
 }

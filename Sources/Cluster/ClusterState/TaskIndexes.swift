@@ -50,7 +50,7 @@ struct TaskIndexes: Sendable {
     private(set) var tallies = TaskTallies()
     private var byWish: TreeDictionary<WantedKey, TreeSet<TaskID>> = [:]
     private var byNode: TreeDictionary<NodeID, TreeSet<TaskID>> = [:]
-    private var bySlot: TreeDictionary<TaskSlot, SlotTasks> = [:]
+    private var bySlot = SlotIndex()
 
     mutating func add(_ task: ClusterTask) {
         add(task.id, desired: WantedKey(of: task))
@@ -102,12 +102,9 @@ struct TaskIndexes: Sendable {
         if byNode[node]?.isEmpty == true { byNode[node] = nil }
     }
 
-    private mutating func add(_ id: TaskID, in slot: TaskSlot) { bySlot[slot, default: .none].insert(id) }
+    private mutating func add(_ id: TaskID, in slot: TaskSlot) { bySlot.insert(id, in: slot) }
 
-    private mutating func remove(_ id: TaskID, in slot: TaskSlot) {
-        bySlot[slot, default: .none].remove(id)
-        if case .none? = bySlot[slot] { bySlot[slot] = nil }
-    }
+    private mutating func remove(_ id: TaskID, in slot: TaskSlot) { bySlot.remove(id, in: slot) }
 
     func contains(_ task: ClusterTask) -> Bool {
         byWish[WantedKey(of: task)]?.contains(task.id) == true
@@ -133,12 +130,12 @@ struct TaskIndexes: Sendable {
     }
 
     func ids(on node: NodeID) -> [TaskID] { byNode[node].map(Array.init) ?? [] }
-    func ids(in slot: TaskSlot) -> [TaskID] { bySlot[slot]?.ids ?? [] }
-    func count(in slot: TaskSlot) -> Int { bySlot[slot]?.count ?? 0 }
+    func ids(in slot: TaskSlot) -> [TaskID] { bySlot[slot].ids }
+    func count(in slot: TaskSlot) -> Int { bySlot[slot].count }
 
     var services: Set<ServiceID> { Set(byWish.keys.lazy.map(\.service)) }
     var nodes: Set<NodeID> { Set(byNode.keys) }
-    var slots: Set<TaskSlot> { Set(bySlot.keys) }
+    var slots: Set<TaskSlot> { bySlot.slots }
 }
 
 extension TaskIndexes {
@@ -168,58 +165,12 @@ extension TaskIndexes {
         let counts = [
             ("state", byWish.reduce(0) { $0 + $1.value.count }, tasks.count),
             ("node", byNode.reduce(0) { $0 + $1.value.count }, withNode),
-            ("slot", bySlot.reduce(0) { $0 + $1.value.count }, tasks.count),
+            ("slot", bySlot.taskCount, tasks.count),
         ]
         for (name, found, actual) in counts where found != actual { return "\(found) of \(actual) tasks by \(name)" }
         let hasEmpty =
             byWish.contains { $0.value.isEmpty } || byNode.contains { $0.value.isEmpty }
-            || bySlot.contains { $0.value.count == 0 }
+            || bySlot.hasEmptyPage
         return hasEmpty ? "a service, node or slot without tasks is listed" : nil
-    }
-}
-
-/// Avoids allocating a set for the common slot with one task.
-private enum SlotTasks {
-    case none
-    case one(TaskID)
-    case several(TreeSet<TaskID>)
-
-    var ids: [TaskID] {
-        switch self {
-        case .none: []
-        case .one(let id): [id]
-        case .several(let ids): Array(ids)
-        }
-    }
-
-    var count: Int {
-        switch self {
-        case .none: 0
-        case .one: 1
-        case .several(let ids): ids.count
-        }
-    }
-
-    mutating func insert(_ id: TaskID) {
-        switch self {
-        case .none: self = .one(id)
-        case .one(let other) where other == id: break
-        case .one(let other): self = .several([other, id])
-        case .several(var ids):
-            self = .none
-            ids.insert(id)
-            self = .several(ids)
-        }
-    }
-
-    mutating func remove(_ id: TaskID) {
-        switch self {
-        case .none: break
-        case .one(let other): if other == id { self = .none }
-        case .several(var ids):
-            self = .none
-            ids.remove(id)
-            self = ids.count == 1 ? ids.first.map(SlotTasks.one) ?? .none : .several(ids)
-        }
     }
 }

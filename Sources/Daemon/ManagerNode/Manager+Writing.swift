@@ -80,8 +80,8 @@ extension Manager {
     ///   feature that some nodes cannot read.
     func proposeHere(_ transaction: Transaction, until deadline: Instant? = nil) async throws -> LogIndex {
         let deadline = deadline ?? Clock.now + ManagerLimits.proposeTimeout
-        if let refusal = refusal(of: transaction) { throw refusal }
         let proposal = Proposal(transaction: transaction, data: try encoded(transaction))
+        if let refusal = refusal(of: proposal) { throw refusal }
         guard RolePlan.concerns(transaction, roster) else { return try await append(proposal, until: deadline) }
         guard let pass = roleChanges.enter() else {
             throw Failure(.unavailable, "another change of the managers is under way")
@@ -92,13 +92,14 @@ extension Manager {
     }
 
     /// The leader's checks of a transaction that need no contact with other nodes.
-    private func refusal(of transaction: Transaction) -> Failure? {
-        refusalOfMoves(in: transaction) ?? refusalOfFeatures(in: transaction)
+    private func refusal(of proposal: Proposal) -> Failure? {
+        refusalOfMoves(in: proposal.transaction)
+            ?? refusalOfFeatures(in: proposal.transaction, entryFormat: proposal.data.first)
     }
 
-    private func refusalOfFeatures(in transaction: Transaction) -> Failure? {
+    private func refusalOfFeatures(in transaction: Transaction, entryFormat: UInt8? = nil) -> Failure? {
         // Features up to the stored format need no check: every node can already read them.
-        let features = transaction.features(above: view.format)
+        let features = transaction.features(above: view.format, entryFormat: entryFormat)
         return features.isEmpty ? nil : replica.look { StoredFeature.refusal(of: features, in: $0) }
     }
 
@@ -139,7 +140,7 @@ extension Manager {
 
     /// Like ``proposeHere(_:until:)``, but without waiting: `completion` is called once, on any thread.
     func submit(_ proposal: Proposal, _ completion: @escaping RaftCompletion<LogIndex>) {
-        if let refusal = refusal(of: proposal.transaction) { return completion(.failure(refusal)) }
+        if let refusal = refusal(of: proposal) { return completion(.failure(refusal)) }
         guard RolePlan.concerns(proposal.transaction, roster) else {
             if !raft.push(.propose(proposal, completion)) { completion(.failure(notTaken)) }
             return

@@ -53,7 +53,7 @@ enum Lookup {
         }
     }
 
-    private static func find<Tag, Object>(
+    private static func find<Tag, Object: TableObject>(
         _ text: String, kind: String, in table: Table<Tag, Object>, where isThere: (Object) -> Bool = { _ in true },
         describe: (Object) -> String, named: () -> [Object]
     ) throws(Failure) -> Object {

@@ -11,8 +11,8 @@ public protocol FieldValue: Sendable {
 }
 
 extension FieldValue where Self: FixedWidthInteger {
-    public static var wireType: WireType { .varint }
-    public static var absent: Self? { 0 }
+    @inlinable public static var wireType: WireType { .varint }
+    @inlinable public static var absent: Self? { 0 }
     @inlinable public var isAbsent: Bool { self == 0 }
     /// A negative number takes ten bytes; ``ZigZag`` is more compact.
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(UInt64(truncatingIfNeeded: self)) }
@@ -45,8 +45,8 @@ public struct ZigZag<Number: FixedWidthInteger & Sendable>: FieldValue {
 
     @inlinable public init(_ value: Number) { self.value = value }
 
-    public static var wireType: WireType { .varint }
-    public static var absent: Self? { Self(0) }
+    @inlinable public static var wireType: WireType { .varint }
+    @inlinable public static var absent: Self? { Self(0) }
     @inlinable public var isAbsent: Bool { value == 0 }
     @inlinable public func write(to coder: inout MessageCoder) {
         let number = Int64(truncatingIfNeeded: value)
@@ -64,8 +64,8 @@ public struct Fixed64: FieldValue {
 
     @inlinable public init(_ value: UInt64) { self.value = value }
 
-    public static var wireType: WireType { .fixed64 }
-    public static var absent: Self? { Self(0) }
+    @inlinable public static var wireType: WireType { .fixed64 }
+    @inlinable public static var absent: Self? { Self(0) }
     @inlinable public var isAbsent: Bool { value == 0 }
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(fixed: value) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
@@ -74,8 +74,8 @@ public struct Fixed64: FieldValue {
 }
 
 extension Bool: FieldValue {
-    public static var wireType: WireType { .varint }
-    public static var absent: Self? { false }
+    @inlinable public static var wireType: WireType { .varint }
+    @inlinable public static var absent: Self? { false }
     @inlinable public var isAbsent: Bool { !self }
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(self ? 1 : 0) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Bool {
@@ -84,8 +84,8 @@ extension Bool: FieldValue {
 }
 
 extension Double: FieldValue {
-    public static var wireType: WireType { .fixed64 }
-    public static var absent: Self? { 0 }
+    @inlinable public static var wireType: WireType { .fixed64 }
+    @inlinable public static var absent: Self? { 0 }
     // Compare the bits, because -0 equals 0 but must be encoded.
     @inlinable public var isAbsent: Bool { bitPattern == 0 }
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(fixed: bitPattern) }
@@ -95,16 +95,19 @@ extension Double: FieldValue {
 }
 
 extension String: FieldValue {
-    public static var wireType: WireType { .bytes }
-    public static var absent: Self? { "" }
+    @inlinable public static var wireType: WireType { .bytes }
+    @inlinable public static var absent: Self? { "" }
     @inlinable public var isAbsent: Bool { isEmpty }
-    public func write(to coder: inout MessageCoder) { coder.append(utf8) }
+    public func write(to coder: inout MessageCoder) {
+        var text = self
+        text.withUTF8 { coder.append($0) }
+    }
     public static func read(from coder: inout MessageCoder) throws(MessageError) -> String { try coder.text() }
 }
 
 extension [UInt8]: FieldValue {
-    public static var wireType: WireType { .bytes }
-    public static var absent: Self? { [] }
+    @inlinable public static var wireType: WireType { .bytes }
+    @inlinable public static var absent: Self? { [] }
     @inlinable public var isAbsent: Bool { isEmpty }
     public func write(to coder: inout MessageCoder) { coder.append(self) }
     public static func read(from coder: inout MessageCoder) throws(MessageError) -> [UInt8] {
@@ -116,8 +119,8 @@ extension [UInt8]: FieldValue {
 public protocol FieldEnum: FieldValue, RawRepresentable where RawValue: FixedWidthInteger & Sendable {}
 
 extension FieldEnum {
-    public static var wireType: WireType { .varint }
-    public static var absent: Self? { Self(rawValue: 0) }
+    @inlinable public static var wireType: WireType { .varint }
+    @inlinable public static var absent: Self? { Self(rawValue: 0) }
     @inlinable public var isAbsent: Bool { rawValue == 0 }
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(UInt64(truncatingIfNeeded: rawValue)) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
@@ -130,20 +133,35 @@ extension FieldEnum {
 }
 
 extension Shared: FieldValue where Value: StructMessage {
-    public static var wireType: WireType { Value.wireType }
-    public static var absent: Self? { nil }
-    public var isAbsent: Bool { false }
-    @inlinable public func write(to coder: inout MessageCoder) { value.write(to: &coder) }
+    @inlinable public static var wireType: WireType { Value.wireType }
+    @inlinable public static var absent: Self? { nil }
+    @inlinable public var isAbsent: Bool { false }
+    @inlinable public func write(to coder: inout MessageCoder) {
+        guard let encoding = box.encoding else { return value.write(to: &coder) }
+        coder.append(encoding.bytes)
+        coder.marks |= encoding.marks
+    }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
         Self(try Value.read(from: &coder))
+    }
+
+    /// An equal value that keeps its encoding, so that writing it only copies bytes. The encoding must not depend on
+    /// ``MessageCoder/context``.
+    public var preEncoded: Self {
+        if box.encoding != nil { return self }
+        var coder = MessageCoder()
+        box.value.writeFields(to: &coder)
+        var copy = self
+        copy.box = Box(box.value, Encoding(bytes: coder.bytes, marks: coder.marks))
+        return copy
     }
 }
 
 // MARK: Times, ids and addresses
 
 extension Timestamp: FieldValue {
-    public static var wireType: WireType { .fixed64 }
-    public static var absent: Self? { .zero }
+    @inlinable public static var wireType: WireType { .fixed64 }
+    @inlinable public static var absent: Self? { .zero }
     @inlinable public var isAbsent: Bool { nanoseconds == 0 }
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(fixed: nanoseconds) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Timestamp {
@@ -152,9 +170,9 @@ extension Timestamp: FieldValue {
 }
 
 extension Duration: FieldValue {
-    public static var wireType: WireType { .varint }
-    public static var absent: Self? { .zero }
-    public var isAbsent: Bool { wholeNanoseconds == 0 }
+    @inlinable public static var wireType: WireType { .varint }
+    @inlinable public static var absent: Self? { .zero }
+    @inlinable public var isAbsent: Bool { wholeNanoseconds == 0 }
     public func write(to coder: inout MessageCoder) { wholeNanoseconds.write(to: &coder) }
     public static func read(from coder: inout MessageCoder) throws(MessageError) -> Duration {
         .nanoseconds(try Int64.read(from: &coder))
@@ -167,27 +185,18 @@ public protocol ObjectID: FieldValue {
 }
 
 extension Identifier: ObjectID {
-    /// Size of an encoded id, which is big-endian.
-    @usableFromInline static var byteCount: Int { 16 }
-
-    public static var wireType: WireType { .bytes }
-    public static var absent: Self? { nil }
-    public var isAbsent: Bool { false }
-    public func write(to coder: inout MessageCoder) {
-        withUnsafeBytes(of: value.bigEndian) { coder.append($0) }
-    }
-    public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
-        let range = try coder.takeBytes()
-        guard range.count == byteCount else {
-            throw MessageError("", "an id of \(range.count) bytes, not \(byteCount)")
-        }
-        return coder.identifier(at: range.lowerBound)
+    @inlinable public static var wireType: WireType { .bytes }
+    @inlinable public static var absent: Self? { nil }
+    @inlinable public var isAbsent: Bool { false }
+    @inlinable public func write(to coder: inout MessageCoder) { coder.append(id: value) }
+    @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
+        Self(value: try coder.id())
     }
 }
 
 extension IPv4Address: FieldValue {
-    public static var wireType: WireType { .fixed32 }
-    public static var absent: Self? { IPv4Address(value: 0) }
+    @inlinable public static var wireType: WireType { .fixed32 }
+    @inlinable public static var absent: Self? { IPv4Address(value: 0) }
     @inlinable public var isAbsent: Bool { value == 0 }
     @inlinable public func write(to coder: inout MessageCoder) { coder.append(fixed: value) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> IPv4Address {

@@ -7,10 +7,10 @@ public protocol MessageValue: FieldValue {
 }
 
 extension MessageValue {
-    public static var wireType: WireType { .bytes }
+    @inlinable public static var wireType: WireType { .bytes }
     /// A message is required unless its field is optional.
-    public static var absent: Self? { nil }
-    public var isAbsent: Bool { false }
+    @inlinable public static var absent: Self? { nil }
+    @inlinable public var isAbsent: Bool { false }
 
     @inlinable public func write(to coder: inout MessageCoder) {
         let start = coder.begin()
@@ -38,11 +38,13 @@ extension MessageValue {
     /// - Parameters:
     ///   - start: the offset of the message in `bytes`.
     ///   - name: names the message in errors that concern none of its fields.
+    ///   - context: see ``MessageCoder/context``.
     /// - Throws: ``MessageError`` for corrupt data or an invalid field.
     @inlinable public init(
-        serialized bytes: [UInt8], from start: Int = 0, name: String = "message"
+        serialized bytes: [UInt8], from start: Int = 0, name: String = "message", context: AnyObject? = nil
     ) throws(MessageError) {
         var coder = MessageCoder(reading: bytes, from: start)
+        coder.context = context
         do throws(MessageError) { self = try Self.readFields(from: &coder) } catch {
             throw error.field.isEmpty ? MessageError(name, error.problem) : error
         }
@@ -167,9 +169,9 @@ public protocol StoredAs: FieldValue {
 }
 
 extension StoredAs {
-    public static var wireType: WireType { Stored.wireType }
-    public static var absent: Self? { Stored.absent.flatMap { try? Self(stored: $0) } }
-    public var isAbsent: Bool { stored.isAbsent }
+    @inlinable public static var wireType: WireType { Stored.wireType }
+    @inlinable public static var absent: Self? { Stored.absent.flatMap { try? Self(stored: $0) } }
+    @inlinable public var isAbsent: Bool { stored.isAbsent }
     @inlinable public func write(to coder: inout MessageCoder) { stored.write(to: &coder) }
     @inlinable public static func read(from coder: inout MessageCoder) throws(MessageError) -> Self {
         try Self(stored: try Stored.read(from: &coder))

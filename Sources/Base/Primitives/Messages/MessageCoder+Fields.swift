@@ -66,7 +66,7 @@ extension MessageCoder {
     public mutating func ids<Entity>(
         _ number: Int, _ name: StaticString, _ ids: inout [Identifier<Entity>]
     ) throws(MessageError) {
-        let size = Identifier<Entity>.byteCount
+        let size = MessageCoder.idBytes
         if !isReading {
             if ids.isEmpty { return }
             appendTag(number, .bytes)
@@ -81,7 +81,9 @@ extension MessageCoder {
                 guard range.count % size == 0 else {
                     throw MessageError("", "ids of \(range.count) bytes, which is no multiple of \(size)")
                 }
-                ids = stride(from: range.lowerBound, to: range.upperBound, by: size).map { identifier(at: $0) }
+                ids = stride(from: range.lowerBound, to: range.upperBound, by: size).map {
+                    Identifier(value: id(at: $0))
+                }
             } catch { throw error.inside("\(name)") }
             try advance()
         }
@@ -253,17 +255,32 @@ extension MessageCoder {
         return value
     }
 
-    func identifier<Entity>(at position: Int) -> Identifier<Entity> {
-        Identifier(
-            value: UInt128(
-                bigEndian: bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: position, as: UInt128.self) }))
+    /// Size of an encoded id, which is big-endian.
+    private static let idBytes = 16
+
+    @usableFromInline mutating func append(id: UInt128) { withUnsafeBytes(of: id.bigEndian) { append($0) } }
+
+    @usableFromInline mutating func id() throws(MessageError) -> UInt128 {
+        let range = try takeBytes()
+        guard range.count == MessageCoder.idBytes else {
+            throw MessageError("", "an id of \(range.count) bytes, not \(MessageCoder.idBytes)")
+        }
+        return id(at: range.lowerBound)
+    }
+
+    private func id(at position: Int) -> UInt128 {
+        UInt128(bigEndian: bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: position, as: UInt128.self) })
     }
 
     mutating func text() throws(MessageError) -> String {
         let range = try takeBytes()
-        guard let text = String(validating: bytes[range], as: UTF8.self) else {
-            throw MessageError("", "not valid UTF-8")
+        let text: String? = bytes.withUnsafeBufferPointer { all in
+            let part = UnsafeBufferPointer(rebasing: all[range])
+            // The validating initializer is not specialized, and takes several times as long.
+            if part.reduce(0, |) < 0x80 { return String(decoding: part, as: UTF8.self) }
+            return String(validating: part, as: UTF8.self)
         }
+        guard let text else { throw MessageError("", "not valid UTF-8") }
         return text
     }
 }

@@ -22,6 +22,8 @@ public struct MessageCoder {
     public let isReading: Bool
     /// State shared by nested messages, such as values that are written once for all of them.
     public var context: AnyObject?
+    /// Bits that messages set while they are written, to tell the caller what the bytes contain.
+    public var marks: UInt64 = 0
     @usableFromInline var bytes: [UInt8]
     @usableFromInline var place: Place
 
@@ -74,13 +76,18 @@ public struct MessageCoder {
     }
 
     @inlinable public mutating func append(fixed value: some FixedWidthInteger) {
-        withUnsafeBytes(of: value.littleEndian) { bytes.append(contentsOf: $0) }
+        withUnsafeBytes(of: value.littleEndian) { append(raw: $0) }
     }
 
     /// Appends the length, then the bytes.
-    public mutating func append(_ value: some Collection<UInt8>) {
+    @inlinable public mutating func append(_ value: some Collection<UInt8>) {
         append(UInt64(value.count))
-        bytes.append(contentsOf: value)
+        let isDone: Void? = value.withContiguousStorageIfAvailable { append(raw: UnsafeRawBufferPointer($0)) }
+        if isDone == nil { bytes.append(contentsOf: value) }
+    }
+
+    @usableFromInline mutating func append(raw: UnsafeRawBufferPointer) {
+        raw.withMemoryRebound(to: UInt8.self) { bytes.append(contentsOf: $0) }
     }
 
     // MARK: Reading
@@ -120,7 +127,7 @@ public struct MessageCoder {
         }
     }
 
-    private mutating func take(_ count: Int) throws(MessageError) -> Range<Int> {
+    @usableFromInline mutating func take(_ count: Int) throws(MessageError) -> Range<Int> {
         guard count <= place.end - place.position else {
             throw MessageError("", "damaged: cut short at byte \(place.position)")
         }
@@ -134,12 +141,20 @@ public struct MessageCoder {
         return try take(Int(clamping: try varint()))
     }
 
-    @usableFromInline mutating func fixed<Number: FixedWidthInteger>() throws(MessageError) -> Number {
+    @inlinable mutating func fixed<Number: FixedWidthInteger>() throws(MessageError) -> Number {
         let start = try take(Number.bitWidth / 8).lowerBound
         return Number(littleEndian: bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: start, as: Number.self) })
     }
 
     @usableFromInline mutating func varint() throws(MessageError) -> UInt64 {
+        if place.position < place.end, case let byte = bytes[place.position], byte < 0x80 {
+            place.position += 1
+            return UInt64(byte)
+        }
+        return try longVarint()
+    }
+
+    private mutating func longVarint() throws(MessageError) -> UInt64 {
         var value: UInt64 = 0
         for shift in stride(from: UInt64(0), to: 70, by: 7) {
             guard place.position < place.end else {

@@ -23,6 +23,7 @@ public struct RaftMember: Sendable {
     /// The local snapshot being written, and the size of the log entries that it covers.
     private var writing: (metadata: SnapshotMetadata, logBytes: Int)?
     private var received: ReceivedSnapshot?
+    private var specs = SpecCache()
 
     /// - Parameters:
     ///   - snapshotIndex: the index of the snapshot that the state was loaded from.
@@ -146,9 +147,8 @@ public struct RaftMember: Sendable {
             let proposal = proposals[entry.index]
             // Reuse the proposer's value to avoid decoding it.
             let own = proposal.flatMap { $0.term == entry.term ? $0.transaction : nil }
-            return CommittedEntries.Committed(
-                entry: entry, proposal: proposal,
-                transaction: entry.kind == .normal ? try own ?? Transaction(encoded: entry.data) : nil)
+            let transaction = entry.kind == .normal ? try own ?? Transaction(encoded: entry.data, specs: &specs) : nil
+            return CommittedEntries.Committed(entry: entry, proposal: proposal, transaction: transaction)
         }
         for entry in entries { proposals[entry.index] = nil }
         return CommittedEntries(committed)

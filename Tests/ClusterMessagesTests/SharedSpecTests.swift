@@ -1,0 +1,99 @@
+import ClusterMessages
+import ClusterModel
+import Primitives
+import TestSupport
+import Testing
+
+@Suite struct SharedSpecTests {
+    private func task(image: String) -> ClusterTask {
+        ClusterTask(
+            id: TaskID(value: 1), serviceID: ServiceID(value: 2), slot: 1, name: "t", serviceName: "s",
+            serviceVersion: 1, spec: TaskSpec(container: ContainerSpec(image: image)))
+    }
+
+    private func decoded(_ bytes: [UInt8], _ specs: inout SpecCache) throws -> ClusterTask {
+        try ClusterTask(serialized: bytes, name: "task", specs: &specs)
+    }
+
+    @Test(arguments: 0..<10 as Range<UInt64>) func aKeptEncodingChangesNeitherBytesNorFeatures(seed: UInt64) {
+        var made = RandomObjects(seed: seed)
+        for _ in 0..<20 {
+            let plain = made.task()
+            var kept = plain
+            kept.sharedSpec = plain.sharedSpec.preEncoded
+            let (first, second) = (
+                Transaction([.create(.task(plain))], time: .zero), Transaction([.create(.task(kept))], time: .zero)
+            )
+            #expect(kept == plain && kept.hashValue == plain.hashValue)
+            #expect(second.encoded() == first.encoded())
+            #expect(second.encoded(for: 3) == first.encoded(for: 3))
+            #expect(second.features == first.features)
+            var meter = SizeMeter()
+            #expect(meter.estimatedBytes(of: plain) == plain.estimatedBytes)
+            #expect(meter.estimatedBytes(of: kept) == plain.estimatedBytes)
+        }
+    }
+
+    @Test func aChangedSpecDropsItsEncoding() {
+        var changed = task(image: "v1")
+        changed.sharedSpec = changed.sharedSpec.preEncoded
+        changed.spec.container.image = "v2"
+        #expect(changed.serialized() == task(image: "v2").serialized())
+    }
+
+    @Test(arguments: [1, 3] as [UInt8]) func entriesAreTheSameWithACache(format: UInt8) throws {
+        var made = RandomObjects(seed: 1)
+        var specs = SpecCache()
+        for _ in 0..<30 {
+            let transaction = Transaction([made.change(), .create(.task(made.task()))], time: .zero)
+            let bytes = transaction.encoded(for: format)
+            let first = try Transaction(encoded: bytes, specs: &specs)
+            let second = try Transaction(encoded: bytes, specs: &specs)
+            #expect(first == transaction && second == transaction)
+            #expect(second.encoded(for: format) == bytes)
+            guard case .create(.task(let one)) = first.changes[1], case .create(.task(let other)) = second.changes[1]
+            else { throw Failure(.internal, "the second change creates no task") }
+            #expect(one.sharedSpec.place == other.sharedSpec.place)
+        }
+    }
+
+    /// Managers of one version must write the same snapshot, whatever a newer one has sent them.
+    @Test func unknownFieldsOfACachedSpecAreNotWrittenAgain() throws {
+        let known = task(image: "v1")
+        var spec = MessageCoder(writingAfter: known.spec.serialized())
+        spec.write(9_999, "newer")
+        var coder = MessageCoder()
+        coder.write(1, known.id)
+        coder.write(2, known.meta)
+        coder.write(3, known.serviceID)
+        coder.write(9, spec.finish())
+        coder.write(14, known.status)
+        var specs = SpecCache()
+        let read = try decoded(coder.finish(), &specs)
+        #expect(read.serialized() == (try ClusterTask(serialized: read.serialized())).serialized())
+        #expect(read.spec == known.spec)
+    }
+
+    @Test func theCacheIsLimitedByCountAndBytes() throws {
+        var specs = SpecCache()
+        for number in 0..<SpecCache.maximumSpecs { _ = try decoded(task(image: "v\(number)").serialized(), &specs) }
+        #expect(specs.count == SpecCache.maximumSpecs)
+        _ = try decoded(task(image: "further").serialized(), &specs)
+        #expect(specs.count == 1)
+        for letter in ["a", "b"] {
+            let image = String(repeating: letter, count: SpecCache.maximumBytes / 2)
+            _ = try decoded(task(image: image).serialized(), &specs)
+        }
+        #expect(specs.count == 1)
+    }
+
+    @Test func onlyTransactionsOfTasksAreJudgedByTheirEntrysFormat() {
+        var canary = task(image: "v1")
+        canary.isCanary = true
+        let change = Change.create(.task(canary))
+        let transaction = Transaction([change], time: .zero)
+        #expect(transaction.features(above: 3, entryFormat: transaction.encoded(for: 3).first) == [.frontDoor])
+        let mixed = Transaction([change, .delete(.config(ConfigID(value: 1)), version: nil)], time: .zero)
+        #expect(mixed.features(above: 3, entryFormat: 3) == [.frontDoor])
+    }
+}
