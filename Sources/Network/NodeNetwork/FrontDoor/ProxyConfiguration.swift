@@ -152,6 +152,8 @@ extension ProxyConfiguration {
     /// The value in the map of hosts for one whose routes differ by path.
     private static let byPath = "paths"
 
+    private var hasProxies: Bool { !plan.door.settings.trustedProxies.isEmpty }
+
     private mutating func addFrontend() {
         let tls = "ssl crt-list \(certificateList()) strict-sni alpn h2,http/1.1"
         section("frontend door")
@@ -167,6 +169,8 @@ extension ProxyConfiguration {
         if plan.door.settings.expectsProxyProtocol {
             add("tcp-request connection expect-proxy layer4 if !{ so_name relay } { src \(trusted()) }")
         }
+        // Without proxies, a connection has one client, whose address is formatted only once.
+        if !hasProxies { add("tcp-request session set-var(sess.client) src,concat()") }
         if plan.door.settings.hasAccessLog { add(AccessLogFormat.rules) }
         addClient()
         addTunnelRules()
@@ -193,7 +197,7 @@ extension ProxyConfiguration {
             http-request set-var(txn.scheme) ssl_fc,iif(https,http)
             """)
         var (unlessTrusted, unlessNamed) = ("", "")
-        if !plan.door.settings.trustedProxies.isEmpty {
+        if hasProxies {
             let trusted = trusted()
             unlessTrusted = " unless { src \(trusted) }"
             unlessNamed = " unless { req.fhdr(x-forwarded-host) -m found }"
@@ -208,14 +212,16 @@ extension ProxyConfiguration {
                         + "if { var(txn.client) -m ip \(trusted) }")
             }
         }
+        // Without proxies, no such header is left to replace.
+        let (verb, client) = hasProxies ? ("set", "txn.client") : ("add", "sess.client")
         add(
             """
             http-request del-header forwarded\(unlessTrusted)
             http-request del-header ^x[-_](forwarded[-_]|real[-_]ip) -m reg\(unlessTrusted)
-            http-request set-header x-forwarded-for %[var(txn.client)]
-            http-request set-header x-real-ip %[var(txn.client)]
-            http-request set-header x-forwarded-proto %[var(txn.scheme)]
-            http-request set-header x-forwarded-host %[req.fhdr(host)]\(unlessNamed)
+            http-request \(verb)-header x-forwarded-for %[var(\(client))]
+            http-request \(verb)-header x-real-ip %[var(\(client))]
+            http-request \(verb)-header x-forwarded-proto %[var(txn.scheme)]
+            http-request \(verb)-header x-forwarded-host %[req.fhdr(host)]\(unlessNamed)
             """)
     }
 
