@@ -1,6 +1,7 @@
 import ArgumentParser
 import Compose
 import DockerSchema
+import Foundation
 
 struct StackRemove: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -21,7 +22,7 @@ struct StackRemove: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        var removed: Set<String> = []
+        var removed: [String: String] = [:]
         var found: Set<String> = []
         for name in names {
             let services = try await engine.get(
@@ -29,7 +30,7 @@ struct StackRemove: EngineCommand {
             for service in services.sorted(by: { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }) {
                 try await engine.send("DELETE", ["services", service.ID])
                 say("Removing service \(service.Spec.Name ?? service.ID)")
-                removed.insert(service.ID)
+                removed[service.ID] = service.Spec.Name ?? ""
                 found.insert(name)
             }
         }
@@ -65,14 +66,18 @@ struct StackRemove: EngineCommand {
         return all.count
     }
 
-    private func waitForTasks(of services: Set<String>, _ engine: EngineClient) async throws {
+    /// - Parameter services: the names by ID.
+    private func waitForTasks(of services: [String: String], _ engine: EngineClient) async throws {
+        // The API has no filter for the ID of a removed service, but its tasks' names begin with its own.
+        let prefix = services.values.reduce(services.values.first ?? "") { $0.commonPrefix(with: $1) }
+        let filters = try EngineClient.filters([("name", prefix)])
         let clock = ContinuousClock()
         let start = clock.now
         let limit = try wait.limit()
         var printer = ProgressPrinter(isQuiet: wait.quiet)
         while !services.isEmpty {
-            let tasks = try await engine.get(["tasks"], as: [Docker.Task].self).filter { task in
-                services.contains(task.ServiceID ?? "") && !task.hasEnded
+            let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self).filter { task in
+                services[task.ServiceID ?? ""] != nil && !task.hasEnded
             }
             if tasks.isEmpty { break }
             printer.show("waiting for \(tasks.count) \(tasks.count == 1 ? "task" : "tasks") to stop", problems: [])
