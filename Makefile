@@ -278,6 +278,11 @@ bench-names: bench-deps build ## Measure the containers' resolver against Docker
 	$(SWIFT_RELEASE) --product names-bench
 	@Tests/benchmarks/names.py $(RELEASE)
 
+.PHONY: bench-growth
+bench-growth: deps build ## Measure one scale, update, list and container start at 1, 10 and 100 times of what is there.
+	$(SWIFT_RELEASE) --product control-bench
+	@Tests/benchmarks/growth.py $(RELEASE)
+
 .PHONY: bench-containers
 bench-containers: bench-deps build ## Measure what 1,000 idle containers cost a node, and docker stats of 100.
 	@Tests/benchmarks/containers.py $(RELEASE)
