@@ -54,7 +54,8 @@ struct MigrateDocker: EngineCommand {
     @Flag(help: "With --back: accept that Docker does not get the changes made to the services here") var force = false
     @Option(
         help: ArgumentHelp(
-            "Image on Docker's nodes with sh, cat, find and sleep (default: one of the services')", valueName: "image"))
+            "Image on Docker's nodes with sh, cat, find, rm and sleep (default: one of the services')",
+            valueName: "image"))
     var helperImage: String?
     @Option(
         help: ArgumentHelp(

@@ -7,7 +7,9 @@ import NIOCore
 /// Copies the objects that services need. Docker's services keep running, and each step can be repeated.
 extension Migration {
     func copy(_ plan: ObjectPlan, _ sides: SpecTranslation) async throws {
-        for network in plan.networks { try await copy(network) }
+        // Networks with a subnet come first, so that the cluster does not give it to another one.
+        for network in plan.networks where network.IPAM.Config != nil { try await copy(network) }
+        for network in plan.networks where network.IPAM.Config == nil { try await copy(network) }
         for config in plan.configs {
             try await here.manager.send("POST", ["configs", "create"], [], config.Spec)
             Console.line("Copied config \(config.Spec.Name ?? "")")
@@ -40,7 +42,7 @@ extension Migration {
         request.EnableIPv6 = network.EnableIPv6 ? true : nil
         request.Options = network.Options.filter { ["encrypted", NetworkSpec.mtuOption].contains($0.key) }
         // Programs may have the subnet in their settings, as pg_hba.conf does.
-        request.IPAM = Docker.IPAM(Driver: "default", Config: network.IPAM.Config)
+        request.IPAM = network.IPAM.Config.map { Docker.IPAM(Driver: "default", Config: $0) }
         do {
             try await here.manager.send("POST", ["networks", "create"], [], request)
         } catch let failure as CommandFailure where failure.httpStatus != nil {
@@ -84,7 +86,7 @@ extension Migration {
 
     static func lacksShell(_ place: String) -> CommandFailure {
         CommandFailure(
-            "Docker has no image with sh, cat, find and sleep on \(place): pull one there, such as busybox, and name "
+            "Docker has no image with sh, cat, find, rm and sleep on \(place): pull one there, such as busybox, and name "
                 + "it with --helper-image")
     }
 

@@ -25,15 +25,17 @@ extension Migration {
             for service in wave { try await here.manager.removeIfPresent(["services", service.ID]) }
             try await awaitEnd(of: Set(wave.map(\.ID)), on: here)
         }
-        // An interrupted command may have removed services whose tasks are still stopping.
-        let names = Set(record.services.map(\.name))
-        try await wait.until("tasks have not stopped here") {
-            try await runningContainers(here).filter {
-                names.contains($0.Labels["com.docker.swarm.service.name"] ?? "")
-            }
-            .map(\.shownName)
-        }
+        try await awaitRemoved(record.services)
         try await awaitRelease(of: record.volumes.map { ($0.place.here, $0.name) }, on: here)
+    }
+
+    /// Waits for the tasks of services that an interrupted command has removed here.
+    private func awaitRemoved(_ services: [MigrationRecord.Service]) async throws {
+        let names = Set(services.map(\.name))
+        try await wait.until("tasks have not stopped here") {
+            try await runningContainers(here)
+                .filter { names.contains($0.Labels["com.docker.swarm.service.name"] ?? "") }.map(\.shownName)
+        }
     }
 
     private func runningContainers(_ side: MigrationSide) async throws -> [Docker.ContainerSummary] {
@@ -109,6 +111,7 @@ extension Migration {
                 pending.services.append(entry)
             }
         }
+        try await awaitRemoved(pending.services)
         let specs = try Self.specs(pending, sides, placeholder: Self.missing)
         for (entry, spec) in specs.filter({ !$0.entry.homes.isEmpty }) + specs.filter(\.entry.homes.isEmpty) {
             try await journal.confirm(here.manager)
@@ -173,8 +176,9 @@ extension Migration {
         of services: [String: MigrationRecord.Service], on side: MigrationSide
     ) async throws -> ContinuousClock.Instant {
         var steady = (tasks: Set<String>(), since: ContinuousClock.now)
+        let filter = try EngineClient.filters(services.keys.sorted().map { ("service", $0) })
         try await wait.until("services have not started \(side.title)") {
-            let tasks = try await side.manager.get(["tasks"], as: [Docker.Task].self)
+            let tasks = try await side.manager.get(["tasks"], filter, as: [Docker.Task].self)
             var open: [String] = []
             var running: Set<String> = []
             for (id, entry) in services where entry.running > 0 {

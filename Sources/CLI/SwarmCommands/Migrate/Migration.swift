@@ -97,6 +97,12 @@ struct Migration {
             throw CommandFailure(journal.phase.advice(journal.record.stacks))
         }
         guard phase != .moved else { return Console.line("\(names) has already moved to this cluster") }
+        let outdated = phase == .stopping ? TakeOverPlan.outdatedServices(of: journal.record, sides) : []
+        guard outdated.isEmpty else {
+            throw CommandFailure(
+                "these services have changed on Docker since the take-over began: \(outdated.joined(separator: ", ")). "
+                    + "Run `--back \(names)`, and begin again")
+        }
         try await advising(journal) { journal in
             try await journal.enter(phase, here.manager)
             try await removeLeftovers()

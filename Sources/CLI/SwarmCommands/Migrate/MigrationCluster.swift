@@ -50,7 +50,8 @@ struct MigrationCluster {
 
     /// Returns the names of the service's volumes, with templates expanded for all of its slots and nodes.
     func volumeNames(of service: Docker.Service) -> Set<String> {
-        let hosts = nodes.map { hostname($0.ID) }
+        let namesHosts = service.Spec.namedVolumes.contains { $0.Source?.contains(".Node.Hostname") == true }
+        let hosts = namesHosts ? nodes.map { hostname($0.ID) } : [""]
         return Set(
             service.Spec.namedVolumes.flatMap { mount in
                 hosts.flatMap { volumeNames(of: mount, service, host: $0) }

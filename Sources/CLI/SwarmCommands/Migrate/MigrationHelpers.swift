@@ -41,8 +41,9 @@ struct MigrationHelpers {
         try await ProgressLines.print(progress, isQuiet: true)
     }
 
+    /// - Parameter volume: empty for an anonymous one.
     private func create(
-        image: String, command: [String], volume: String?, labels: [String: String] = [MigrationHelpers.label: "true"]
+        image: String, command: [String], volume: String, labels: [String: String] = [MigrationHelpers.label: "true"]
     ) async throws -> String {
         var config = Docker.ContainerConfig()
         (config.Image, config.Entrypoint, config.User, config.Labels) = (image, Docker.Words(command), "0:0", labels)
@@ -50,11 +51,9 @@ struct MigrationHelpers {
         var host = Docker.HostConfig()
         host.NetworkMode = "none"
         host.LogConfig = Docker.LogConfig(driver: "none")
-        host.Mounts = volume.map { name in
-            var mount = Docker.Mount(mountType: "volume", Source: name, Target: Self.mountPoint)
-            mount.VolumeOptions = Docker.VolumeOptions(NoCopy: true)
-            return [mount]
-        }
+        var mount = Docker.Mount(mountType: "volume", Source: volume, Target: Self.mountPoint)
+        mount.VolumeOptions = Docker.VolumeOptions(NoCopy: true)
+        host.Mounts = [mount]
         let request = Docker.ContainerCreate(config: config, HostConfig: host)
         return try await engine.post(["containers", "create"], [], request, as: Docker.ContainerCreated.self).Id
     }
@@ -145,14 +144,18 @@ struct MigrationHelpers {
 
     // MARK: Programs
 
-    /// Returns an image of the node that has `sh`, `cat`, `find` and `sleep`; nil if there is none.
+    /// Fails if a file is left. BusyBox's `find` may lack `-delete`.
+    private static let emptying =
+        "find \(mountPoint) -mindepth 1 -maxdepth 1 -exec rm -rf {} + && test -z \"$(find \(mountPoint) -mindepth 1)\""
+
+    /// Returns an image of the node in which all helpers' commands work; nil if there is none.
     ///
     /// - Parameter names: the images to try, in this order.
     func shellImage(among names: [String]) async throws -> String? {
-        let test = ["sh", "-c", "cat /dev/null && find /dev/null && sleep 0"]
+        let test = ["sh", "-c", "cat /dev/null >\(Self.mountPoint)/file && sleep 0 && \(Self.emptying)"]
         for name in names.prefix(MigrationLimits.helperImageAttempts) {
             do {
-                if try await run(test, image: name, volume: nil, within: .seconds(MigrationLimits.answerSeconds)) == 0 {
+                if try await run(test, image: name, volume: "", within: .seconds(MigrationLimits.answerSeconds)) == 0 {
                     return name
                 }
             } catch let failure as CommandFailure where failure.httpStatus != nil {
@@ -164,19 +167,19 @@ struct MigrationHelpers {
 
     /// Deletes a volume's files. The volume itself stays, with its labels.
     func empty(_ volume: String, image: String, within limit: Duration?) async throws {
-        let command = ["find", Self.mountPoint, "-xdev", "-mindepth", "1", "-delete"]
-        let status = try await run(command, image: image, volume: volume, within: limit)
+        let status = try await run(["sh", "-c", Self.emptying], image: image, volume: volume, within: limit)
         guard status == 0 else {
-            throw CommandFailure("cannot empty the volume \(volume) at \(engine.address): `find` exited with \(status)")
+            throw CommandFailure(
+                "cannot empty the volume \(volume) at \(engine.address): its helper exited with \(status)")
         }
     }
 
-    private func run(_ command: [String], image: String, volume: String?, within limit: Duration?) async throws -> Int {
+    private func run(_ command: [String], image: String, volume: String, within limit: Duration?) async throws -> Int {
         let container = try await create(image: image, command: command, volume: volume)
         do {
             try await engine.send("POST", ["containers", container, "start"])
             var status: Int?
-            try await MigrationWait(limit: limit).until("`\(command[0])` has not ended") {
+            try await MigrationWait(limit: limit).until("a helper container has not ended") {
                 let state = try await engine.get(["containers", container, "json"], as: JSONValue.self)["State"]
                 if state?["Running"] == .bool(false), case .integer(let code)? = state?["ExitCode"] {
                     status = Int(code)

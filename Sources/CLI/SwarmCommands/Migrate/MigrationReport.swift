@@ -1,3 +1,4 @@
+import ClusterModel
 import Compose
 import DockerSchema
 import Foundation
@@ -53,6 +54,8 @@ struct MigratedFiles {
             service.Spec = try sides.spec(service.Spec, entry) { kind, name in
                 throw CommandFailure("Docker's service \(entry.name) uses the \(kind) \(name), which does not exist")
             }
+            // Fills in the defaults, as the managers would.
+            service.Spec = Docker.ServiceSpec(try ServiceSpec(service.Spec, resolving: sides.here.objects.references))
             return service
         }
         return objects

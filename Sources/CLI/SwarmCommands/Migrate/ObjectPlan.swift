@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import Primitives
 
 /// The networks, secrets, configs, node labels and images that must be copied before services can start here. Pure.
 struct ObjectPlan {
@@ -62,11 +63,21 @@ struct ObjectPlan {
                 conflict("network \(network.Name) exists here with another driver or value of internal")
             }
         } else if network.Driver == "overlay" {
+            var network = network
+            let taken = here.objects.networks.flatMap(Self.subnets)
+            if let subnet = Self.subnets(of: network).first(where: { own in taken.contains { $0.overlaps(own) } }) {
+                notes.append("network \(network.Name) gets another subnet, because \(subnet) is in use here")
+                network.IPAM.Config = nil
+            }
             networks.append(network)
         } else {
             let text = "network \(network.Name) has the driver \(network.Driver), and is not copied: create it here"
             if isNeeded { obstacles.append(text) } else { notes.append(text) }
         }
+    }
+
+    private static func subnets(of network: Docker.Network) -> [IPv4Network] {
+        (network.IPAM.Config ?? []).compactMap { $0.Subnet.flatMap { IPv4Network($0) } }
     }
 
     private mutating func add(_ payload: Docker.Payload, _ kind: StackObjects.PayloadKind, _ here: MigrationCluster) {
@@ -129,7 +140,10 @@ struct ObjectPlan {
                 targets.append(node)
                 continue
             }
-            if (present.RootFS.Layers, present.Config) != (image.RootFS.Layers, image.Config), present.Id != image.Id {
+            // With containerd's store, Docker's IDs are digests of manifests, which differ from the IDs here.
+            let isAlike =
+                present.RootFS.Layers == image.RootFS.Layers && present.Created.prefix(19) == image.Created.prefix(19)
+            if !isAlike, present.Id != image.Id {
                 conflict("image \(name) exists on node \(here.hostname(node)) with another content")
             }
         }

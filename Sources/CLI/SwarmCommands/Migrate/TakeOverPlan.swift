@@ -32,6 +32,18 @@ struct TakeOverPlan {
         notes = notes.filter { seen.insert($0).inserted }
     }
 
+    /// Returns the services that Docker has not stopped yet, and that have changed or moved since the record was made.
+    static func outdatedServices(of record: MigrationRecord, _ sides: SpecTranslation) -> [String] {
+        var sides = sides
+        sides.renamedNodes = record.renamedNodes
+        return TakeOverPlan(record.stacks, sides).record.services.filter { now in
+            if now.constraints.contains(MigrationRecord.Service.stopConstraint) { return false }
+            guard var then = record.services.first(where: { $0.id == now.id }) else { return true }
+            then.running = now.running
+            return then != now
+        }.map(\.name)
+    }
+
     private mutating func add(_ service: Docker.Service) {
         let (spec, live) = (service.Spec, docker.liveTasks(of: service.ID))
         var entry = MigrationRecord.Service(id: service.ID, name: service.name)
