@@ -115,9 +115,11 @@ public struct ClusterTables: Sendable {
     /// Inserts a batch of objects from a raft snapshot. ``restore(index:lastRemoval:format:)`` sets the remaining
     /// fields.
     public mutating func restore(_ objects: some Sequence<ClusterObject>) {
-        for object in objects {
-            if case .task(let task) = object { put(.task(sharing(task) { _ in })) } else { put(object) }
-        }
+        for object in objects { restore(object) }
+    }
+
+    public mutating func restore(_ object: ClusterObject) {
+        if case .task(let task) = object { put(.task(sharing(task) { _ in })) } else { put(object) }
     }
 
     /// Sets the fields that a raft snapshot stores besides its objects.

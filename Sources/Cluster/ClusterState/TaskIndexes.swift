@@ -48,8 +48,8 @@ struct TaskIndexes: Sendable {
     }
 
     private(set) var tallies = TaskTallies()
-    private var byWish: TreeDictionary<WantedKey, TreeSet<TaskID>> = [:]
-    private var byNode: TreeDictionary<NodeID, TreeSet<TaskID>> = [:]
+    private var byWish: TreeDictionary<WantedKey, SortedTaskIDs> = [:]
+    private var byNode: TreeDictionary<NodeID, SortedTaskIDs> = [:]
     private var bySlot = SlotIndex()
 
     mutating func add(_ task: ClusterTask) {
@@ -85,20 +85,22 @@ struct TaskIndexes: Sendable {
         }
     }
 
-    private mutating func add(_ id: TaskID, desired wish: WantedKey) { byWish[wish, default: []].insert(id) }
+    private mutating func add(_ id: TaskID, desired wish: WantedKey) {
+        byWish[wish, default: SortedTaskIDs()].insert(id)
+    }
 
     private mutating func remove(_ id: TaskID, desired wish: WantedKey) {
-        byWish[wish, default: []].remove(id)
+        byWish[wish, default: SortedTaskIDs()].remove(id)
         if byWish[wish]?.isEmpty == true { byWish[wish] = nil }
     }
 
     private mutating func add(_ id: TaskID, on node: NodeID?) {
-        if let node { byNode[node, default: []].insert(id) }
+        if let node { byNode[node, default: SortedTaskIDs()].insert(id) }
     }
 
     private mutating func remove(_ id: TaskID, on node: NodeID?) {
         guard let node else { return }
-        byNode[node, default: []].remove(id)
+        byNode[node, default: SortedTaskIDs()].remove(id)
         if byNode[node]?.isEmpty == true { byNode[node] = nil }
     }
 
@@ -117,7 +119,7 @@ struct TaskIndexes: Sendable {
     }
 
     func ids(of service: ServiceID, desiring state: TaskState) -> [TaskID] {
-        byWish[WantedKey(service: service, desired: state)].map(Array.init) ?? []
+        byWish[WantedKey(service: service, desired: state)]?.sorted ?? []
     }
 
     func count(of service: ServiceID, desiring state: TaskState) -> Int {
@@ -126,10 +128,10 @@ struct TaskIndexes: Sendable {
 
     /// Scans all services, but not all tasks.
     func ids(desiring state: TaskState) -> [TaskID] {
-        byWish.lazy.filter { $0.key.desired == state }.flatMap(\.value)
+        byWish.lazy.filter { $0.key.desired == state }.flatMap(\.value.sorted)
     }
 
-    func ids(on node: NodeID) -> [TaskID] { byNode[node].map(Array.init) ?? [] }
+    func ids(on node: NodeID) -> [TaskID] { byNode[node]?.sorted ?? [] }
     func ids(in slot: TaskSlot) -> [TaskID] { bySlot[slot].ids }
     func count(in slot: TaskSlot) -> Int { bySlot[slot].count }
 

@@ -9,7 +9,8 @@ public struct Proposal: Sendable {
 
     public init(transaction: Transaction, data: [UInt8], begun: Instant) {
         self.transaction = transaction
-        self.data = data
+        // The log keeps the bytes until the next snapshot, so drop the spare capacity that encoding has left.
+        self.data = data.withUnsafeBufferPointer { Array($0) }
         self.begun = begun
     }
 }

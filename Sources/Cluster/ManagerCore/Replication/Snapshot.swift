@@ -31,7 +31,7 @@ public enum Snapshot {
                     tables.restore(
                         index: header.index, lastRemoval: header.lastRemoval,
                         format: UInt8(clamping: header.formatVersion))
-                case .object(let object): tables.restore(CollectionOfOne(object))
+                case .object(let object): tables.restore(object)
                 }
             }
         }
