@@ -60,6 +60,15 @@ struct ClusterUpgrade {
             upgraded.insert(id)
         }
         try await refresh()
+        // Broken nodes that take part are repaired first, or stop the upgrade. Skipped ones stay broken.
+        var expected = nodes
+        for index in expected.indices where ids.contains(expected[index].id) { expected[index].trouble = nil }
+        for node in pending { try ClusterUpgrade.checkMajority(restarting: node, among: expected) }
+    }
+
+    private static func checkMajority(restarting node: UpgradeNode, among nodes: [UpgradeNode]) throws {
+        guard let danger = UpgradePlan.danger(ofRestarting: node, among: nodes) else { return }
+        throw CommandFailure("\(danger). Bring that manager back or demote it, and run this command again")
     }
 
     /// Reads the list of nodes from the first manager that has one.
@@ -94,9 +103,7 @@ struct ClusterUpgrade {
         while let node = pending.first {
             let machine = machine(node.id)
             guard let staged = machine.staged else { return }
-            if let danger = UpgradePlan.danger(ofRestarting: node, among: nodes) {
-                throw CommandFailure("\(danger). Bring that manager back or demote it, and run this command again")
-            }
+            try ClusterUpgrade.checkMajority(restarting: node, among: nodes)
             if pending.count == 1, !UpgradePlan.isTooOld(staged.version, for: [node]) { try beforeLast(node.name) }
             machine.say("upgrading the \(node.role) \(node.name) to \(staged.version)")
             upgraded.insert(node.id)

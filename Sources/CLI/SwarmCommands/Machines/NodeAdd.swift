@@ -67,7 +67,14 @@ struct NodeAdd: EngineCommand {
                 let token = try await TokenCommand.token(engine, role, validity: nil)
                 try await setup.join(index, as: role, token: token, options: options)
             }
-            try await setup.finish { try await engine.get(["nodes"], as: [Docker.Node].self) }
+            try await setup.finish {
+                do {
+                    return try await engine.get(["nodes"], as: [Docker.Node].self)
+                } catch let failure as CommandFailure where failure.httpStatus == 503 {
+                    // A new manager may have caused an election.
+                    return nil
+                }
+            }
         }
     }
 
