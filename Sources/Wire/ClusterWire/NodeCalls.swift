@@ -3,13 +3,17 @@ public import ClusterModel
 public import Consensus
 public import GRPCCore
 public import Primitives
+internal import Synchronization
 public import X509
 
 /// A call from one node to another, as `Protocols/` describes it.
 public struct NodeCall<Request: MessageValue, Answer: MessageValue>: Sendable {
     let descriptor: MethodDescriptor
+    /// Whether the answers contain tasks, which are then decoded with ``receivedSpecs``.
+    let deliversTasks: Bool
 
-    init(_ service: String, _ method: String, _ type: MethodDescriptor.RPCType) {
+    init(_ service: String, _ method: String, _ type: MethodDescriptor.RPCType, deliversTasks: Bool = false) {
+        self.deliversTasks = deliversTasks
         descriptor = MethodDescriptor(fullyQualifiedService: "swarm.v1." + service, method: method, type: type)
     }
 }
@@ -22,7 +26,7 @@ public enum NodeCalls {
 
     // From agents to managers.
     public static let session = NodeCall<AgentMessage, IfKnown<ManagerMessage>>(
-        "Dispatcher", "Session", .bidirectionalStreaming)
+        "Dispatcher", "Session", .bidirectionalStreaming, deliversTasks: true)
 
     // From nodes to managers.
     public static let leave = NodeCall<LeaveRequest, LeaveAnswer>("Control", "Leave", .unary)
@@ -79,12 +83,21 @@ public enum RaftSnapshotPiece: ChoiceMessage {
     }
 }
 
+/// The specs of the tasks that this process has received. Each change of a task, and each new session, repeats them.
+private let receivedSpecs = Mutex(SpecCache())
+
 /// Serializes and deserializes messages for gRPC.
 struct MessageBytes<Value: MessageValue>: MessageSerializer, MessageDeserializer {
+    var hasTasks = false
+
     func serialize<Bytes: GRPCContiguousBytes>(_ message: Value) -> Bytes { Bytes(message.serialized()) }
 
     func deserialize<Bytes: GRPCContiguousBytes>(_ bytes: Bytes) throws -> Value {
-        do throws(MessageError) { return try Value(serialized: bytes.withUnsafeBytes { Array($0) }) } catch {
+        let bytes = bytes.withUnsafeBytes { Array($0) }
+        do {
+            guard hasTasks else { return try Value(serialized: bytes) }
+            return try receivedSpecs.withLock { try Value(serialized: bytes, name: "message", specs: &$0) }
+        } catch {
             throw Failure(.invalidArgument, "a message that cannot be read: \(error)").rpc
         }
     }
@@ -117,7 +130,8 @@ extension GRPCClient {
     ) async throws -> Result {
         try await bidirectionalStreaming(
             request: StreamingClientRequest(producer: write), descriptor: call.descriptor,
-            serializer: MessageBytes<Request>(), deserializer: MessageBytes<Answer>(), options: options
+            serializer: MessageBytes<Request>(), deserializer: MessageBytes<Answer>(hasTasks: call.deliversTasks),
+            options: options
         ) { try await read($0.messages) }
     }
 }
