@@ -56,8 +56,7 @@ struct ServiceAgenda: Sendable {
             }
             backlog.add(later.sorted(by: >).map(\.id))
         }
-        touched.formUnion(
-            backlog.take { id in TaskState.allCases.reduce(0) { $0 + tables.taskCount(of: id, desiring: $1) } })
+        touched.formUnion(backlog.take { tables.taskCount(of: $0) })
         return agenda.take(touched, now: now)
     }
 

@@ -10,8 +10,10 @@ extension StoredFeature {
     public static func refusal(of features: [StoredFeature], in tables: ClusterTables) -> Failure? {
         // Once a format is stored, nodes that cannot read it are not admitted.
         for feature in features where feature.format > tables.format {
-            let older = tables.nodes.sorted.filter { !feature.isRead(by: $0.description) }
+            var older: [Node] = []
+            tables.nodes.forEachUnordered { if !feature.isRead(by: $0.description) { older.append($0) } }
             if older.isEmpty { continue }
+            older.sort { $0.id < $1.id }
             let names = older.prefix(OrchestrationLimits.namedNodes).map { node in
                 let name = node.hostname.isEmpty ? "\(node.id)" : node.hostname
                 return "node \(name) runs \(version(of: node.description))"

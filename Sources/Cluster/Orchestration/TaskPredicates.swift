@@ -117,6 +117,10 @@ extension ClusterTables {
         TaskState.allCases.filter { $0 <= .running }.flatMap { tasks(of: service, desiring: $0) }
     }
 
+    func taskCount(of service: ServiceID) -> Int {
+        TaskState.allCases.reduce(0) { $0 + taskCount(of: service, desiring: $1) }
+    }
+
     func activeTaskCount(of service: ServiceID) -> Int {
         TaskState.allCases.reduce(0) { $1 <= .running ? $0 + taskCount(of: service, desiring: $1) : $0 }
     }

@@ -41,17 +41,23 @@ extension AllocationLoop {
 
     /// The networks in which a service about to be written would get no virtual IP for now.
     public static func networksWithoutRoom(for service: Service, in tables: ClusterTables) -> [Network] {
-        let missing = service.networksOfVirtualIPs(ingress: tables.ingressNetwork)
+        let ingress = tables.ingressNetwork
+        let missing = service.networksOfVirtualIPs(ingress: ingress)
             .filter { network in !service.virtualIPs.contains { $0.network == network } }
         if missing.isEmpty { return [] }
-        var (holdings, unallocated) = (TaskHoldings(), [ClusterTask]())
-        tables.tasks.forEachUnordered { task in
-            if task.networks.contains(where: { missing.contains($0.network) }) { holdings.hold(task) }
-            if task.isUnallocated { unallocated.append(task) }
+        // Only the tasks of these networks' services are read, and of services that may be leaving them.
+        var services = [service]
+        var holders = tables.servicesWithTasks.filter { $0 == service.id || tables.services[$0] == nil }
+        tables.services.forEachUnordered { other in
+            let isMember = other.networksOfTasks(ingress: ingress).contains(where: missing.contains)
+            if isMember, other.id != service.id { services.append(other) }
+            if isMember || other.isRollingOut || other.isUpdatePaused { holders.insert(other.id) }
         }
+        let tasks = holders.flatMap { tables.tasks(of: $0) }
+        var holdings = TaskHoldings()
+        for task in tasks { holdings.hold(task) }
         let book = AddressBook(tables, cursors: [:], holdings: holdings)
-        let services = tables.services.sorted.filter { $0.id != service.id } + [service]
-        let reserve = TaskReserve(services, unallocated: unallocated, tables)
+        let reserve = TaskReserve(services, unallocated: tasks, tables)
         return missing.filter { book.has($0) && !reserve.leavesRoom(in: $0, book, isFirst: true) }
             .compactMap { tables.networks[$0] }.filter(\.hasVirtualIPs)
     }
@@ -68,7 +74,7 @@ extension Network {
 struct TaskReserve {
     private var wanted: [NetworkID: Int] = [:]
 
-    /// - Parameter unallocated: all tasks that wait for their addresses.
+    /// - Parameter unallocated: at least those tasks of the services that wait for their addresses.
     init(_ services: [Service], unallocated: [ClusterTask], _ tables: ClusterTables) {
         let ingress = tables.ingressNetwork
         var waiting: [ServiceID: Int] = [:]

@@ -52,6 +52,12 @@ public struct ReapingLoop: ControlLoop {
                 services.repeatNextRun(id)
                 continue
             }
+            // Only inactive tasks are deleted, so there is nothing to read without any.
+            if tables.services[id]?.spec.mode.isJob == false, tables.activeTaskCount(of: id) == tables.taskCount(of: id)
+            {
+                filled.insert(id)
+                continue
+            }
             let before = batch.count
             let tasks = tables.tasks(of: id)
             if let service = tables.services[id], service.spec.mode.isJob {

@@ -17,7 +17,10 @@ struct SlotAgenda: Sendable {
         var isEverything = changes == nil
         if isEverything {
             open = [:]
-            tables.tasks.forEachUnordered { note($0) }
+            for task in tables.tasks(desiring: .preparing) + tables.tasks(desiring: .ready) { note(task) }
+            for service in tables.servicesWithTasks where tables.tally(of: service).activeEnded > 0 {
+                for task in tables.activeTasks(of: service) { note(task) }
+            }
         }
         for change in changes ?? [] {
             switch (change.before, change.after) {

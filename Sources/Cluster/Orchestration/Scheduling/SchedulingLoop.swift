@@ -71,7 +71,9 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
     private mutating func note(_ changes: [StateChange]?, _ tables: ClusterTables) -> Bool {
         guard let changes else {
             pending = []
-            tables.tasks.forEachUnordered { if $0.isSchedulable { pending.insert($0.id) } }
+            for service in tables.servicesWithTasks where tables.tally(of: service)[.pending] > 0 {
+                for task in tables.activeTasks(of: service) where task.isSchedulable { pending.insert(task.id) }
+            }
             return true
         }
         var mayHaveRoom = false
