@@ -88,10 +88,11 @@ struct Migration {
             try await MigrationHelpers(engine: try docker.engine(volume.place.docker)).addEmptyImage()
             try await MigrationHelpers(engine: try here.engine(volume.place.here)).addEmptyImage()
         }
-        try await finishTakeOver(try await MigrationJournal.begin(plan.record, here.manager), sides)
+        try await finishTakeOver(try await MigrationJournal.begin(plan.record, here.manager), sides, isNew: true)
     }
 
-    func finishTakeOver(_ journal: MigrationJournal, _ sides: SpecTranslation) async throws {
+    /// - Parameter isNew: false if an earlier command may have stopped services, at a time that is unknown.
+    func finishTakeOver(_ journal: MigrationJournal, _ sides: SpecTranslation, isNew: Bool = false) async throws {
         let names = journal.record.stacks.joined(separator: " ")
         guard let phase = journal.phase.forward else {
             throw CommandFailure(journal.phase.advice(journal.record.stacks))
@@ -123,8 +124,8 @@ struct Migration {
             let end = try await startHere(&journal)
             await removeEmptyImages()
             try await journal.enter(.moved, here.manager)
-            Console.line(
-                "\(names) runs here, \(Humanize.seconds(end - start)) after the stop. `--back \(names)` returns it")
+            let time = isNew ? ", \(Humanize.seconds(end - start)) after the stop" : ""
+            Console.line("\(names) runs here\(time). `--back \(names)` returns it")
         }
     }
 
@@ -158,6 +159,7 @@ struct Migration {
 
     func giveBack(_ journal: MigrationJournal, _ sides: SpecTranslation) async throws {
         let (record, names) = (journal.record, journal.record.stacks.joined(separator: " "))
+        let wasRunning = journal.phase == .moved
         try await advising(journal) { journal in
             try await journal.confirm(here.manager)
             try await removeLeftovers()
@@ -181,7 +183,7 @@ struct Migration {
             await removeEmptyImages()
             try await here.manager.removeIfPresent(["configs", journal.id])
             Console.line(
-                "\(names) runs on Docker" + (isCopied ? ", \(Humanize.seconds(end - start)) after the stop" : ""))
+                "\(names) runs on Docker" + (wasRunning ? ", \(Humanize.seconds(end - start)) after the stop" : ""))
             let left = Set(
                 record.volumes.filter { sides.here.machines[$0.place.here]?.volume($0.name) != nil }.map(\.name))
             guard isCopied, !left.isEmpty else { return }
