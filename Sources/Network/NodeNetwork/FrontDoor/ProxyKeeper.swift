@@ -64,8 +64,6 @@ enum ProxyKeeper {
         _ = write(2, line, line.count)
     }
 
-    /// The keeper's main function.
-    ///
     /// The C library's settings for HAProxy, which allocates and copies a whole buffer for each request that it may
     /// repeat. By default the heap shrinks and grows again with each burst of requests. AMD's processors copy such
     /// buffers faster with vector instructions than with `rep movsb`.
@@ -78,6 +76,8 @@ enum ProxyKeeper {
         return "GLIBC_TUNABLES=glibc.malloc.trim_threshold=\(ProxyLimits.spareHeapBytes)" + copying
     }
 
+    /// The keeper's main function.
+    ///
     /// - Parameter words: the arguments that ``start(_:in:namespace:place:)`` has passed.
     static func run(_ words: [String]) -> Int32 {
         guard words.count == 4, let count = Int32(words[3]) else { return 2 }
