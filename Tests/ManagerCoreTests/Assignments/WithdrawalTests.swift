@@ -101,6 +101,25 @@ import Testing
         #expect(!dispatcher.hasUnsentChanges)
     }
 
+    /// The leader reads the newest state, but gets its changes later.
+    @Test mutating func aStopWhoseChangeIsNotNotedYetIsHeldToo() throws {
+        try begin(nodes: 2)
+        for number in nodes.indices { answerAll(register(number)) }
+        answerAll(dispatcher.flush(tables: tables))
+        var task = try #require(tables.tasks[served])
+        task.desiredState = .shutdown
+        index += 1
+        let late = try tables.apply(Transaction([.update(.task(task), bySpec: true)], time: clock), at: index).get()
+        let complete = register(0)
+        #expect(!stops(complete))
+        answerAll(complete)
+        _ = dispatcher.onChanges(late, tables: tables)
+        let told = dispatcher.flush(tables: tables)
+        #expect(!stops(told))
+        answerAll(told)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
     /// The news that the task's node is down needed no acknowledgement. Nodes are asked for one when the task is to
     /// stop.
     @Test mutating func anAlreadyWithdrawnTaskStillWaitsForAcknowledgements() throws {

@@ -69,14 +69,14 @@ enum AffectedNodes: Equatable {
 extension ClusterTables {
     /// - Parameters:
     ///   - ingress: ``ingressNetworks``, which are the same for every node.
-    ///   - held: tasks whose stop ``Withdrawals`` delays.
+    ///   - isHeld: whether ``Withdrawals`` delays a task's stop.
     func ownAssignments(
-        of node: NodeID, ingress: [Network], door: DoorOrders = DoorOrders(), held: Set<TaskID> = []
+        of node: NodeID, ingress: [Network], door: DoorOrders = DoorOrders(), isHeld: (ClusterTask) -> Bool = { _ in false }
     ) -> OwnAssignments {
         var own = OwnAssignments()
         for order in door.orders(of: node) { own.add(.http(order)) }
         for task in tasks(on: node) where task.isForAgent {
-            own.items[.task(task.id)] = .task(assigned(task, isHeld: held.contains(task.id)))
+            own.items[.task(task.id)] = .task(assigned(task, isHeld: isHeld(task)))
             own.addDependencies(of: task, self)
         }
         for attachment in nodes[node]?.attachments ?? [] where attachment.address != nil {
@@ -238,7 +238,9 @@ extension ClusterTables {
         case (true, true):
             // Every change except the agent's own status reports bumps the version.
             if before.meta.version == after.meta.version, !after.status.state.isTerminal { return .nobody }
-            if before.asAssigned() == after.asAssigned() { return .nobody }
+            // A stop is withheld from the node until this change is noted, whatever has changed.
+            let isStopping = after.desiredState > .running && !after.status.state.isTerminal
+            if !isStopping, before.asAssigned() == after.asAssigned() { return .nobody }
             guard let node = after.nodeID, before.networks == after.networks else {
                 return .some(Set([before.nodeID, after.nodeID].compactMap { $0 }))
             }

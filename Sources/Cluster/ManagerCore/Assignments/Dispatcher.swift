@@ -469,7 +469,7 @@ extension Dispatcher {
     ) -> OwnStep {
         guard let place = sessions.index(forKey: id) else { return OwnStep(from: []) }
         let after = tables.ownAssignments(
-            of: node, ingress: ingress, door: door ?? DoorOrders(), held: withdrawals.held(on: node))
+            of: node, ingress: ingress, door: door ?? DoorOrders(), isHeld: { withdrawals.holds($0, tables) })
         var step = OwnStep(from: sessions.values[place].own.networks)
         (step.updates, step.removals) = sessions.values[place].own.replace(by: after, &meter)
         return step
@@ -481,11 +481,11 @@ extension Dispatcher {
         _ tasks: Set<TaskID>, _ networks: [Network], to id: SessionID, _ node: NodeID, _ tables: ClusterTables
     ) -> OwnStep {
         guard let place = sessions.index(forKey: id) else { return OwnStep(from: []) }
-        let held = withdrawals.held(on: node)
         var step = OwnStep(from: sessions.values[place].own.networks)
         for network in networks { step.updates += sessions.values[place].own.renew(network, &meter) }
         for task in tasks.sorted().compactMap({ tables.tasks[$0] }) where task.isForAgent && task.nodeID == node {
-            step.updates += sessions.values[place].own.add(task, isHeld: held.contains(task.id), tables, &meter)
+            let isHeld = withdrawals.holds(task, tables)
+            step.updates += sessions.values[place].own.add(task, isHeld: isHeld, tables, &meter)
         }
         return step
     }
@@ -505,7 +505,7 @@ extension Dispatcher {
         let door = door ?? DoorOrders(tables)
         self.door = door
         let assigned = tables.ownAssignments(
-            of: session.node, ingress: tables.ingressNetworks, door: door, held: withdrawals.held(on: session.node))
+            of: session.node, ingress: tables.ingressNetworks, door: door, isHeld: { withdrawals.holds($0, tables) })
         var own = session.own.replace(by: assigned, &meter).updates
         for index in own.indices { own[index].item = tables.withStart(own[index].item) }
         session.managers = tables.managerList

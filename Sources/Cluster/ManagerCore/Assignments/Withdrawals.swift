@@ -35,7 +35,8 @@ struct Withdrawals: Sendable {
 
     private var tasks: [TaskID: Withdrawal] = [:]
     private var untold: Set<TaskID> = []
-    private var tasksOfNode: [NodeID: Set<TaskID>] = [:]
+    /// The log index up to which changes of tasks have been noted; nil before the first.
+    private var notedIndex: UInt64?
     private var laggards: [NodeID: Laggard] = [:]
     private var round: UInt64 = 0
     /// The networks of the tasks withdrawn in the current round.
@@ -48,12 +49,17 @@ struct Withdrawals: Sendable {
     /// Whether ``release()`` may return any tasks.
     var isDue: Bool { !relieved.isEmpty || hasNews && !tasks.isEmpty }
 
-    /// The node's tasks whose stop is being delayed.
-    func held(on node: NodeID) -> Set<TaskID> { tasksOfNode[node] ?? [] }
+    /// Whether the task's stop is being delayed. The tables may be ahead of the noted changes, and a stop that is not
+    /// noted yet must not reach the node either.
+    func holds(_ task: ClusterTask, _ tables: ClusterTables) -> Bool {
+        guard task.desiredState > .running else { return false }
+        return tasks[task.id] != nil || task.meta.version > notedIndex ?? .max && tables.isMissed(task)
+    }
 
     // MARK: Tasks
 
     mutating func note(_ change: StateChange, _ tables: ClusterTables) {
+        if case .task(let task) = change.after { notedIndex = max(notedIndex ?? 0, task.meta.version) }
         switch (change.before, change.after) {
         case (.task(let before), .task(let after)):
             if tables.isMissed(after) {
@@ -74,6 +80,7 @@ struct Withdrawals: Sendable {
 
     /// Holds all eligible tasks when it is unknown what the nodes have received. Repeating a withdrawal is harmless.
     mutating func noteAll(of tables: ClusterTables) {
+        notedIndex = tables.index
         for id in Array(tasks.keys) where tables.tasks[id].map(tables.isMissed) != true { letGo(id) }
         for task in [TaskState.shutdown, .remove].flatMap({ tables.tasks(desiring: $0) })
         where tasks[task.id] == nil && tables.isMissed(task) { hold(task) }
@@ -82,7 +89,6 @@ struct Withdrawals: Sendable {
     private mutating func hold(_ task: ClusterTask) {
         guard let node = task.nodeID else { return }
         tasks[task.id] = Withdrawal(node: node, service: task.serviceID, networks: task.networks.map(\.network))
-        tasksOfNode[node, default: []].insert(task.id)
         untold.insert(task.id)
         hasNews = true
     }
@@ -90,8 +96,6 @@ struct Withdrawals: Sendable {
     private mutating func letGo(_ id: TaskID) {
         guard let task = tasks.removeValue(forKey: id) else { return }
         untold.remove(id)
-        tasksOfNode[task.node]?.remove(id)
-        if tasksOfNode[task.node]?.isEmpty == true { tasksOfNode[task.node] = nil }
         relieved[task.node, default: []].insert(id)
     }
 
