@@ -32,6 +32,8 @@ public struct Agent: Sendable {
 
     /// The start of an unhealthy task's error, in Docker's words.
     private static let unhealthy = "unhealthy container"
+    /// The message of a task whose program does not run yet.
+    static let startingMessage = "starting"
 
     var records: [TaskID: TaskRecord] = [:]
     private var secrets: [SecretID: Secret] = [:]
@@ -156,7 +158,7 @@ public struct Agent: Sendable {
     /// A session with a manager began: reports the status of every task.
     public mutating func onSession() -> [Directive] {
         incoming = nil
-        return tasks.map { .report($0.task.id, $0.status) }
+        return records.keys.sorted().compactMap { id in (records[id]?.status).map { .report(id, $0) } }
     }
 
     /// The digests for a registration, sorted. No assignments of an earlier session may be applied afterwards.
@@ -511,7 +513,8 @@ extension Agent {
                 return waiting == record.status ? [] : move(id, to: .prepared, waiting)
             }
             let status = TaskStatus(
-                state: .starting, timestamp: wallClock, message: "starting", container: record.status.container)
+                state: .starting, timestamp: wallClock, message: Agent.startingMessage,
+                container: record.status.container)
             return move(id, to: .starting, status) + [.start(id)]
         case (.accepted, false):
             return move(id, to: .ended, TaskStatus(state: .shutdown, timestamp: wallClock, message: "shutdown"))

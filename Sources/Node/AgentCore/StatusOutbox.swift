@@ -26,12 +26,15 @@ public struct StatusOutbox: Sendable {
 
     /// Removes and returns the statuses to send now, sorted by task.
     public mutating func take(now: Instant) -> [(task: TaskID, status: TaskStatus)] {
-        var found = exchange(&urgent, with: [:]).map { (task: $0.key, status: $0.value) }
-        for (id, entry) in passing.filter({ $0.value.due <= now }) {
-            passing[id] = nil
-            found.append((id, entry.status))
+        if let next = nextWakeUp, next <= now {
+            for (id, entry) in passing.filter({ $0.value.due <= now }) {
+                passing[id] = nil
+                urgent[id] = entry.status
+            }
         }
-        return found.sorted { $0.task < $1.task }
+        if urgent.isEmpty { return [] }
+        let found = exchange(&urgent, with: [:])
+        return found.keys.sorted().compactMap { id in found[id].map { (id, $0) } }
     }
 }
 
@@ -39,6 +42,6 @@ extension TaskStatus {
     /// Whether the node moves on by itself, and no manager or other node acts on the status.
     fileprivate var isPassing: Bool {
         guard error.isEmpty else { return false }
-        return state == .accepted || state == .preparing || state == .starting && message == state.name
+        return state == .accepted || state == .preparing || state == .starting && message == Agent.startingMessage
     }
 }

@@ -151,7 +151,6 @@ public struct ManagerSession: Sendable {
                     switch message.value {
                     case .assignments(let message):
                         marks.onAnswer()
-                        if message.sequence == 1 { connections.dropSessionClients { $0 != address } }
                         if let end = contact.onAssignments(now: Clock.now) { log.info("\(end)") }
                         await worker.take(message)
                         await onAssignments(message)
@@ -159,7 +158,9 @@ public struct ManagerSession: Sendable {
                         throw Ended(
                             leader: end.leaderAddress, message: end.message, isFenced: end.isFenced,
                             isParted: end.isParted)
-                    case .heartbeatAnswer, nil: continue
+                    // Not earlier: after an election the managers are busy enough with new connections.
+                    case .heartbeatAnswer: connections.dropSessionClients { $0 != address }
+                    case nil: continue
                     }
                 }
             }

@@ -108,6 +108,8 @@ enum BenchLimits {
     static let joinSeconds: Int64 = 60
     /// Delay before a node tries another manager.
     static let sessionRetryDelay = Duration.milliseconds(250)
+    /// The factor on each heartbeat period, as in a real node.
+    static let jitter = 0.9...1.1
     /// Interval between checks of an agent's timers, such as the end of a drain. Each check scans all its tasks.
     static let look = Duration.seconds(1)
     /// Maximum queued messages per node; further ones are dropped.

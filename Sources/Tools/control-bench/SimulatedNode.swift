@@ -133,11 +133,10 @@ final class SimulatedNode: Sendable {
         ) { [self] answers in
             for try await message in answers {
                 switch message.value {
-                case .assignments(let message):
-                    if message.sequence == 1 { connections.dropSessionClients { $0 != address } }
-                    take(message)
+                case .assignments(let message): take(message)
                 case .end(let end): return .redirected(leader: end.leaderAddress)
-                case .heartbeatAnswer, nil: continue
+                case .heartbeatAnswer: connections.dropSessionClients { $0 != address }
+                case nil: continue
                 }
             }
             return .lost
@@ -157,8 +156,7 @@ final class SimulatedNode: Sendable {
             state.heartbeatPeriod = message.heartbeatPeriod
             if !state.isConnected {
                 state.isConnected = true
-                // Spread out the heartbeats of nodes that connect at the same time.
-                state.nextHeartbeat = Clock.now + state.heartbeatPeriod * Double.random(in: 0...1)
+                state.nextHeartbeat = Clock.now + state.heartbeatPeriod * Double.random(in: BenchLimits.jitter)
             }
             let directives = state.agent.onAssignments(message, now: Clock.now, wallClock: Clock.wallTime)
             if message.wantsAnswer {
@@ -186,7 +184,7 @@ final class SimulatedNode: Sendable {
             }
             if state.isConnected, now >= state.nextHeartbeat {
                 state.outgoing?.yield(.heartbeat(AgentHeartbeat()))
-                state.nextHeartbeat = now + state.heartbeatPeriod * Double.random(in: 0.9...1.1)
+                state.nextHeartbeat = now + state.heartbeatPeriod * Double.random(in: BenchLimits.jitter)
             }
             return directives
         }

@@ -71,7 +71,8 @@ extension ClusterTables {
     ///   - ingress: ``ingressNetworks``, which are the same for every node.
     ///   - isHeld: whether ``Withdrawals`` delays a task's stop.
     func ownAssignments(
-        of node: NodeID, ingress: [Network], door: DoorOrders = DoorOrders(), isHeld: (ClusterTask) -> Bool = { _ in false }
+        of node: NodeID, ingress: [Network], door: DoorOrders = DoorOrders(),
+        isHeld: (ClusterTask) -> Bool = { _ in false }
     ) -> OwnAssignments {
         var own = OwnAssignments()
         for order in door.orders(of: node) { own.add(.http(order)) }
