@@ -118,6 +118,22 @@ import Testing
         #expect(holdings.addresses.isEmpty && holdings.contradiction(to: world.tables) != nil)
     }
 
+    /// The first nodes are asked first, and here all of them are at their limit.
+    @Test(arguments: [0, 1]) func startFirstFindsRoomBeyondTheSampledNodes(free: Int) throws {
+        let count = 3 * OrchestrationLimits.sampledNodes
+        var world = try World(nodes: count + free)
+        let web = try world.service(mode: .replicated(UInt64(count))) {
+            ($0.task.placement.maxReplicasPerNode, $0.update.order) = (1, .startFirst)
+        }
+        for (index, node) in world.nodeIDs.prefix(count).enumerated() {
+            try world.task(of: web, slot: UInt64(index + 1), on: node, .running)
+        }
+        try world.update(web) { $0.task.container.image = "v2" }
+        try world.settle(.updates)
+        let new = world.active(web).filter { $0.spec.container.image == "v2" }
+        #expect(new.map(\.desiredState) == [free == 0 ? .preparing : .running])
+    }
+
     @Test func anUpdateCountsItsOwnWritesBeforeTheirChangesArrive() throws {
         var world = try World(nodes: 1)
         let web = try world.service(mode: .replicated(2)) { $0.update.parallelism = 1 }

@@ -23,6 +23,8 @@ public enum OrchestrationLimits {
     /// Failures of a service's version on one node within `failureWindow` that make the node the last choice.
     public static let failuresPerNode = 5
     public static let failureWindow = Duration.seconds(300)
+    /// Nodes that are asked first whether a task would find room, before the tasks of all nodes are counted.
+    static let sampledNodes = 16
     /// The assumed usage of a task without reservations, when nodes are compared by free resources.
     static let usualTaskNanoCPUs: Int64 = 100_000_000
     static let usualTaskMemoryBytes: Int64 = 200 << 20

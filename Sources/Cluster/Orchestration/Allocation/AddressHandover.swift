@@ -40,6 +40,10 @@ extension ClusterTables {
         if let service = services[task.serviceID], task.serviceVersion == service.taskVersion {
             task.ports = service.taskPorts
         }
+        let sample = (task.nodeID ?? home(of: withoutOpenPorts(task))).map { [$0] } ?? sampleOfNodes(for: Demand(task))
+        if SchedulingRound(self, LoadTable(of: sample, self), for: [task], now: now).lackOfRoom(for: task) == nil {
+            return nil
+        }
         return SchedulingRound(self, for: [task], now: now).lackOfRoom(for: task)
     }
 }

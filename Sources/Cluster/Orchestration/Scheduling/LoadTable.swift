@@ -47,6 +47,15 @@ struct LoadTable: RandomAccessCollection, Sendable {
         self.init(loads)
     }
 
+    /// The loads of at least these nodes, for questions about them alone.
+    init(of nodes: Set<NodeID>, _ tables: ClusterTables) {
+        if nodes.count > tables.nodes.count / 2 {
+            self.init(tables)
+        } else {
+            self.init(nodes.sorted().compactMap { tables.nodes[$0] }.map { NodeLoad($0, tables) })
+        }
+    }
+
     var startIndex: Int { 0 }
     var endIndex: Int { loads.count }
     subscript(index: Int) -> NodeLoad { _read { yield loads[index] } }
@@ -114,6 +123,15 @@ struct LoadTable: RandomAccessCollection, Sendable {
         own.rank()
         other.rank()
         return totals == counted.totals && own.ranking == other.ranking ? nil : "the scheduler's sums are outdated"
+    }
+}
+
+extension ClusterTables {
+    /// A few nodes that match the demand. If one of them has room, the tasks of the others need not be counted.
+    func sampleOfNodes(for demand: Demand) -> Set<NodeID> {
+        var found: [NodeID] = []
+        nodes.forEachUnordered { if $0.isAvailable, demand.mismatch(with: $0) == nil { found.append($0.id) } }
+        return Set(found.sorted().prefix(OrchestrationLimits.sampledNodes))
     }
 }
 

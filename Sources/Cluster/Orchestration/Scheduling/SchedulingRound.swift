@@ -29,7 +29,7 @@ struct SchedulingRound {
     /// When a task's wait for a former writer ends without any change.
     private(set) var wakeAt: Timestamp?
 
-    /// - Parameter loads: the loads of all nodes; nil to compute them.
+    /// - Parameter loads: the loads of the nodes to consider; nil to compute those of all.
     init(
         _ tables: ClusterTables, _ loads: LoadTable? = nil, for tasks: [ClusterTask], now: Timestamp,
         batch: ChangeBatch = ChangeBatch()
@@ -133,9 +133,9 @@ struct SchedulingRound {
     /// Why another task of the service cannot be placed now; nil if it can.
     func explanation(of demand: Demand, of service: ServiceID, on only: NodeID? = nil) -> PlacementExplanation? {
         var refusals: [PlacementExplanation.Refusal] = []
-        for (index, load) in loads.enumerated() where only == nil || load.node.id == only {
+        for index in only == nil ? loads.indices : loads.position(of: only).map({ $0..<$0 + 1 }) ?? 0..<0 {
             guard let obstacle = obstacle(to: demand, of: service, index) else { return nil }
-            refusals.append(.init(load.node, obstacle))
+            refusals.append(.init(loads[index].node, obstacle))
         }
         return PlacementExplanation(refusals: refusals)
     }

@@ -37,7 +37,7 @@ extension UpdatePass {
             return tables.home(of: next) != home
         }
         if leaving.isEmpty { return [] }
-        let round = SchedulingRound(tables, for: [task], now: now)
+        let round = SchedulingRound(tables, LoadTable(of: [home], tables), for: [task], now: now)
         return !round.fits(task, on: home, without: []) && round.fits(task, on: home, without: leaving) ? leaving : []
     }
 }

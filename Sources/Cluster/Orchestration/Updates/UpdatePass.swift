@@ -335,13 +335,23 @@ struct UpdatePass {
         // In a slot with a home, the new task must run on the same node as the old one.
         let isTied = service.spec.volumeTie == .firm
         guard !demand.hostPorts.isEmpty || demand.placement.maxReplicasPerNode > 0 || isTied else { return [:] }
+        func node(of slot: UpdateProgress.Slot) -> NodeID? {
+            if case .node(let id) = slot.key { id } else if isTied { slot.outdated.first?.nodeID } else { nil }
+        }
         let probes = progress.slots.flatMap(\.outdated)
-        let round = SchedulingRound(tables, for: probes, now: now)
+        var nodes = Set(progress.slots.compactMap(node))
+        let isAnyFree = progress.slots.contains { node(of: $0) == nil }
+        if isAnyFree { nodes.formUnion(tables.sampleOfNodes(for: demand)) }
+        let round = SchedulingRound(tables, LoadTable(of: nodes, tables), for: probes, now: now)
+        // The slots that may go anywhere share one answer.
+        var anywhere: PlacementExplanation?
+        if isAnyFree, round.explanation(of: demand, of: service.id) != nil {
+            anywhere = SchedulingRound(tables, for: probes, now: now).explanation(of: demand, of: service.id)
+        }
         var result: [SlotKey: String] = [:]
         for slot in progress.slots {
-            var node: NodeID?
-            if case .node(let id) = slot.key { node = id } else if isTied { node = slot.outdated.first?.nodeID }
-            guard let explanation = round.explanation(of: demand, of: service.id, on: node),
+            let own = node(of: slot)
+            guard let explanation = own == nil ? anywhere : round.explanation(of: demand, of: service.id, on: own),
                 isTied || explanation.counts.keys.contains(where: { $0 == .hostPorts || $0 == .maxReplicas })
             else { continue }
             result[slot.key] = "tasks are stopped first, because start-first finds \(explanation)"
