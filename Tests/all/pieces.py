@@ -61,6 +61,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("oracle", f"Tests/oracle/oracle.py {PROGRAMS}", 600, ("bench-deps",)),
         Piece("docker-py", f"{SCRIPTS}/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("shop", f"{SCRIPTS}/shop.sh {PROGRAMS}", 1100, ("client-deps",)),
+        Piece("machines", f"{INSIDE} Tests/machines/machines.py {PROGRAMS} long", 700),
         *benchmarks((root / "Makefile").read_text()),
         Piece("package/files", f"{SCRIPTS}/package.sh files", 300, ("package-deps",)),
         Piece("package/release", f"{SCRIPTS}/package.sh release", 150, ("package-deps",)),

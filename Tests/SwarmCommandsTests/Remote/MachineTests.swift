@@ -1,0 +1,74 @@
+import Testing
+
+@testable import SwarmCommands
+
+/// The decisions of `init MACHINE…`, `node add` and `upgrade`. Tests/machines runs the commands.
+struct MachineTests {
+    private func manager(_ name: String, leads: Bool = false, trouble: String? = nil) -> UpgradeNode {
+        UpgradeNode(id: name, name: name, version: "0.4.0", isManager: true, isLeader: leads, trouble: trouble)
+    }
+
+    @Test(arguments: ["", "it's", "$(id) `id` \\ \"", "a\nb", "'\u{301}; id"])
+    func quotedTextReachesAProgramUnchanged(text: String) throws {
+        let output = try Tool.run("sh", "-c", "printf %s " + MachineShell.quoted(text))
+        #expect(Array(output.utf8) == Array(text.utf8))
+    }
+
+    @Test func brokenNodesComeFirstAndTheLeaderLast() {
+        let nodes = [
+            manager("a", leads: true), manager("b"), UpgradeNode(id: "c", name: "c", version: "0.4.0"),
+            manager("d", trouble: "down"),
+        ]
+        #expect(UpgradePlan.order(nodes).map(\.name) == ["d", "c", "b", "a"])
+    }
+
+    @Test func aManagerIsNotRestartedWhileTheMajorityNeedsIt() {
+        let three = [manager("a", leads: true), manager("b"), manager("c", trouble: "down")]
+        #expect(UpgradePlan.danger(ofRestarting: three[1], among: three)?.hasSuffix("because c is down") == true)
+        #expect(UpgradePlan.danger(ofRestarting: three[2], among: three) == nil)
+        #expect(UpgradePlan.danger(ofRestarting: three[1], among: three + [manager("d"), manager("e")]) == nil)
+        #expect(UpgradePlan.danger(ofRestarting: three[0], among: [three[0]]) == nil)
+    }
+
+    @Test func anOlderPackageIsAcceptedWhileANodeRunsIt() {
+        let new = UpgradeNode(id: "n", name: "n", version: "0.10.0")
+        #expect(!UpgradePlan.isTooOld("0.4.0", for: [new, manager("a")]))
+        #expect(UpgradePlan.isTooOld("0.4.0", for: [new]))
+    }
+
+    @Test func theOddClockIsBlamed() {
+        func severities(_ offsets: [Int64], cluster: Int64? = nil) -> [MachineFinding.Severity?] {
+            MachineFinding.clocks(offsets, cluster: cluster).map { $0?.severity }
+        }
+        #expect(severities([1, -90, 7200]) == [nil, .warning, .doubt])
+        // Only swarmctl's own clock is wrong.
+        #expect(severities([7200, 7201, 7199]) == [nil, nil, nil])
+        #expect(severities([0], cluster: 7200) == [.doubt])
+    }
+
+    @Test func anUpgradeKeepsTheKindOfPackage() {
+        func kinds(_ text: String) -> [NodePackage.Kind] { MachineFacts(text, now: 0).packageKinds }
+        #expect(kinds("apt\ndpkg config-files") == [.deb, .archive])
+        #expect(kinds("systemd") == [.archive])
+        #expect(kinds("apt\ndpkg \nprogram /usr/local/bin/swarmd") == [.archive])
+        #expect(kinds("program /opt/bin/swarmd").isEmpty)
+        #expect(!MachineFacts("apt\ndpkg unpacked\nprogram /usr/bin/swarmd", now: 0).isInstalled)
+    }
+
+    @Test func aTunnelsAddressIsNotAdvertised() {
+        let facts = MachineFacts("address eth0 192.0.2.1\naddress eth1 10.0.0.1", now: 0)
+        #expect(facts.address(preferring: ["", "10.0.0.1"]) == "10.0.0.1")
+        #expect(facts.address(preferring: ["127.0.0.1"]) == "192.0.2.1")
+        #expect(facts.address(named: "eth1") == "10.0.0.1")
+        #expect(facts.address(named: "eth2") == nil)
+    }
+
+    @Test func aContextOfAnotherClusterIsNeverReplaced() throws {
+        let destination = try SSHDestination(machine: "root@node1")
+        let own = StoredContext("prod", host: "ssh://root@node1", description: nil)
+        #expect(try InitCommand.context(named: nil, for: destination, among: [own]) == own)
+        #expect(try InitCommand.context(named: nil, for: destination, among: []).Name == "node1")
+        let other = StoredContext("node1", host: "ssh://root@other", description: nil)
+        #expect(throws: CommandFailure.self) { try InitCommand.context(named: nil, for: destination, among: [other]) }
+    }
+}

@@ -1,0 +1,424 @@
+#!/usr/bin/python3
+"""Tests `init MACHINE…`, `node add` and `upgrade` on machines that have only systemd and sshd.
+
+Run it as root through Tests/scripts/inside.sh. VERBOSE=1 shows each command's output.
+"""
+
+import argparse
+import hashlib
+import os
+import random
+import re
+import shutil
+import signal
+import sys
+import threading
+import time
+import traceback
+import urllib.request
+from http.client import HTTPException
+from pathlib import Path
+from urllib.parse import urljoin
+
+sys.dont_write_bytecode = True
+from lab import NETWORK, PASSWORD, Lab, run, wait_for  # noqa: E402
+
+RELEASE = Path("../shared/released/c20d232a/programs.tar.xz")
+WORK = Path(".build/machines").resolve()
+PROGRAMS = ("swarmd", "swarmctl", "container-init")
+THREE = ("root@a", "root@b", "root@c")
+REQUESTS_PER_SECOND = 50
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+class Skipped(Exception):
+    pass
+
+
+class Packages:
+    """The packages of a folder of programs. They are kept until the programs or deploy/ change."""
+
+    def __init__(self, name, programs):
+        inputs = [programs / program for program in PROGRAMS] + sorted(Path("deploy").rglob("*"))
+        state = hashlib.sha256(str([(path.name, path.stat().st_mtime_ns) for path in inputs]).encode()).hexdigest()
+        folder = WORK / name
+        if not (folder / state).exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            # Compression would take most of the time. gzip obeys its last option.
+            (folder / "bin").mkdir(parents=True)
+            (folder / "bin/gzip").write_text(f'#!/bin/sh\nexec {shutil.which("gzip")} "$@" -1\n')
+            (folder / "bin/gzip").chmod(0o755)
+            path = f"{folder}/bin:{os.environ['PATH']}"
+            settings = {"FOREIGN_LIBRARIES": "1", "PACKAGE_COMPRESSION": "none", "PATH": path}
+            run("deploy/package.sh", programs, folder, env=os.environ | settings)
+            (folder / state).touch()
+        self.deb, self.archive = next(folder.glob("*.deb")), next(folder.glob("*.tar.gz"))
+        self.version = run(programs / "swarmctl", "--version").split()[-1]
+
+
+def today():
+    return Packages("today", options.programs)
+
+
+def released():
+    if not RELEASE.exists():
+        raise Skipped(f"the released programs are not in {RELEASE}")
+    programs = WORK / "released-programs"
+    if not programs.exists():
+        part = programs.with_suffix(".part")
+        part.mkdir(parents=True, exist_ok=True)
+        run("tar", "-xJf", RELEASE, "-C", part)
+        part.rename(programs)
+    return Packages("released", programs)
+
+
+def has(output, *texts):
+    for text in texts:
+        assert text in output, f"no {text!r} in:\n{output}"
+
+
+def nodes(lab):
+    """Maps host names to "STATUS ROLE VERSION"."""
+    template = "{{.Hostname}} {{.Status}} {{if .ManagerStatus}}manager{{else}}worker{{end}} {{.EngineVersion}}"
+    lines = lab.swarmctl("node", "ls", "--format", template).splitlines()
+    listed = dict(line.split(" ", 1) for line in lines)
+    assert len(listed) == len(lines), f"a machine is listed twice: {lines}"
+    return listed
+
+
+def expect_nodes(lab, version, managers, workers=""):
+    roles = dict.fromkeys(managers, "manager") | dict.fromkeys(workers, "worker")
+    assert (found := nodes(lab)) == {name: f"Ready {role} {version}" for name, role in roles.items()}, found
+
+
+def leader(lab):
+    return re.search(r"(\w+) Leader", lab.swarmctl("node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"))[1]
+
+
+def expect_tidy(lab):
+    for machine in lab.machines.values():
+        script = "flock /run/swarmctl-machine.lock test ! -e /var/cache/swarmctl-package && ! pgrep -x swarmctl"
+        wait_for(f"{machine.name} is tidy", lambda m=machine, s=script: m.attempt(s).returncode == 0)
+
+
+def daemons(lab):
+    return [machine.sh("systemctl show --property MainPID --value swarmd") for machine in lab.machines.values()]
+
+
+def deploy_web(lab):
+    """Builds and deploys a web server on port 8080 from the laptop."""
+    folder = lab.home / "web"
+    folder.mkdir()
+    run("deploy/examples/web/image.sh", folder)
+    (folder / "Dockerfile").write_text("FROM scratch\nADD web.tar /\n")
+    (folder / "compose.yml").write_text("""
+services:
+  web:
+    build: .
+    command: [sh, -c, "echo serving; exec httpd -f -p 8080 -h /www"]
+    init: true
+    ports: ["8080:8080"]
+    deploy: {replicas: 3}
+""")
+    lab.swarmctl("stack", "deploy", "-c", "web/compose.yml", "site")
+    for machine in lab.machines.values():
+        wait_for(f"the web server through {machine.name}", lambda machine=machine: not request(machine))
+
+
+def request(machine):
+    """Returns the fault, or None."""
+    try:
+        with HTTP.open(f"http://{machine.address}:8080/index.html", timeout=10) as answer:
+            return None if answer.read() == b"hello\n" else "a wrong answer"
+    except (OSError, HTTPException) as error:
+        return f"{machine.name}: {error}"
+
+
+class Load:
+    """Sends requests through all machines in turn, each on a new connection and without a retry."""
+
+    def __init__(self, lab):
+        self.machines, self.results, self.stop = list(lab.machines.values()), [], threading.Event()
+        self.thread = threading.Thread(target=self.send)
+
+    def send(self):
+        start, senders = time.monotonic(), []
+        while not self.stop.wait(start + len(senders) / REQUESTS_PER_SECOND - time.monotonic()):
+            machine = self.machines[len(senders) % len(self.machines)]
+            senders.append(threading.Thread(target=lambda machine=machine: self.results.append(request(machine))))
+            senders[-1].start()
+        for sender in senders:
+            sender.join()
+
+    def __enter__(self):
+        self.thread.start()
+
+    def __exit__(self, kind, *_):
+        self.stop.set()
+        self.thread.join()
+        lost = [result for result in self.results if result]
+        print(f"# {len(self.results)} requests, {len(lost)} lost")
+        assert kind or self.results and not lost, lost[:10]
+
+
+def first_cluster():
+    package = today()
+    with Lab(options.programs, "abcd") as lab:
+        start = time.monotonic()
+        output = lab.swarmctl("init", "--package", package.deb, *THREE)
+        print(f"# three managers in {time.monotonic() - start:.0f} s")
+        has(output, "root@b: reaches the other machines' ports", '"swarm-a" is the current context')
+        assert "SWMTKN" not in output, output
+        expect_nodes(lab, package.version, "abc")
+
+        # sudo refuses the first password, and logs each command that it runs.
+        add = ["node", "add", "--package", package.archive, "--label", "note=it's $(here)", "admin@d"]
+        has(lab.swarmctl(*add, stdin=f"wrong\n{PASSWORD}\n"), "sudo refused the password", "ready, as the worker d")
+        expect_nodes(lab, package.version, "abc", "d")
+        assert lab.swarmctl("node", "inspect", "--format", "{{.Spec.Labels.note}}", "d") == "it's $(here)\n"
+        log = lab["d"].sh("journalctl --no-pager")
+        assert "COMMAND=" in log and "SWMTKN" not in log and PASSWORD not in log, log
+
+        before = daemons(lab)
+        assert "installing" not in lab.swarmctl("init", *THREE)
+        assert "installing" not in lab.swarmctl("node", "add", "root@d")
+        assert daemons(lab) == before
+        expect_nodes(lab, package.version, "abc", "d")
+        expect_tidy(lab)
+        from_the_laptop(lab)
+
+
+def from_the_laptop(lab):
+    deploy_web(lab)
+    assert lab.swarmctl("service", "logs", "site_web").count("serving") == 3
+    for slot in "123":
+        assert lab.swarmctl("exec", "-i", f"site_web.{slot}", "cat", stdin="echo\n") == "echo\n"
+    dashboard = lab.spawn("dashboard")
+    try:
+        link = next(found[0] for line in dashboard.stdout if (found := re.search(r"http://\S+", line)))
+        browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
+        page = browser.open(link, timeout=30)
+        has(browser.open(urljoin(page.url, "cluster"), timeout=30).read().decode(), "site_web")
+    finally:
+        dashboard.kill()
+        dashboard.wait()
+    output = lab.swarmctl("--context", "swarm-a", "info", "-f", "{{.Name}}", env={"DOCKER_HOST": "ssh://root@b"})
+    has(output, 'context "swarm-a" is not used', "act on ssh://root@b instead", "unset DOCKER_HOST", "\nb\n")
+
+
+def upgrade_under_load():
+    old, new = released(), today()
+    with Lab(options.programs, "abc") as lab:
+        has(lab.swarmctl("init", "--package", old.deb, *THREE), "its ports were not tested")
+        deploy_web(lab)
+        tasks = lab.swarmctl("service", "ps", "-q", "site_web")
+        before, last = daemons(lab), leader(lab)
+        plan = lab.swarmctl("upgrade", "--dry-run", new.deb)
+        has(plan, f"upgrade the leader {last} from {old.version} to {new.version}\nNothing was changed")
+        assert daemons(lab) == before and not list(lab.home.glob("*.backup"))
+        # Without the stored logins, as on a colleague's laptop.
+        shutil.rmtree(lab.home / ".docker/swarmctl-logins")
+        with Load(lab):
+            output = lab.swarmctl("upgrade", new.deb)
+        assert re.findall(r"upgrading the (\w+)", output) == ["manager", "manager", "leader"], output
+        assert re.search(r"is the last node.*only the backup.*\n.*upgrading the leader", output), output
+        expect_nodes(lab, new.version, "abc")
+        assert lab.swarmctl("service", "ps", "-q", "site_web") == tasks
+        has(lab.swarmctl("upgrade", new.deb), "Nothing to do")
+        assert len(list(lab.home.glob("*.backup"))) == 1
+        expect_tidy(lab)
+
+
+def refusals():
+    package = today()
+    with Lab(options.programs, "abc") as lab:
+        init = ["init", "--package", package.deb, *THREE]
+        lab["a"].sh("nft 'add table inet t; add chain inet t c { type filter hook input priority 0; }'")
+        lab["a"].sh("nft 'add rule inet t c udp dport 4789 drop'")
+        lab["b"].sh("nft 'add table inet t; add chain inet t c { type filter hook input priority 0; }'")
+        lab["b"].sh(f"nft 'add rule inet t c ip saddr {lab['c'].address} tcp dport 2377 drop'")
+        # The machines share the kernel, and so its clock and architecture.
+        lab["c"].sh("""cd /usr/local/bin; echo 'exec /usr/bin/date -d "2 hours" "$@"' >date; chmod +x date""")
+        has(
+            lab.swarmctl(*init, status=1),
+            f"root@a: problem: port 4789/udp at {lab['a'].address} cannot be reached from root@b, root@c",
+            f"root@b: problem: port 2377/tcp at {lab['b'].address} cannot be reached from root@c:",
+            "ufw allow 2377/tcp",
+            "root@c: problem: its clock is 2 hours ahead",
+            "nothing was changed, because of 3 problems",
+        )
+        for name in "ab":
+            lab[name].sh("nft delete table inet t")
+        other = "x86_64" if os.uname().machine == "aarch64" else "aarch64"
+        script = f'[ "$1" = -m ] && echo {other} || /usr/bin/uname "$@"'
+        lab["c"].sh(f"cd /usr/local/bin; rm date; echo '{script}' >uname; chmod +x uname")
+        has(lab.swarmctl(*init, "--force", status=1), f"root@c: problem: its architecture is {other}, but", "Name a")
+        lab["c"].sh("rm /usr/local/bin/uname")
+        has(lab.swarmctl(*init, "admin@a", stdin=PASSWORD + "\n", status=1), "the same machine as root@a")
+        has(lab.swarmctl("init", "admin@a", status=1), "sudo needs a password")
+        has(lab.swarmctl("init", "admin@a", stdin="1\n2\n3\n", status=1), "sudo refused the password")
+        has(lab.swarmctl("init", "nobody@a", status=4), "the SSH login was refused")
+        has(lab.swarmctl(*init, "--advertise-addr", "eth7", status=1), "it has no interface eth7")
+        expect_tidy(lab)
+        for machine in lab.machines.values():
+            machine.sh("! command -v swarmd && test ! -e /var/lib/swarm")
+        assert lab.swarmctl("context", "ls", "-q") == "default\n"
+
+        # Two clusters, of which one has a user other than root, and other ports.
+        ports = ["--listen-addr", "0.0.0.0:2400", "--data-path-port", "4800", "--advertise-addr", "eth0"]
+        lab.swarmctl("init", "--package", package.deb, *ports, "admin@a", stdin=PASSWORD + "\n")
+        has(lab.swarmctl("init", "--package", package.deb, "--context", "two", "root@b"), "context use two")
+        has(lab.swarmctl("node", "add", "root@b", status=1), "a node of another cluster")
+        lab["c"].sh("nft 'add table inet t; add chain inet t c { type filter hook input priority 0; }'")
+        lab["c"].sh("nft 'add rule inet t c udp dport 4800 drop'")
+        add = ["node", "add", "--package", package.deb, "root@c"]
+        has(lab.swarmctl(*add, status=1), "port 4800/udp", "cannot be reached from admin@a")
+        lab["c"].sh("nft delete table inet t")
+        lab.swarmctl(*add)
+        expect_nodes(lab, package.version, "a", "c")
+
+
+def kill_and_repeat(lab, arguments, moments, stdin=""):
+    """Kills the command once for each (text of a line, longest delay after it), then lets it finish."""
+    chance = random.Random(f"{options.seed} {arguments[0]}")
+    for text, seconds in moments:
+        process = lab.spawn(*arguments, start_new_session=True)
+        process.stdin.write(stdin)
+        process.stdin.close()
+        lines = []
+        for line in process.stdout:
+            lines.append(line)
+            if text in line:
+                time.sleep(chance.uniform(0, seconds))
+                # With its ssh processes, or alone.
+                (os.killpg if chance.random() < 0.5 else os.kill)(process.pid, signal.SIGKILL)
+                break
+        assert process.wait() in (0, -signal.SIGKILL), "".join(lines)
+        print(f"# {arguments[0]}: {'killed after' if process.returncode else 'ended with'} {lines[-1].strip()}")
+    lab.swarmctl(*arguments, stdin=stdin)
+    expect_tidy(lab)
+
+
+def killed_installations():
+    package = today()
+    with Lab(options.programs, "abcd") as lab:
+        moments = [("sending", 1), ("installing", 2), ("creating", 0.2), ("joining", 0.1), ("joining", 0.1)]
+        kill_and_repeat(lab, ["init", "--package", package.deb, *THREE], moments)
+        expect_nodes(lab, package.version, "abc")
+        moments = [("connected", 0.3), ("sending", 1), ("reaches", 0.01), ("installing", 2), ("joining", 0.1)]
+        kill_and_repeat(lab, ["node", "add", "--role", "manager", "--package", package.deb, "root@d"], moments)
+        expect_nodes(lab, package.version, "abcd")
+
+
+def killed_upgrade():
+    old, new = released(), today()
+    with Lab(options.programs, "abcd") as lab:
+        output = lab.swarmctl("init", "--autolock", "--package", old.deb, *THREE)
+        key = re.search(r"SWMKEY-\S+", output)[0]
+        lab.swarmctl("node", "add", "--package", old.archive, "root@d")
+        deploy_web(lab)
+        upgrade = ["upgrade", new.deb, new.archive]
+        has(lab.swarmctl(*upgrade, status=1), "need the unlock key")
+        has(lab.swarmctl(*upgrade, stdin=key[:-4] + "AAAA\n", status=1), "not the cluster's unlock key")
+        has(lab.swarmctl("upgrade", new.deb, stdin=key + "\n", status=1), "installed in /usr/local/bin")
+        with Load(lab):
+            kill_and_repeat(lab, upgrade, [("Steps", 0.1)] + [("upgrading", 3)] * 4, stdin=key + "\n")
+        expect_nodes(lab, new.version, "abc", "d")
+
+
+def ways_back():
+    old, new = released(), today()
+    with Lab(options.programs, "abc") as lab:
+        lab.swarmctl("init", "--package", old.deb, *THREE)
+        lab.swarmctl("config", "create", "kept", "-", stdin="text")
+        first, second = sorted(set("abc") - {leader(lab)})
+        # Only the new swarmd fails to start on the second node.
+        unit = f"[Service]\nExecStartPre=/bin/sh -c 'swarmctl --version | grep -q {old.version}'"
+        folder = "/etc/systemd/system/swarmd.service.d"
+        lab[second].sh(f'mkdir {folder} && echo "{unit}" >{folder}/fault.conf && systemctl daemon-reload')
+        output = lab.swarmctl("upgrade", "--timeout", "20s", new.deb, status=2)
+        has(output, f"{first} is back", f"{second} did not return", "Not touched: a", f"the package of {old.version}")
+        assert nodes(lab)["a"] == f"Ready manager {old.version}"
+        wait_for(f"{second} is down", lambda: nodes(lab)[second].startswith("Down"))
+        has(lab.swarmctl("upgrade", "--dry-run", "--skip", second, new.deb, status=1), "without a majority")
+        lab.swarmctl("upgrade", old.deb)
+        expect_nodes(lab, old.version, "abc")
+
+        lab[second].sh(f"rm -r {folder} && systemctl daemon-reload")
+        lab.swarmctl("upgrade", "--backup", "last.backup", new.deb)
+        has(lab.swarmctl("upgrade", old.deb, status=1), "all nodes run a later version")
+        for machine in lab.machines.values():
+            with open(old.deb, "rb") as file:
+                run("ssh", f"root@{machine.name}", "cat >/tmp/old.deb", stdin=file, env=lab.environment)
+            machine.sh("swarmctl leave --force && apt-get -qq install --allow-downgrades /tmp/old.deb")
+        lab.swarmctl("restore", "--key-file", ".docker/swarmctl-backup.key", "last.backup")
+        has(lab.swarmctl("config", "ls"), "kept")
+
+
+def own_package():
+    """A swarmctl that was installed from a package, or from an archive, passes its installation on."""
+    package = today()
+    with Lab(options.programs, "abcd") as lab:
+        key = (lab.folder / "key").read_text()
+        for source, target, file in (("a", "b", package.deb), ("c", "d", package.archive)):
+            lab.swarmctl("init", "--package", file, f"root@{source}")
+            lab[source].sh(f"umask 077; cd .ssh; echo '{key}' >id_ed25519; echo StrictHostKeyChecking no >config")
+            has(lab[source].sh(f"swarmctl node add root@{lab[target].address}"), f"ready, as the worker {target}")
+        assert lab["b"].sh("dpkg --verify swarmd") == ""
+        lab["d"].sh("test -x /usr/local/bin/swarmd")
+
+
+def tutorial():
+    with Lab(options.programs, "abcd") as lab:
+        (lab.home / "swarmd.deb").symlink_to(today().deb)
+        blocks = re.findall(r"^```sh\n(.*?)^```", Path("docs/tutorial.md").read_text(), re.DOTALL | re.MULTILINE)
+        # The lab has no registry, so the base image is put on the node that builds.
+        run("deploy/examples/web/image.sh", lab.home)
+        blocks.insert(1, "swarmctl import web.tar busybox:stable\n")
+        script = "".join(blocks).replace("192.0.2.", f"{NETWORK}.")
+        output = run("bash", "-euo", "pipefail", "-c", script, cwd=lab.home, env=lab.environment, input="")
+        assert output.splitlines().count("one teapot") == 2, output
+
+
+QUICK = [first_cluster, upgrade_under_load]
+LONG = [refusals, killed_installations, killed_upgrade, ways_back, own_package, tutorial]
+
+
+def main():
+    missing = [tool for tool in ("/lib/systemd/systemd", "sshd", "ssh", "sudo", "apt-get") if not shutil.which(tool)]
+    if os.getppid() != 0:
+        sys.exit("machines.py: run it through Tests/scripts/inside.sh, because it makes links and mounts")
+    # The names of the network namespaces, and no socket of this machine's own swarmd.
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    groups = {"quick": QUICK, "long": LONG} | {test.__name__: [test] for test in QUICK + LONG}
+    marks = []
+    for test in (test for name in options.tests for test in groups[name]):
+        start = time.monotonic()
+        try:
+            if missing:
+                raise Skipped(f"{', '.join(missing)} is missing: make test-deps")
+            test()
+            print(f"ok {test.__name__}, {time.monotonic() - start:.0f} s")
+            marks.append("")
+        except Skipped as reason:
+            print(f"skipped: {test.__name__}: {reason}")
+            marks.append("<skipped/>")
+        except Exception:
+            print(f"✘ {test.__name__}, seed {options.seed}, recorded an issue:\n{traceback.format_exc()}")
+            marks.append("<failure/>")
+    if options.xunit:
+        cases = "".join(f"<testcase>{mark}</testcase>\n" for mark in marks)
+        options.xunit.write_text(f"<testsuite>\n{cases}</testsuite>\n")
+    print(f"machines: {marks.count('')} passed, {marks.count('<failure/>')} failed")
+    return "<failure/>" in marks
+
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("programs", type=lambda path: Path(path).resolve())
+parser.add_argument("tests", nargs="+", choices=["quick", "long"] + [test.__name__ for test in QUICK + LONG])
+parser.add_argument("--seed", default="1", help="of the moments at which commands are killed")
+parser.add_argument("--xunit", type=Path)
+options = parser.parse_args()
+sys.stdout.reconfigure(line_buffering=True)
+sys.exit(main())
