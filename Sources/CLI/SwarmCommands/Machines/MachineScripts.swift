@@ -114,7 +114,11 @@ enum MachineScripts {
         systemctl start --no-block swarmd
         """
 
-    static let log = "journalctl --quiet --no-pager --output cat --lines \(MachineLimits.errorLines) --unit swarmd"
+    /// Prints the end of the daemon's log, and the units that systemd waits for before it starts the daemon.
+    static let log = """
+        journalctl --quiet --no-pager --output cat --lines \(MachineLimits.errorLines) --unit swarmd || :
+        systemctl list-jobs --no-legend | sed -n 's/^ *[0-9]* *\\([^ ]*\\) *start *running.*/systemd is still starting \\1/p'
+        """
 
     /// Runs swarmctl with a secret on its standard input. `printf` is built into the shell.
     static func swarmctl(_ arguments: [String], input: String) -> String {
