@@ -47,6 +47,8 @@ rm -rf etc/systemd/system/* usr/lib/systemd/system/*.wants usr/lib/systemd/syste
     usr/sbin/policy-rc.d usr/{,local/}bin/{swarmd,swarmctl,container-init,docker} usr/{,local/}lib/systemd/system/swarm*
 : >var/lib/dpkg/triggers/File
 sed -i '/^Package: swarmd$/,/^$/d' var/lib/dpkg/status
+# Without an ID, systemd takes this for a first boot, and enables all services.
+tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
 echo "$name" >etc/hostname
 echo "127.0.0.1 localhost $name" >etc/hosts
 echo "nameserver 127.0.0.1" >etc/resolv.conf
