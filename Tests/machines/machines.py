@@ -179,6 +179,10 @@ def first_cluster():
         log = lab["d"].sh("journalctl --no-pager")
         assert "COMMAND=" in log and "SWMTKN" not in log and PASSWORD not in log, log
 
+        has(lab.swarmctl("-H", "ssh://admin@d", "ps", status=4), "may not use the daemon's socket")
+        lab["d"].sh("usermod -aG swarm admin")
+        lab.swarmctl("-H", "ssh://admin@d", "ps")
+
         before = daemons(lab)
         assert "installing" not in lab.swarmctl("init", *THREE)
         assert "installing" not in lab.swarmctl("node", "add", "root@d")

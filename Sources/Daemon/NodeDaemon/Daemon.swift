@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterState
 import ClusterWire
 import EngineAPI
+import FoundationEssentials
 import Glibc
 import LinuxSystem
 public import Logging
@@ -278,7 +279,20 @@ enum RunFolder {
         if mkdir(settings.run, 0o755) != 0 && errno != EEXIST {
             throw Failure(.unavailable, "cannot make \(settings.run): \(String(cString: strerror(errno)))")
         }
+        if let group = settings.socketGroup, settings.socket.hasPrefix(settings.run + "/") {
+            admit(group, to: settings.run)
+        }
         return try socket(at: settings.socket, mode: 0o660, group: settings.socketGroup)
+    }
+
+    /// Lets the socket's group pass through the directory, which the container runtime creates for root alone. A
+    /// failure leaves the socket to root.
+    private static func admit(_ group: UInt32, to folder: String) {
+        let permissions = (try? FileManager.default.attributesOfItem(atPath: folder))?[.posixPermissions]
+        guard let mode = (permissions as? any BinaryInteger).map({ UInt32(truncatingIfNeeded: $0) }), mode & 0o001 == 0,
+            chown(folder, UInt32.max, group) == 0
+        else { return }
+        _ = chmod(folder, mode & 0o707 | 0o010)
     }
 
     /// Creates a socket, replacing a stale one: the lock on the state directory proves that no other swarmd is running.
