@@ -78,4 +78,5 @@ useradd --create-home --non-unique --uid 4242 --password "$(openssl passwd -6 " 
 usermod --password '*' root
 echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/admin
 for home in /root /home/admin; do install -D -m 644 /dev/null $home/.ssh/authorized_keys && echo "$key" >$home/.ssh/authorized_keys; done
+chown -R admin /home/admin
 exec env -i container=lab setpriv --bounding-set=-sys_time,-sys_module,-sys_boot,-sys_rawio,-syslog /lib/systemd/systemd --unit=lab.target
