@@ -5,12 +5,14 @@ Run it as root through Tests/scripts/inside.sh. VERBOSE=1 shows each command's o
 """
 
 import argparse
+import contextlib
 import hashlib
 import os
 import random
 import re
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -21,7 +23,7 @@ from pathlib import Path
 from urllib.parse import urljoin
 
 sys.dont_write_bytecode = True
-from lab import NETWORK, PASSWORD, Lab, run, wait_for  # noqa: E402
+from lab import COMMAND_SECONDS, NETWORK, PASSWORD, Lab, run, wait_for  # noqa: E402
 
 RELEASE = Path("../shared/released/c20d232a/programs.tar.xz")
 WORK = Path(".build/machines").resolve()
@@ -359,6 +361,34 @@ def ways_back():
         has(lab.swarmctl("config", "ls"), "kept")
 
 
+def converse(lab, arguments, answers):
+    """Runs swarmctl on a terminal, and answers each (prompt, line) in turn. Returns its status and the screen."""
+    terminal, other = os.openpty()
+    command = ["timeout", "--foreground", str(COMMAND_SECONDS), "swarmctl", *arguments]
+    process = subprocess.Popen(command, env=lab.environment, cwd=lab.home, stdin=other, stdout=other, stderr=other)
+    os.close(other)
+    screen, answers = "", list(answers)
+    # The terminal reports its end as an error.
+    with contextlib.suppress(OSError), open(terminal, "r+b", buffering=0) as file:
+        while piece := file.read(4096):
+            screen += piece.decode()
+            if answers and answers[0][0] in screen:
+                file.write(answers.pop(0)[1].encode() + b"\n")
+    assert not answers, screen
+    return process.wait(), screen
+
+
+def on_a_terminal():
+    old, new = released(), today()
+    with Lab(options.programs, "a") as lab:
+        lab.swarmctl("init", "--package", old.archive, "root@a")
+        upgrade = ["upgrade", "--machine", "a=admin@a", new.archive]
+        for answer, expected, version in (("n", 1, old.version), ("y", 0, new.version)):
+            status, screen = converse(lab, upgrade, [("Password for sudo on admin@a", PASSWORD), ("[y/N]", answer)])
+            assert status == expected and PASSWORD not in screen, screen
+            expect_nodes(lab, version, "a")
+
+
 def own_package():
     """A swarmctl that was installed from a package, or from an archive, passes its installation on."""
     package = today()
@@ -385,7 +415,7 @@ def tutorial():
 
 
 QUICK = [first_cluster, upgrade_under_load]
-LONG = [refusals, killed_installations, killed_upgrade, ways_back, own_package, tutorial]
+LONG = [refusals, killed_installations, killed_upgrade, ways_back, on_a_terminal, own_package, tutorial]
 
 
 def main():
