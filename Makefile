@@ -145,6 +145,10 @@ test-matrix: test-deps build ## Take every setting of a service through every op
 test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker's daemon, and compare the answers.
 	@Tests/oracle/oracle.py $(RELEASE)
 
+.PHONY: test-migration
+test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd and back, also with swarmctl killed midway.
+	@Tests/migration/migration.py $(RELEASE)
+
 .PHONY: test-docker-py
 test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
 	@Tests/scripts/docker-py.sh $(RELEASE)

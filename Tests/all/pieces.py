@@ -59,6 +59,7 @@ def all_pieces(root: Path) -> list[Piece]:
         *matrix(root, "matrix", "--all --shrink", 900),
         *matrix(root, "release", "--seed 2 --release", 1100),
         Piece("oracle", f"Tests/oracle/oracle.py {PROGRAMS}", 600, ("bench-deps",)),
+        Piece("migration", f"Tests/migration/migration.py {PROGRAMS} ledger kills", 700, ("bench-deps",)),
         Piece("docker-py", f"{SCRIPTS}/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("shop", f"{SCRIPTS}/shop.sh {PROGRAMS}", 1100, ("client-deps",)),
         Piece("machines", f"{INSIDE} Tests/machines/machines.py {PROGRAMS} long", 700),
