@@ -177,15 +177,17 @@ import Testing
         #expect(leads(dispatcher.flush(tables: tables), to: served) == true)
     }
 
-    /// An agent may register between a change and the next broadcast.
+    /// An agent may register between a change and the next broadcast. The task has ceased to serve, or it would be held.
     @Test mutating func anAgentThatRegistersBeforeTheBroadcastSeesTheTaskWithdrawn() throws {
         try begin(nodes: 2)
         for number in nodes.indices { answerAll(register(number)) }
         var task = try #require(tables.tasks[served])
         task.desiredState = .shutdown
-        // The dispatcher has not seen this change yet.
-        index += 1
-        _ = try tables.apply(Transaction([.update(.task(task), bySpec: true)], time: clock), at: index).get()
+        // The dispatcher has not seen these changes yet.
+        for change in [Change.update(.task(task), bySpec: true), .observeTask(served, TaskStatus(state: .running))] {
+            index += 1
+            _ = try tables.apply(Transaction([change], time: clock), at: index).get()
+        }
         let complete = register(0, session: 5)
         #expect(stops(complete) && leads(complete, to: served) == false)
     }
