@@ -109,6 +109,11 @@ import Testing
         indexes.add(first)
         #expect(indexes.contradiction(to: tasks) == nil)
         indexes.add(second)
+        #expect(indexes.contradiction(to: tasks) == "a service's tally differs from its tasks")
+        // Removal under another desired state corrects the tally, and leaves the entry by state.
+        var other = second
+        other.desiredState = .ready
+        indexes.remove(other)
         #expect(indexes.contradiction(to: tasks) == "2 of 1 tasks by state")
     }
 
