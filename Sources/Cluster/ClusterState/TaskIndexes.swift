@@ -162,6 +162,7 @@ extension TaskIndexes {
             if task.nodeID != nil { withNode += 1 }
         }
         if let missing { return "task \(missing) is not found by its state, node or slot" }
+        if counted != tallies { return "a service's tally differs from its tasks" }
         // All tasks are indexed, so a different count means extra entries.
         let counts = [
             ("state", byWish.reduce(0) { $0 + $1.value.count }, tasks.count),
@@ -169,7 +170,6 @@ extension TaskIndexes {
             ("slot", bySlot.taskCount, tasks.count),
         ]
         for (name, found, actual) in counts where found != actual { return "\(found) of \(actual) tasks by \(name)" }
-        if counted != tallies { return "a service's tally differs from its tasks" }
         let hasEmpty =
             byWish.contains { $0.value.isEmpty } || byNode.contains { $0.value.isEmpty }
             || bySlot.hasEmptyPage
