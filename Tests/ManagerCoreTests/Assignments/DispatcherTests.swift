@@ -149,6 +149,22 @@ import Testing
         #expect(!dispatcher.hasUnsentChanges)
     }
 
+    @Test mutating func nodesWithChangedTasksTakeTurns() throws {
+        let nodes = [try node(), try node(), try node()].sorted()
+        dispatcher.nodesPerFlush = 2
+        for (number, node) in nodes.enumerated() { _ = register(node, session: UInt64(number), at: start) }
+        _ = dispatcher.flush(tables: tables)
+        var keys: [AssignmentKey] = []
+        for node in nodes { keys.append(.task(try task(on: node).id)) }
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.updates).map(\.key) == [keys[0], keys[1]])
+        #expect(dispatcher.hasUnsentChanges)
+        // The third node goes before those that have had their turn.
+        for node in nodes.prefix(2) { keys.append(.task(try task(on: node).id)) }
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.updates).map(\.key) == [keys[3], keys[2]])
+        #expect(messages(dispatcher.flush(tables: tables)).flatMap(\.updates).map(\.key) == [keys[4]])
+        #expect(!dispatcher.hasUnsentChanges)
+    }
+
     @Test mutating func aChangedNetworkIsSentAloneToItsNodes() throws {
         let nodes = [try node(), try node()]
         let id = try serve(on: nodes).networks[0].network

@@ -61,6 +61,9 @@ public struct Dispatcher: Sendable {
     private var allDirty = false
     private var stale = StaleNodes()
     var tasksPerFlush = AssignmentLimits.tasksPerFlush
+    var nodesPerFlush = AssignmentLimits.nodesPerFlush
+    /// The last node of the latest flush that left others for later.
+    private var lastInTurn: NodeID?
     /// New or changed tasks, by node. Used if nothing else changed for that node.
     var changedTasks: [NodeID: Set<TaskID>] = [:]
     private var changedNetworks: Set<NetworkID> = []
@@ -422,6 +425,7 @@ extension Dispatcher {
             sessionOfNode[$0].flatMap { sessions[$0]?.own.taskCount } ?? 0
         }
         let isForAll = !delta.isEmpty || !networks.isEmpty || withdrawals.concernAny
+        let later = isForAll ? [:] : takeTasksForLater()
         for node in isForAll ? sessionOfNode.keys.sorted() : renewed.union(changedTasks.keys).sorted() {
             guard let id = sessionOfNode[node] else { continue }
             // A stale node's tasks wait for its turn, so that it never has a mix of old and new settings.
@@ -445,7 +449,21 @@ extension Dispatcher {
             directives += sendChanges(id, addOwn(tasks, [], to: id, node, tables), SharedView.Delta(), managers, tables)
         }
         invariant(!hasNotedChanges, "what was sent is to be sent again, and again")
+        changedTasks = later
         return directives
+    }
+
+    /// Leaves ``nodesPerFlush`` nodes in `changedTasks`, taking turns by id, and returns the others.
+    private mutating func takeTasksForLater() -> [NodeID: Set<TaskID>] {
+        guard changedTasks.count > nodesPerFlush else { return [:] }
+        let nodes = changedTasks.keys.sorted()
+        let start = lastInTurn.flatMap { last in nodes.firstIndex { $0 > last } } ?? 0
+        var later = exchange(&changedTasks, with: [:])
+        for node in (nodes[start...] + nodes[..<start]).prefix(nodesPerFlush) {
+            changedTasks[node] = later.removeValue(forKey: node)
+            lastInTurn = node
+        }
+        return later
     }
 
     private mutating func renewDoor(_ tables: ClusterTables) {
