@@ -131,6 +131,32 @@ import Testing
         #expect(tables.roster.node(ofMember: 6)?.manager?.address == "10.0.0.1:2377")
     }
 
+    @Test mutating func nodesAreFoundByTheirVolumesAndTheirSilence() throws {
+        var tables = ClusterTables()
+        let owners = (0..<4).map { _ in ServiceID(using: &random) }
+        let first = (0..<12).map { _ in Node(id: NodeID(using: &random), spec: NodeSpec(role: .worker)) }
+        _ = try tables.apply(Transaction(first.map { .create(.node($0)) }, time: time), at: 1).get()
+        for index in UInt64(2)...80 {
+            var node = try #require(tables.nodes.sorted.randomElement(using: &random))
+            let volumes = owners.shuffled(using: &random).prefix(Int.random(in: 0...2, using: &random))
+                .map { NodeVolume(name: "\($0)", usedAt: time, service: $0) }
+            node.description = NodeDescription(hostname: "n", resources: Resources(), volumes: volumes)
+            node.status = NodeStatus(state: Bool.random(using: &random) ? .down : .ready)
+            node.status.cause = .heartbeatFailure
+            let change: Change =
+                index.isMultiple(of: 10)
+                ? .delete(.node(node.id), version: nil) : .update(.node(node), bySpec: false)
+            _ = try tables.apply(Transaction([change], time: time), at: index).get()
+            let all = tables.nodes.sorted
+            for owner in owners {
+                let found = all.filter { $0.description?.volumes?.contains { $0.service == owner } == true }
+                #expect(tables.roster.nodes(withVolumesOf: owner).map(\.id) == found.map(\.id))
+                #expect(tables.roster.volumeOwners.contains(owner) == !found.isEmpty)
+            }
+            #expect(tables.roster.unheardNodes.map(\.id) == all.filter { $0.status.state == .down }.map(\.id))
+        }
+    }
+
     @Test mutating func managersComeInTheOrderOfTheirRaftIDs() throws {
         var tables = ClusterTables()
         var nodes = (0..<12).map { _ in Node(id: NodeID(using: &random), spec: NodeSpec(role: .worker)) }

@@ -2,11 +2,6 @@ public import ClusterModel
 public import ClusterState
 import Primitives
 
-extension NodeStatus {
-    /// Whether the node is down without having said goodbye, so that its containers may still run.
-    public var isUnheard: Bool { state == .down && cause == .heartbeatFailure }
-}
-
 extension Node {
     /// Until when the service leaves its tasks on this down node; nil if it does not wait.
     func patience(of service: ServiceSpec?, now: Timestamp) -> Timestamp? {

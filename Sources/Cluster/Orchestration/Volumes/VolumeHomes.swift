@@ -11,13 +11,7 @@ extension ClusterTables {
     }
 
     /// The services that own a volume on any node. For the others, ``handsOnVolumes(_:)`` is false.
-    var volumeOwners: Set<ServiceID> {
-        var found: Set<ServiceID> = []
-        nodes.forEachUnordered { node in
-            for volume in node.description?.volumes ?? [] { if let service = volume.service { found.insert(service) } }
-        }
-        return found
-    }
+    var volumeOwners: Set<ServiceID> { roster.volumeOwners }
 
     /// Whether a slot's next task inherits volumes that two tasks must not write concurrently: anonymous volumes, and
     /// named ones at the image's data paths. The previous task must then end first.
@@ -28,13 +22,9 @@ extension ClusterTables {
             if case .replicated(2...) = service.spec.mode {
                 Set(service.spec.task.container.mounts.compactMap(\.folderName))
             } else { Set<String>() }
-        var isFound = false
-        nodes.forEachUnordered { node in
-            isFound =
-                isFound
-                || node.description?.volumes?.contains { $0.service == service.id && !common.contains($0.name) } == true
+        return roster.nodes(withVolumesOf: service.id).contains { node in
+            node.description?.volumes?.contains { $0.service == service.id && !common.contains($0.name) } == true
         }
-        return isFound
     }
 
     /// The node that has the volumes of the task's slot, on which the task must run; nil if it may run anywhere.

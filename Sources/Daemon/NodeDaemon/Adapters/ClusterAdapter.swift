@@ -43,8 +43,7 @@ struct ClusterAdapter: ClusterPort {
         if let outage = runtime.keeper.contact.warning(now: Clock.now) {
             return [outage + (runtime.manager?.missingManagers.map { ". " + $0 } ?? "")]
         }
-        var down: [String] = []
-        runtime.manager?.roster.nodes.forEachUnordered { if $0.status.isUnheard { down.append($0.hostname) } }
+        let down = runtime.manager?.roster.unheardNodes.map(\.hostname) ?? []
         if down.isEmpty { return [] }
         return [
             "the managers do not hear from \(down.sorted().joined(separator: ", ")). Tasks whose volumes are there stay, "
