@@ -23,6 +23,7 @@ WAIT_SECONDS (900).
 """
 import http.cookiejar
 import ipaddress
+import itertools
 import json
 import os
 import re
@@ -30,6 +31,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.error
 import urllib.request
 
 from baseline import in_sequence
@@ -144,7 +146,8 @@ def processor_seconds(pids):
 
 
 class Bench:
-    def __init__(self, lab, agents):
+    def __init__(self, lab, agents, is_release=False):
+        self.is_release = is_release
         self.lab, self.agents = lab, agents
         self.pids = [lab.daemon(node) for node in MANAGERS]
         self.tasks = 0
@@ -312,6 +315,10 @@ class Bench:
                     with browser.open(address, timeout=WAIT_SECONDS) as answer:
                         answer.read()
                 self.figures["dashboard_s"] = round(time.monotonic() - began, 2)
+            except urllib.error.HTTPError as error:
+                if not self.is_release:
+                    raise
+                print(f"the release's dashboard cannot show {self.tasks} tasks: {error}")
             finally:
                 server.terminate()
 
@@ -337,7 +344,7 @@ def rows(figures):
             yield title.format_map(figures), text.format_map(figures)
 
 
-def main(programs):
+def main(programs, is_release):
     refuse_memory(FOLDER)
     if unknown := STEPS - set(ALL_STEPS):
         sys.exit(f"control.py: there is no step {', '.join(sorted(unknown))}; STEPS takes {', '.join(ALL_STEPS)}")
@@ -345,7 +352,7 @@ def main(programs):
         api = lab.api("n1")
         set_availability(api, api.call("GET", "/nodes"), "drain")
         agents = Agents(lab, os.path.abspath(sys.argv[1]))
-        bench = Bench(lab, agents)
+        bench = Bench(lab, agents, is_release)
         try:
             for step in (getattr(bench, name) for name in ALL_STEPS if name in STEPS):
                 began = time.monotonic()
@@ -364,4 +371,6 @@ def main(programs):
     return figures
 
 
-in_sequence(main)
+# Today's programs are measured first.
+turns = itertools.count()
+in_sequence(lambda programs: main(programs, is_release=next(turns) > 0))
