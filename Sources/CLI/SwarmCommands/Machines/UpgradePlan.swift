@@ -53,7 +53,7 @@ enum UpgradePlan {
         return nodes.allSatisfy { EngineVersion($0.version).map { $0 > wanted } ?? false }
     }
 
-    /// What an upgraded node still lacks in the managers' list; nil if it is back.
+    /// The condition that an upgraded node still lacks in the managers' list; nil if it is back.
     static func absence(of id: String, version: String, among nodes: [UpgradeNode]) -> String? {
         guard nodes.contains(where: \.isLeader) else { return "the managers have no leader" }
         guard let node = nodes.first(where: { $0.id == id }) else { return "the managers do not list it" }
