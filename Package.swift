@@ -75,8 +75,9 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
+        "Access",
     ],
-    "Wire": ["ACME", "ClusterWire", "DockerSchema"],
+    "Wire": ["ACME", "ClusterWire", "DockerSchema", "AccessSchema", "SourceSchema"],
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
     "Network": ["OverlayProtocol", "NameService", "NodeNetwork"],
     "Node": [
@@ -179,6 +180,8 @@ let core: [Target] = [
             deques,
         ]),
     tests("ManagerCore", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "ClusterMessages"]),
+    module("Access", ["Primitives", "ClusterModel", "ClusterState"], for: .size),
+    tests("Access", ["Primitives", "ClusterModel", "ClusterState", "TestSupport"]),
     module("AgentCore", ["Primitives", "ClusterModel"]),
     tests("AgentCore", ["Primitives", "ClusterModel"]),
     module(
@@ -245,6 +248,8 @@ let drivers: [Target] = [
             nioCore, nioHTTP1, nioPosix,
         ]),
     module("DockerSchema", ["Primitives", "ClusterModel"]),
+    module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
+    module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
@@ -294,6 +299,7 @@ let drivers: [Target] = [
     module(
         "EngineAPI",
         [
+            "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
             "DockerSchema", crypto, hummingbird, hummingbirdTLS, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
             logging,
@@ -301,12 +307,14 @@ let drivers: [Target] = [
     module(
         "BuildKitAPI",
         [
+            "Access",
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Dockerfile", "DockerSchema", "ImageStore",
             "EngineAPI", protobuf, grpc, grpcProtobuf, grpcTransport, nioCore, nioPosix,
         ], for: .size),
     tests(
         "BuildKitAPI",
         [
+            "Access",
             "Primitives", "LinuxSystem", "Archives", "Dockerfile", "DockerSchema", "ImageStore", "EngineAPI",
             "TestSupport", protobuf, nioCore,
         ]),
@@ -321,6 +329,7 @@ let drivers: [Target] = [
     tests(
         "EngineAPI",
         [
+            "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes",
             asyncHTTPClient,
             nioCore, nioEmbedded, nioHTTP1,
@@ -364,6 +373,7 @@ let shells: [Target] = [
     module(
         "SwarmCommands",
         [
+            "Access", "AccessSchema", "SourceSchema",
             "DashboardPage", "ByteStreams",
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -373,12 +383,14 @@ let shells: [Target] = [
     tests(
         "SwarmCommands",
         [
+            "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
             "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", argumentParser, nioHTTP1,
         ]),
     module(
         "NodeDaemon",
         [
+            "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
@@ -388,6 +400,7 @@ let shells: [Target] = [
     tests(
         "NodeDaemon",
         [
+            "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "LinuxSystem", "LaunchProtocol",
             "ContainerRuntime", "ImageStore", "NodeNetwork", "ClusterWire", "OverlayProtocol", "DockerSchema",
             "EngineAPI", "AgentCore", "WorkerNode", logging, x509,

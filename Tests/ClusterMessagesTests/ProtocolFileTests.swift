@@ -88,12 +88,15 @@ import Testing
         Checked("CertificateOrder", CertificateOrder.self), Checked("DoorStatus", DoorStatus.self),
         Checked("DoorTraffic", DoorTraffic.self), Checked("ServiceTraffic", ServiceTraffic.self),
         Checked("RequestCounts", RequestCounts.self), Checked("ViewDigest", ViewDigest.self),
+        Checked("User", User.self), Checked("StackRecord", StackRecord.self), Checked("Author", Author.self),
+        Checked("StackPolicy", StackPolicy.self), Checked("StackSource", StackSource.self),
+        Checked("AuditRecord", AuditRecord.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
         for checked in ProtocolFileTests.all {
             // These rounds cover every case of every `oneof`.
-            for kind in 0..<9 {
+            for kind in 0..<12 {
                 let bytes = try bytes(of: checked.message, kind: kind)
                 #expect(try checked.copy(bytes) == bytes, "\(checked.message), kind \(kind)")
             }

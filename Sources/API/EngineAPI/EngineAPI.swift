@@ -1,3 +1,4 @@
+public import Access
 public import ClusterModel
 public import ClusterState
 import DockerSchema
@@ -43,6 +44,8 @@ public struct EngineAPI: Sendable {
     let usageFeed: UsageFeed
     let check: ServiceCheck
     let endContainers: MachineEnd
+    /// Whom this copy of the API serves.
+    public private(set) var caller = Caller.root
 
     /// - Parameters:
     ///   - remote: lets managers reach containers on other nodes. If nil, those containers are not found.
@@ -71,6 +74,13 @@ public struct EngineAPI: Sendable {
         self.registry = registry
         self.check = check
         self.endContainers = endContainers
+    }
+
+    /// A copy for one caller's connections. It shares all caches and bookkeeping with this one.
+    public func acting(as caller: Caller) -> EngineAPI {
+        var copy = self
+        copy.caller = caller
+        return copy
     }
 
     /// The cluster state.

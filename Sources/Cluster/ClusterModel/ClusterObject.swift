@@ -12,6 +12,9 @@ public enum ClusterObject: Hashable, Sendable {
     indirect case config(Config)
     indirect case revision(Revision)
     indirect case certificate(HostCertificate)
+    indirect case user(User)
+    indirect case stack(StackRecord)
+    indirect case audit(AuditRecord)
 
     public var key: ObjectKey {
         switch self {
@@ -24,6 +27,9 @@ public enum ClusterObject: Hashable, Sendable {
         case .config(let object): .config(object.id)
         case .revision(let object): .revision(object.id)
         case .certificate(let object): .certificate(object.id)
+        case .user(let object): .user(object.id)
+        case .stack(let object): .stack(object.id)
+        case .audit(let object): .audit(object.id)
         }
     }
 
@@ -39,6 +45,9 @@ public enum ClusterObject: Hashable, Sendable {
             case .config(let object): object.meta
             case .revision(let object): object.meta
             case .certificate(let object): object.meta
+            case .user(let object): object.meta
+            case .stack(let object): object.meta
+            case .audit(let object): object.meta
             }
         }
         set {
@@ -70,6 +79,15 @@ public enum ClusterObject: Hashable, Sendable {
             case .certificate(var object):
                 object.meta = newValue
                 self = .certificate(object)
+            case .user(var object):
+                object.meta = newValue
+                self = .user(object)
+            case .stack(var object):
+                object.meta = newValue
+                self = .stack(object)
+            case .audit(var object):
+                object.meta = newValue
+                self = .audit(object)
             }
         }
     }
@@ -87,6 +105,9 @@ extension ClusterObject: ChoiceMessage {
         case .config(let object): coder.write(7, object)
         case .revision(let object): coder.write(80, object)
         case .certificate(let object): coder.write(81, object)
+        case .user(let object): coder.write(82, object)
+        case .stack(let object): coder.write(83, object)
+        case .audit(let object): coder.write(84, object)
         }
     }
 
@@ -101,6 +122,9 @@ extension ClusterObject: ChoiceMessage {
         case 7: .config(try coder.next("config"))
         case 80: .revision(try coder.next("revision"))
         case 81: .certificate(try coder.next("certificate"))
+        case 82: .user(try coder.next("user"))
+        case 83: .stack(try coder.next("stack"))
+        case 84: .audit(try coder.next("audit"))
         default: nil
         }
     }
@@ -117,6 +141,9 @@ public enum ObjectKey: Hashable, Sendable {
     case config(ConfigID)
     case revision(RevisionID)
     case certificate(CertificateID)
+    case user(UserID)
+    case stack(StackID)
+    case audit(AuditID)
 }
 
 extension ObjectKey: ChoiceMessage {
@@ -131,6 +158,9 @@ extension ObjectKey: ChoiceMessage {
         case .config(let id): coder.write(7, id)
         case .revision(let id): coder.write(80, id)
         case .certificate(let id): coder.write(81, id)
+        case .user(let id): coder.write(82, id)
+        case .stack(let id): coder.write(83, id)
+        case .audit(let id): coder.write(84, id)
         }
     }
 
@@ -145,6 +175,9 @@ extension ObjectKey: ChoiceMessage {
         case 7: .config(try coder.next("config"))
         case 80: .revision(try coder.next("revision"))
         case 81: .certificate(try coder.next("certificate"))
+        case 82: .user(try coder.next("user"))
+        case 83: .stack(try coder.next("stack"))
+        case 84: .audit(try coder.next("audit"))
         default: nil
         }
     }

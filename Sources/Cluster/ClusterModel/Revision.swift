@@ -27,6 +27,8 @@ public struct Revision: Hashable, Sendable {
     public var unchanged: [String]
     /// Sorted names of the services whose version in this revision has failed.
     public var failed: [String]
+    /// Who made this revision; nil if unknown.
+    public var author: Author?
 
     public init(
         id: RevisionID, meta: Meta = Meta(), subject: Subject, number: UInt64, since: Timestamp,
@@ -56,6 +58,7 @@ extension Revision: StructMessage {
         try coder.list(7, "services", &services)
         try coder.list(8, "unchanged", &unchanged)
         try coder.list(9, "failed", &failed)
+        try coder.field(10, "author", &author)
         coder.uses(.revision, if: true)
         coder.uses(.failedRevision, if: !failed.isEmpty)
     }

@@ -31,6 +31,8 @@ public struct Service: Hashable, Sendable {
     public var asleepSince: Timestamp?
     /// The ports of the last version whose update did not fail; nil until a task has listened.
     public var provenPorts: VersionPorts?
+    /// Who last changed ``spec``; nil if unknown.
+    public var author: Author?
 
     public init(
         id: ServiceID, meta: Meta = Meta(), spec: ServiceSpec, taskVersion: UInt64 = 0,
@@ -76,6 +78,7 @@ extension Service: StructMessage {
         try coder.field(112, "proven_ports", &provenPorts)
         try coder.list(113, "volume_bindings", &volumeBindings)
         try coder.list(140, "rivals", &rivals)
+        try coder.field(141, "author", &author)
         coder.uses(.volumeProtection, if: !rivals.isEmpty)
         coder.uses(.frontDoor, if: isAsleep || update?.isCanary == true)
         coder.uses(.virtualIP, if: !virtualIPs.isEmpty)

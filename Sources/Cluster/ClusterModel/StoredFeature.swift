@@ -61,6 +61,10 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case standbyLease
     /// Reports about the state of standby copies, backups and repositories.
     case volumeProtection
+    /// Users, confined stacks, authors and the audit log.
+    case access
+    /// A stack's repository and key.
+    case stackSource
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -73,7 +77,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .bindRecursion, .conflictCheck, .nodeSlot, .nodeVolume, .stableName, .volumeTransfer, .backupRepository,
             .frontDoor:
             EngineVersion(0, 3, 0)
-        case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection:
+        case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
+            .access, .stackSource:
             EngineVersion(0, 5, 0)
         }
     }
@@ -132,6 +137,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .volumeIdentity: "the identity of a volume"
         case .standbyLease: "a lease from the node of a standby copy"
         case .volumeProtection: "the state of a volume's protection"
+        case .access: "a user or a confined stack"
+        case .stackSource: "a stack's repository or key"
         case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"
         }

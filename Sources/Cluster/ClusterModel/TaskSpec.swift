@@ -18,6 +18,8 @@ public struct TaskSpec: Hashable, Sendable {
     /// The ports of the service's routes, sorted; may contain ``HTTPRoute/exposedPort``. Tasks that have any are in the
     /// ingress network.
     public var httpPorts: [UInt16] = []
+    /// Whether nodes keep the task from other stacks and from the machine. Only the API sets it, never a client.
+    public var isConfined = false
 
     public init(
         container: ContainerSpec, limits: ResourceLimits = ResourceLimits(), reservations: Resources = Resources(),
@@ -81,6 +83,8 @@ extension TaskSpec: StructMessage {
         try coder.field(8, "force_update", &forceUpdate)
         try coder.field(9, "names_slots_after_nodes", &namesSlotsAfterNodes)
         try coder.list(10, "http_ports", &httpPorts)
+        try coder.field(11, "confined", &isConfined)
+        coder.uses(.access, if: isConfined)
         coder.uses(.frontDoor, if: !httpPorts.isEmpty)
         coder.uses(.nodeSlot, if: namesSlotsAfterNodes)
         coder.uses(.predefinedNetwork, if: predefinedNetwork != nil)

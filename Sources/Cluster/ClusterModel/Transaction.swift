@@ -37,7 +37,7 @@ public struct Transaction: Hashable, Sendable {
     public var countsAsRemoval: Bool {
         changes.contains { change in
             switch change {
-            case .delete(.task, _): false
+            case .delete(.task, _), .delete(.audit, _): false
             case .delete: true
             default: false
             }
@@ -102,8 +102,12 @@ extension Change: ChoiceMessage {
         mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
             try coder.field(1, "key", &key)
             try coder.field(2, "version", &version)
-            if case .revision = key { coder.uses(.revision, if: true) }
-            if case .certificate = key { coder.uses(.frontDoor, if: true) }
+            switch key {
+            case .revision: coder.uses(.revision, if: true)
+            case .certificate: coder.uses(.frontDoor, if: true)
+            case .user, .stack, .audit: coder.uses(.access, if: true)
+            default: break
+            }
         }
     }
 

@@ -12,6 +12,9 @@ public struct ClusterTables: Sendable {
     public private(set) var configs = Table<ConfigTag, Config>()
     public private(set) var revisions = Table<RevisionTag, Revision>()
     public private(set) var certificates = Table<CertificateTag, HostCertificate>()
+    public private(set) var users = Table<UserTag, User>()
+    public private(set) var stacks = Table<StackTag, StackRecord>()
+    public private(set) var audit = Table<AuditTag, AuditRecord>()
     /// The raft index of the last applied transaction, refused ones included.
     public private(set) var index: UInt64 = 0
     /// The raft index at which an object other than a task was last removed.
@@ -27,6 +30,8 @@ public struct ClusterTables: Sendable {
     private var configNames: TreeDictionary<String, ConfigID> = [:]
     private var revisionIDs: TreeDictionary<Revision.Subject, [RevisionID]> = [:]
     private var certificateHosts: TreeDictionary<String, CertificateID> = [:]
+    private var userNames: TreeDictionary<String, UserID> = [:]
+    private var stackNames: TreeDictionary<String, StackID> = [:]
     private var routedServiceIDs: TreeSet<ServiceID> = []
     private var templates = TaskTemplates()
 
@@ -46,6 +51,9 @@ public struct ClusterTables: Sendable {
         case .config(let id): configs[id].map(ClusterObject.config)
         case .revision(let id): revisions[id].map(ClusterObject.revision)
         case .certificate(let id): certificates[id].map(ClusterObject.certificate)
+        case .user(let id): users[id].map(ClusterObject.user)
+        case .stack(let id): stacks[id].map(ClusterObject.stack)
+        case .audit(let id): audit[id].map(ClusterObject.audit)
         }
     }
 
@@ -90,6 +98,8 @@ public struct ClusterTables: Sendable {
     public func network(named name: String) -> Network? { networkNames[name].flatMap { networks[$0] } }
     public func secret(named name: String) -> Secret? { secretNames[name].flatMap { secrets[$0] } }
     public func config(named name: String) -> Config? { configNames[name].flatMap { configs[$0] } }
+    public func user(named name: String) -> User? { userNames[name].flatMap { users[$0] } }
+    public func stack(named name: String) -> StackRecord? { stackNames[name].flatMap { stacks[$0] } }
 
     public func certificate(of host: HostName) -> HostCertificate? {
         certificateHosts[host.description].flatMap { certificates[$0] }
@@ -140,10 +150,11 @@ public struct StateChange: Hashable, Sendable {
         self.after = after
     }
 
-    /// Whether nothing in the state can refer to the object yet: a newly created secret or config.
+    /// Whether nothing in the state refers to the object: a new secret or config, or one that only the API reads.
     public var isUnused: Bool {
         switch (before, after) {
         case (nil, .secret), (nil, .config): true
+        case (.user, _), (_, .user), (.stack, _), (_, .stack), (.audit, _), (_, .audit): true
         default: false
         }
     }
@@ -152,7 +163,7 @@ public struct StateChange: Hashable, Sendable {
     public var concernsRoster: Bool {
         switch after ?? before {
         case .cluster, .node, nil: true
-        case .service, .task, .network, .secret, .config, .revision, .certificate: false
+        case .service, .task, .network, .secret, .config, .revision, .certificate, .user, .stack, .audit: false
         }
     }
 }
@@ -322,7 +333,9 @@ extension ClusterTables {
         case .secret: secretNames[name].map(ObjectKey.secret)
         case .config: configNames[name].map(ObjectKey.config)
         case .certificate: certificateHosts[name].map(ObjectKey.certificate)
-        case .cluster, .node, .task, .revision: nil
+        case .user: userNames[name].map(ObjectKey.user)
+        case .stack: stackNames[name].map(ObjectKey.stack)
+        case .cluster, .node, .task, .revision, .audit: nil
         }
     }
 
@@ -390,6 +403,13 @@ extension ClusterTables {
         case .certificate(let value):
             certificates.set(value, for: value.id)
             certificateHosts[value.host] = value.id
+        case .user(let value):
+            users.set(value, for: value.id)
+            userNames[value.name] = value.id
+        case .stack(let value):
+            stacks.set(value, for: value.id)
+            stackNames[value.name] = value.id
+        case .audit(let value): audit.set(value, for: value.id)
         }
     }
 
@@ -420,6 +440,13 @@ extension ClusterTables {
         case .certificate(let value):
             certificates.set(nil, for: value.id)
             certificateHosts[value.host] = nil
+        case .user(let value):
+            users.set(nil, for: value.id)
+            userNames[value.name] = nil
+        case .stack(let value):
+            stacks.set(nil, for: value.id)
+            stackNames[value.name] = nil
+        case .audit(let value): audit.set(nil, for: value.id)
         }
     }
 }
@@ -456,7 +483,9 @@ extension ClusterObject {
         case .secret(let object): ("secret", object.name)
         case .config(let object): ("config", object.name)
         case .certificate(let object): ("certificate", object.host)
-        case .cluster, .node, .task, .revision: nil
+        case .user(let object): ("user", object.name)
+        case .stack(let object): ("stack", object.name)
+        case .cluster, .node, .task, .revision, .audit: nil
         }
     }
 }

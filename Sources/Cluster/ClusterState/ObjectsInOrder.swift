@@ -37,6 +37,9 @@ public struct ObjectsInOrder: Sequence, Sendable {
                 case 6: current = Iterator.over(tables.tasks, ClusterObject.task)
                 case 7: current = Iterator.over(tables.revisions, ClusterObject.revision)
                 case 8: current = Iterator.over(tables.certificates, ClusterObject.certificate)
+                case 9: current = Iterator.over(tables.users, ClusterObject.user)
+                case 10: current = Iterator.over(tables.stacks, ClusterObject.stack)
+                case 11: current = Iterator.over(tables.audit, ClusterObject.audit)
                 default: return nil
                 }
             }

@@ -23,6 +23,9 @@ extension Secret: TableObject {}
 extension Config: TableObject {}
 extension Revision: TableObject {}
 extension HostCertificate: TableObject {}
+extension User: TableObject {}
+extension StackRecord: TableObject {}
+extension AuditRecord: TableObject {}
 
 /// A task is a reference already.
 extension ClusterTask: TableObject {

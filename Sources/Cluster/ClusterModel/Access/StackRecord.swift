@@ -1,0 +1,36 @@
+public import Primitives
+
+public enum StackTag: Sendable {}
+public typealias StackID = Identifier<StackTag>
+
+/// What is stored about a stack besides its services. A stack needs no record, and a record outlives the services.
+public struct StackRecord: Hashable, Sendable {
+    public var id: StackID
+    public var meta = Meta()
+    /// Unique among records.
+    public var name: String
+    public var policy: StackPolicy?
+    public var source: StackSource?
+    /// The X25519 key that opens the stack's encrypted files; empty until it is first asked for. No API returns it.
+    public var ageKey: [UInt8] = []
+
+    public init(id: StackID, name: String) {
+        self.id = id
+        self.name = name
+    }
+}
+
+extension StackRecord: StructMessage {
+    public static let blank = StackRecord(id: StackID(value: 0), name: "")
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "id", &id)
+        try coder.field(2, "meta", &meta)
+        try coder.field(3, "name", &name)
+        try coder.field(4, "policy", &policy)
+        try coder.field(5, "source", &source)
+        try coder.field(6, "age_key", &ageKey)
+        coder.uses(.access, if: policy != nil)
+        coder.uses(.stackSource, if: policy == nil || source != nil || !ageKey.isEmpty)
+    }
+}
