@@ -13,6 +13,8 @@ public struct StackRecord: Hashable, Sendable {
     public var source: StackSource?
     /// The X25519 key that opens the stack's encrypted files; empty until it is first asked for. No API returns it.
     public var ageKey: [UInt8] = []
+    /// The same for all previews of the stack, which must not open production's files.
+    public var previewAgeKey: [UInt8] = []
 
     public init(id: StackID, name: String) {
         self.id = id
@@ -30,7 +32,8 @@ extension StackRecord: StructMessage {
         try coder.field(4, "policy", &policy)
         try coder.field(5, "source", &source)
         try coder.field(6, "age_key", &ageKey)
+        try coder.field(7, "preview_age_key", &previewAgeKey)
         coder.uses(.access, if: policy != nil)
-        coder.uses(.stackSource, if: policy == nil || source != nil || !ageKey.isEmpty)
+        coder.uses(.stackSource, if: policy == nil || source != nil || !ageKey.isEmpty || !previewAgeKey.isEmpty)
     }
 }
