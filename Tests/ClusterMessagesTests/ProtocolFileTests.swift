@@ -88,6 +88,8 @@ import Testing
         Checked("CertificateOrder", CertificateOrder.self), Checked("DoorStatus", DoorStatus.self),
         Checked("DoorTraffic", DoorTraffic.self), Checked("ServiceTraffic", ServiceTraffic.self),
         Checked("RequestCounts", RequestCounts.self), Checked("ViewDigest", ViewDigest.self),
+        Checked("UserKey", UserKey.self), Checked("OneTimeSecret", OneTimeSecret.self),
+        Checked("UserAuthority", UserAuthority.self),
         Checked("User", User.self), Checked("StackRecord", StackRecord.self), Checked("Author", Author.self),
         Checked("StackPolicy", StackPolicy.self), Checked("StackSource", StackSource.self),
         Checked("AuditRecord", AuditRecord.self),

@@ -30,6 +30,8 @@ public struct Cluster: Hashable, Sendable {
     /// Repositories for backups, sorted by name.
     public var repositories: [BackupRepository]
     public var frontDoor = FrontDoor()
+    /// Nil until the first invitation.
+    public var userAuthority: UserAuthority?
 
     public init(
         id: ClusterID, meta: Meta = Meta(), spec: ClusterSpec = ClusterSpec(), authority: Authority = Authority(),
@@ -86,6 +88,7 @@ extension Cluster: StructMessage {
         try coder.field(114, "front_door", &door)
         frontDoor = door ?? .blank
         try coder.list(130, "leases", &leases)
+        try coder.field(150, "user_authority", &userAuthority)
         coder.uses(.standbyLease, if: !leases.isEmpty)
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.registryLogin, if: !logins.isEmpty)

@@ -9,6 +9,18 @@ public struct User: Hashable, Sendable {
     public var meta = Meta()
     /// Unique among users.
     public var name: String
+    public var isAdministrator = false
+    /// Patterns of stack names; empty for an administrator.
+    public var deploy: [String] = []
+    public var view: [String] = []
+    /// Nil if the user never expires.
+    public var expiresAt: Timestamp?
+    /// Oldest first.
+    public var keys: [UserKey] = []
+    /// Enrols one certificate.
+    public var invitation: OneTimeSecret?
+    /// Each opens one session of a dashboard. Oldest first.
+    public var tickets: [OneTimeSecret] = []
 
     public init(id: UserID, name: String) {
         self.id = id
@@ -23,6 +35,94 @@ extension User: StructMessage {
         try coder.field(1, "id", &id)
         try coder.field(2, "meta", &meta)
         try coder.field(3, "name", &name)
+        try coder.field(4, "is_administrator", &isAdministrator)
+        try coder.list(5, "deploy", &deploy)
+        try coder.list(6, "view", &view)
+        try coder.field(7, "expires_at", &expiresAt)
+        try coder.list(8, "keys", &keys)
+        try coder.field(9, "invitation", &invitation)
+        try coder.list(10, "tickets", &tickets)
+        coder.uses(.access, if: true)
+    }
+}
+
+/// A public key with which a user proves its identity.
+public struct UserKey: Hashable, Sendable {
+    /// SHA-256 of a certificate's SubjectPublicKeyInfo, or of an SSH key's binary form.
+    public var digest: [UInt8]
+    /// Such as `ssh-ed25519`; empty for the key of a certificate.
+    public var sshType: String
+    /// Tells people which key this is.
+    public var comment: String
+    public var addedAt: Timestamp
+
+    public init(digest: [UInt8], sshType: String = "", comment: String = "", addedAt: Timestamp = .zero) {
+        self.digest = digest
+        self.sshType = sshType
+        self.comment = comment
+        self.addedAt = addedAt
+    }
+}
+
+extension UserKey: StructMessage {
+    public static let blank = UserKey(digest: [])
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "digest", &digest)
+        try coder.field(2, "ssh_type", &sshType)
+        try coder.field(3, "comment", &comment)
+        try coder.field(4, "added_at", &addedAt)
+    }
+}
+
+/// An invitation or a ticket. Using it removes it from the state.
+public struct OneTimeSecret: Hashable, Sendable {
+    /// SHA-256 of the secret.
+    public var digest: [UInt8]
+    public var expiresAt: Timestamp
+    /// Digest of the ``UserKey`` that requested a ticket: removing that key ends the ticket's session. Otherwise empty.
+    public var key: [UInt8]
+
+    public init(digest: [UInt8], expiresAt: Timestamp, key: [UInt8] = []) {
+        self.digest = digest
+        self.expiresAt = expiresAt
+        self.key = key
+    }
+}
+
+extension OneTimeSecret: StructMessage {
+    public static let blank = OneTimeSecret(digest: [], expiresAt: .zero)
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "digest", &digest)
+        try coder.field(2, "expires_at", &expiresAt)
+        try coder.field(3, "key", &key)
+    }
+}
+
+/// The certificate authority of users and of the managers' listeners for them. Rotating the nodes' root leaves it
+/// unchanged.
+public struct UserAuthority: Hashable, Sendable {
+    /// PEM.
+    public var certificate: String
+    public var signingKey: String
+    /// Names and addresses at which users reach the managers, besides the managers' own. Sorted.
+    public var hosts: [String]
+
+    public init(certificate: String, signingKey: String, hosts: [String] = []) {
+        self.certificate = certificate
+        self.signingKey = signingKey
+        self.hosts = hosts
+    }
+}
+
+extension UserAuthority: StructMessage {
+    public static let blank = UserAuthority(certificate: "", signingKey: "")
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "certificate", &certificate)
+        try coder.field(2, "signing_key", &signingKey)
+        try coder.list(3, "hosts", &hosts)
         coder.uses(.access, if: true)
     }
 }
