@@ -92,6 +92,8 @@ import Testing
         Checked("UserAuthority", UserAuthority.self),
         Checked("User", User.self), Checked("StackRecord", StackRecord.self), Checked("Author", Author.self),
         Checked("StackPolicy", StackPolicy.self), Checked("StackSource", StackSource.self),
+        Checked("FollowedRepository", FollowedRepository.self), Checked("SourceFault", SourceFault.self),
+        Checked("SourceDeployment", SourceDeployment.self),
         Checked("AuditRecord", AuditRecord.self),
     ]
 

@@ -1,0 +1,108 @@
+/// The standard input of `swarmctl deploy-commit`. The daemon passes the repository's credentials in git's variables.
+public struct CommitJob: Codable, Hashable, Sendable {
+    public struct PreviewPlace: Codable, Hashable, Sendable {
+        /// The name of the production stack.
+        public var Of: String
+        public var Host: String
+
+        public init(Of: String, Host: String) {
+            self.Of = Of
+            self.Host = Host
+        }
+    }
+
+    public var Stack: String
+    public var URL: String
+    public var Branch: String
+    /// The head that the daemon saw. The branch may have moved since.
+    public var Commit: String
+    /// Compose files, relative to the repository's root; nil for the usual names, or else the Dockerfile.
+    public var Files: [String]?
+    /// Values for the variables of the compose files.
+    public var Variables: [String: String]?
+    public var AgeKey: String?
+    /// The host name of a repository that has only a Dockerfile.
+    public var Host: String?
+    public var Preview: PreviewPlace?
+    /// The revision to return to after a failure; 0 if the stack did not exist.
+    public var ReturnTo: UInt64?
+
+    public init(Stack: String, URL: String, Branch: String, Commit: String) {
+        self.Stack = Stack
+        self.URL = URL
+        self.Branch = Branch
+        self.Commit = Commit
+    }
+}
+
+/// The outcome of deploying a commit: the last line of the standard output of `swarmctl deploy-commit`.
+public struct CommitReport: Codable, Hashable, Sendable {
+    public enum Result: String, Codable, Sendable {
+        case deployed
+        /// The commit is at fault, and the stack has been rolled back.
+        case failed
+        /// An image is not pushed yet. Nothing has changed.
+        case waiting
+        /// The commit could not be fetched. Nothing has changed.
+        case unreachable
+        /// The daemon or the leader went away. The stack may be deployed in part.
+        case interrupted
+    }
+
+    public var Outcome: Result
+    public var Commit: String?
+    public var Author: String?
+    public var Subject: String?
+    /// Why it was not deployed, with the last lines of a failed task.
+    public var Message: String
+    public var Revision: UInt64?
+    public var Addresses: [String]
+
+    public init(
+        Outcome: Result, Commit: String? = nil, Author: String? = nil, Subject: String? = nil, Message: String = "",
+        Revision: UInt64? = nil, Addresses: [String] = []
+    ) {
+        self.Outcome = Outcome
+        self.Commit = Commit
+        self.Author = Author
+        self.Subject = Subject
+        self.Message = Message
+        self.Revision = Revision
+        self.Addresses = Addresses
+    }
+}
+
+/// The body of `POST /stacks/{name}/source/push`. Without a report it takes or renews the stack's lease.
+public struct PushUpdate: Codable, Hashable, Sendable {
+    public static let leaseDuration = Duration.seconds(30)
+
+    /// Random, and the same in all updates of one push.
+    public var ID: String
+    public var Branch: String
+    public var Commit: String
+    public var Author: String
+    public var Subject: String
+    public var Report: CommitReport?
+
+    public init(
+        ID: String, Branch: String, Commit: String, Author: String, Subject: String, Report: CommitReport? = nil
+    ) {
+        self.ID = ID
+        self.Branch = Branch
+        self.Commit = Commit
+        self.Author = Author
+        self.Subject = Subject
+        self.Report = Report
+    }
+}
+
+public struct PushAnswer: Codable, Hashable, Sendable {
+    public var DeployedCommit: String?
+    /// The revision to return to after a failure: the one before this push, or before an unfinished earlier one.
+    public var ReturnTo: UInt64?
+
+    public init(DeployedCommit: String? = nil, ReturnTo: UInt64? = nil) {
+        self.DeployedCommit = DeployedCommit
+        self.ReturnTo = ReturnTo
+    }
+}
