@@ -91,6 +91,7 @@ import Testing
         Checked("UserKey", UserKey.self), Checked("OneTimeSecret", OneTimeSecret.self),
         Checked("UserAuthority", UserAuthority.self),
         Checked("User", User.self), Checked("StackRecord", StackRecord.self), Checked("Author", Author.self),
+        Checked("StackPolicyEntry", StackPolicy.Entry.self),
         Checked("StackPolicy", StackPolicy.self), Checked("StackSource", StackSource.self),
         Checked("FollowedRepository", FollowedRepository.self), Checked("SourceFault", SourceFault.self),
         Checked("SourceDeployment", SourceDeployment.self),

@@ -200,6 +200,8 @@ public struct Placement: Hashable, Sendable {
     public var maxReplicasPerNode: UInt64
     /// The platforms that the image supports; empty means any.
     public var platforms: [Platform]
+    /// Keeps the tasks of a confined service off the managers. The API sets it; clients neither send nor see it.
+    public var avoidsManagers = false
 
     public init(
         constraints: [Constraint] = [], spread: [String] = [], maxReplicasPerNode: UInt64 = 0,
@@ -220,6 +222,8 @@ extension Placement: StructMessage {
         try coder.list(2, "spread", &spread)
         try coder.field(3, "max_replicas_per_node", &maxReplicasPerNode)
         try coder.list(50, "platforms", &platforms)
+        try coder.field(51, "avoids_managers", &avoidsManagers)
+        coder.uses(.access, if: avoidsManagers)
         coder.uses(.imagePlatform, if: !platforms.isEmpty)
         coder.uses(.constraintOperator, if: !constraints.allSatisfy(\.isComparison))
     }

@@ -24,6 +24,8 @@ public struct NodeVolume: Hashable, Sendable {
     public var sender: SenderStatus?
     /// Set for a standby copy only.
     public var missingImage: MissingImage?
+    /// The stack in the volume's labels; empty if there is none, and while any node is older than 0.5.0.
+    public var stack = ""
 
     public init(
         name: String, usedAt: Timestamp, usedBy: String = "", isMounted: Bool = false, service: ServiceID? = nil,
@@ -56,6 +58,7 @@ extension NodeVolume: StructMessage {
         try coder.field(9, "data", &data)
         try coder.field(20, "sender", &sender)
         try coder.field(40, "missing_image", &missingImage)
+        try coder.field(41, "stack", &stack)
     }
 }
 
