@@ -147,6 +147,8 @@ public struct AssignmentMessage: Hashable, Sendable {
     public var wantsAnswer: Bool
     /// In the last message of a complete set: the parts of the registration that are left out, and that the node keeps.
     public var kept: [ViewDigest]
+    /// Nil if the leader is too old to send them: the node keeps those that it has.
+    public var protections: Protections?
 
     public init(
         kind: Kind, sequence: UInt64, isLast: Bool = true, updates: [AssignmentItem], removals: [AssignmentKey] = [],
@@ -203,6 +205,7 @@ extension AssignmentMessage: StructMessage {
         try coder.ids(12, "manager_nodes", &managerNodes)
         try coder.ids(13, "removed_nodes", &removedNodes)
         try coder.list(14, "kept", &kept)
+        try coder.field(15, "protections", &protections)
     }
 }
 

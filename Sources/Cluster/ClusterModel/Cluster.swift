@@ -152,6 +152,7 @@ public struct ClusterSpec: Hashable, Sendable {
     public var certificateValidity: Duration
     /// Counts the root rotations that users have requested.
     public var forceRotate: UInt64
+    public var protections = Protections()
 
     public init(
         labels: [String: String] = [:], taskHistoryLimit: UInt64 = 5, heartbeatPeriod: Duration = .seconds(5),
@@ -169,7 +170,13 @@ extension ClusterSpec: StructMessage {
     public static let blank = ClusterSpec()
 
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
-        try coder.map(1, "labels", &labels)
+        var stored = labels
+        protections.store(in: &stored)
+        try coder.map(1, "labels", &stored)
+        if coder.isReading {
+            protections = Protections(takenFrom: &stored)
+            labels = stored
+        }
         try coder.field(2, "task_history_limit", &taskHistoryLimit)
         try coder.field(3, "heartbeat_period", &heartbeatPeriod)
         try coder.field(4, "certificate_validity", &certificateValidity)

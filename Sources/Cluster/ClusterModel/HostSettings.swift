@@ -34,6 +34,8 @@ public struct HostSettings: Hashable, Sendable {
     /// Size of /dev/shm; 0 means the default.
     public var sharedMemoryBytes: Int64 = 0
     public var systemCalls = SystemCalls.usual
+    /// The name of an AppArmor profile that is loaded on the node, or ``noAppArmorProfile``; empty for the default.
+    public var appArmorProfile = ""
     /// Paths in /proc and /sys that are hidden from the container; nil means the default set.
     public var maskedPaths: [String]?
     public var readOnlyPaths: [String]?
@@ -61,6 +63,8 @@ public struct HostSettings: Hashable, Sendable {
     public var blockLimits: [BlockLimit] = []
     /// A ``CgroupParent``; empty means the daemon's default.
     public var cgroupParent = ""
+
+    public static let noAppArmorProfile = "unconfined"
 
     public init() {}
 }
@@ -97,6 +101,8 @@ extension HostSettings: StructMessage {
         try coder.field(20, "cgroup_parent", &cgroupParent)
         try coder.field(21, "realtime_runtime", &realtimeRuntime)
         try coder.field(22, "realtime_period", &realtimePeriod)
+        try coder.field(23, "app_armor_profile", &appArmorProfile)
+        coder.uses(.access, if: !appArmorProfile.isEmpty)
     }
 }
 

@@ -55,6 +55,11 @@ public enum ModelLimits {
     public static let routesPerService = 16
     static let hostsPerRoute = 32
     static let routePathCharacters = 200
+    /// Maximum addresses and subnets in a route's `allow`.
+    static let allowedPerRoute = 256
+    /// Maximum size of the path and query in a route's `forward-auth`, and number of headers copied from the answer.
+    static let forwardAuthTargetBytes = 512
+    static let forwardAuthHeaders = 32
     /// Maximum size of the headers that a route sets in a request or a response; the proxy reserves room for them.
     static let routeHeaderBytes = 2048
     /// Maximum size of a secret that a route names, and of an error page, which must fit into the proxy's buffer.

@@ -5,6 +5,8 @@ public struct NetworkView: Hashable, Sendable {
     public var services: [ServiceEndpoint]
     public var peers: [OverlayPeer]
     public var httpOrders: [HTTPOrder]
+    /// ``Protections/isolatesIngress``.
+    public var isolatesIngress = false
 
     public init(
         networks: [Network], endpoints: [NetworkEndpoint], services: [ServiceEndpoint] = [], peers: [OverlayPeer],

@@ -157,6 +157,7 @@ extension ServiceSpec: StructMessage {
         try coder.field(6, "rollback", &rollback)
         try coder.field(7, "endpoint_mode", &endpointMode)
         try coder.list(8, "ports", &ports)
+        coder.uses(.access, if: hasRoutes && labels.keys.contains(where: HTTPRoute.isAccessLabel))
     }
 }
 

@@ -18,6 +18,7 @@ public struct AnchoredFolder: ~Copyable, Sendable {
 
     private static let resolveInRoot: UInt64 = 0x10
     private static let resolveNoMagicLinks: UInt64 = 0x02
+    private static let resolveNoLinks: UInt64 = 0x04
 
     /// Opens a path relative to this root; `flags` are `O_…`.
     public func open(_ path: String, _ flags: Int32, mode: UInt32 = 0) throws(Errno) -> OwnedDescriptor {
@@ -26,7 +27,16 @@ public struct AnchoredFolder: ~Copyable, Sendable {
 
     /// Opens a path given as null-terminated bytes, because file names need not be UTF-8.
     public func open(_ path: [CChar], _ flags: Int32, mode: UInt32 = 0) throws(Errno) -> OwnedDescriptor {
-        let resolve = AnchoredFolder.resolveInRoot | AnchoredFolder.resolveNoMagicLinks
+        try open(path, flags, mode: mode, resolve: AnchoredFolder.resolveNoMagicLinks)
+    }
+
+    /// Opens a path with `O_PATH`; `ELOOP` if any of its names is a symlink.
+    public func openPathWithoutLinks(_ path: String) throws(Errno) -> OwnedDescriptor {
+        try open(Array(path.utf8CString), File.pathOnly, mode: 0, resolve: AnchoredFolder.resolveNoLinks)
+    }
+
+    private func open(_ path: [CChar], _ flags: Int32, mode: UInt32, resolve: UInt64) throws(Errno) -> OwnedDescriptor {
+        let resolve = AnchoredFolder.resolveInRoot | resolve
         let path = path.first ?? 0 == 0 ? [CChar(UInt8(ascii: "/")), 0] : path
         while true {
             let number = clinux_openat2(

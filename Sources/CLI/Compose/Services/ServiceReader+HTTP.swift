@@ -85,6 +85,8 @@ extension ServiceReader {
     private mutating func text(of key: HTTPRoute.Key, _ field: Field) throws(ComposeError) -> String {
         switch key {
         case .path, .port, .protocol, .rate, .maxBody: return try field.nonEmptyText()
+        case .forwardAuth: return try field.nonEmptyText()
+        case .allow, .forwardAuthHeaders: return try field.texts().joined(separator: ",")
         case .stripPath: return String(try field.bool())
         case .redirectFrom: return try hosts(field)
         case .headers, .requestHeaders:

@@ -12,6 +12,9 @@ public struct HTTPRoute: Hashable, Sendable {
         case redirectFrom = "redirect-from"
         case maxBody = "max-body"
         case requestHeaders = "request-headers"
+        case allow
+        case forwardAuth = "forward-auth"
+        case forwardAuthHeaders = "forward-auth-headers"
     }
 
     public enum Certificate: Hashable, Sendable {
@@ -59,6 +62,11 @@ public struct HTTPRoute: Hashable, Sendable {
     public var redirectedHosts: [HostName] = []
     /// The name of a secret with a ``PasswordFile``.
     public var auth: String?
+    /// The addresses and subnets of the clients that may pass, in their standard form; empty for all clients.
+    public var allowed: [String] = []
+    public var forwardAuth: ForwardAuth?
+    /// The headers, in lower case, that are copied from the answer of ``forwardAuth`` to the request.
+    public var forwardAuthHeaders: [String] = []
     public var maxBodyBytes: Int64?
     public var rate: Rate?
     public var responseHeaders: [Header] = []
@@ -66,6 +74,11 @@ public struct HTTPRoute: Hashable, Sendable {
 
     /// Whether the name has the prefix of these labels. Unknown labels count too, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool { name == label || name.hasPrefix(label + ".") }
+
+    /// Whether the label is one of the guards that nodes before 0.5.0 do not know. They serve no route of its service.
+    public static func isAccessLabel(_ name: String) -> Bool {
+        isLabel(name) && [Key.allow, .forwardAuth].contains { name.hasSuffix("." + $0.rawValue) }
+    }
 
     /// - Parameter key: nil for the hosts.
     public static func label(_ key: Key?, ofRoute number: Int = 1) -> String {
@@ -148,8 +161,47 @@ extension HTTPRoute {
             guard let bytes = Int64(dockerSize: text), bytes > 0 else { throw refusal("a size, such as 10M") }
             if usesHTTP2 { throw HTTPRoute.refusal("it needs the protocol http: streams do not announce their size") }
             maxBodyBytes = bytes
+        case .allow: allowed = try HTTPRoute.addresses(text)
+        case .forwardAuth: forwardAuth = try ForwardAuth(text)
+        case .forwardAuthHeaders:
+            if forwardAuth == nil { throw HTTPRoute.refusal("it has no effect without forward-auth") }
+            forwardAuthHeaders = try HTTPRoute.headerNames(text)
         }
     }
+
+    private static func words(_ text: String, _ what: String, limit: Int) throws(Failure) -> [String] {
+        let words = text.split(whereSeparator: { $0 == "," || $0 == " " }).map(String.init)
+        guard (1...limit).contains(words.count) else {
+            throw refusal("1 to \(limit) \(what) are needed, not \(words.count)")
+        }
+        return words
+    }
+
+    private static func addresses(_ text: String) throws(Failure) -> [String] {
+        var addresses: [String] = []
+        for word in try words(text, "addresses or subnets", limit: ModelLimits.allowedPerRoute) {
+            let ipv4: String? = IPv4Address(word)?.description ?? IPv4Network(word)?.description
+            guard let parsed = ipv4 ?? IPv6Address(word)?.description ?? IPv6Network(word)?.description else {
+                throw refusal("\(word.debugDescription) is not an address or a subnet such as 192.0.2.0/24")
+            }
+            addresses.append(parsed)
+        }
+        return addresses
+    }
+
+    private static func headerNames(_ text: String) throws(Failure) -> [String] {
+        guard text.utf8.count <= ModelLimits.routeHeaderBytes else {
+            throw refusal("\(text.utf8.count) bytes are more than the limit of \(ModelLimits.routeHeaderBytes)")
+        }
+        let names = try words(text, "names of headers", limit: ModelLimits.forwardAuthHeaders).map { $0.lowercased() }
+        for name in names {
+            guard Header.isName(name) else { throw refusal("\(name.debugDescription) is not the name of a header") }
+            if name == "host" || framingHeaders.contains(name) { throw refusal("\(name) cannot be changed") }
+        }
+        return names
+    }
+
+    private static let framingHeaders = ["connection", "content-length", "te", "transfer-encoding", "upgrade"]
 
     private static func refusal(_ text: String) -> Failure { Failure(.invalidArgument, text) }
 
@@ -190,7 +242,7 @@ extension HTTPRoute {
             else {
                 throw refusal("\(line.debugDescription) is not a header, such as X-Frame-Options: DENY")
             }
-            if ["connection", "content-length", "te", "transfer-encoding", "upgrade"].contains(name.lowercased()) {
+            if framingHeaders.contains(name.lowercased()) {
                 throw refusal("\(name) frames the message, and cannot be changed")
             }
             headers.append(Header(name: String(name), value: String(value)))

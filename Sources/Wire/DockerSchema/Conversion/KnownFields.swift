@@ -133,7 +133,11 @@ extension KnownField {
             "Secrets": list("SecretID SecretName", ["File": file], keys: ["SecretName", "File"], ["SecretName"]),
             "Configs": list("ConfigID ConfigName", ["File": file], keys: ["ConfigName", "File"], ["ConfigName"]),
             "Privileges": group(
-                "", ["NoNewPrivileges": added(api: 44), "Seccomp": added(api: 44, release: 2, setting("Mode Profile"))]),
+                "",
+                [
+                    "NoNewPrivileges": added(api: 44), "Seccomp": added(api: 44, release: 2, setting("Mode Profile")),
+                    "AppArmor": added(api: 44, release: 5, group("Mode", ["Profile": added(api: nil, release: 5)])),
+                ]),
             "HostConfig": added(api: nil, release: 3, hostConfig), "PostStart": hooks, "PreStop": hooks,
         ])
 

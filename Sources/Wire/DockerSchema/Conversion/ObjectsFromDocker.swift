@@ -25,6 +25,10 @@ extension ClusterModel.ClusterSpec {
             throw Failure(.invalidArgument, "Name: a cluster's name is \"default\" and cannot be changed")
         }
         labels = docker.Labels ?? labels
+        // An older manager shows the protections as labels, which its clients send back.
+        _ = ClusterModel.Protections(takenFrom: &labels)
+        protections.isolatesIngress = docker.Protections?.IsolateIngress ?? protections.isolatesIngress
+        protections.usesAppArmor = docker.Protections?.AppArmor ?? protections.usesAppArmor
         if let limit = docker.Orchestration?.TaskHistoryRetentionLimit {
             taskHistoryLimit = UInt64(exactly: limit) ?? Docker.OrchestrationConfig.unlimited
         }

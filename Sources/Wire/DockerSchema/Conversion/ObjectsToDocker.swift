@@ -257,5 +257,8 @@ extension Docker.SwarmSpec {
             NodeCertExpiry: spec.certificateValidity.wholeNanoseconds, ForceRotate: spec.forceRotate.nonZero)
         Raft = .usual
         TaskDefaults = Docker.TaskDefaults()
+        guard spec.protections != ClusterModel.Protections() else { return }
+        Protections = Docker.Protections(
+            IsolateIngress: spec.protections.isolatesIngress, AppArmor: spec.protections.usesAppArmor)
     }
 }

@@ -29,7 +29,7 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
         privateBinds = mounts.filter { $0.BindOptions?.Propagation == "rprivate" }.compactMap(\.Target).nonEmpty
         hasZeroWindow = (task?.RestartPolicy?.Window == 0).ifTrue
         seLinux = task?.ContainerSpec?.Privileges?.SELinuxContext
-        appArmor = task?.ContainerSpec?.Privileges?.AppArmor
+        appArmor = task?.ContainerSpec?.Privileges?.AppArmor.flatMap { $0.Profile == nil ? $0 : nil }
         declinesInit = (task?.ContainerSpec?.Init == false).ifTrue
         isolation = task?.ContainerSpec?.Isolation?.nonEmpty
         if self == SpecSpelling() { return nil }
@@ -60,7 +60,7 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
         if let isolation { container.Isolation = isolation }
         if seLinux != nil || appArmor != nil {
             var privileges = container.Privileges ?? Docker.Privileges()
-            (privileges.SELinuxContext, privileges.AppArmor) = (seLinux, appArmor)
+            (privileges.SELinuxContext, privileges.AppArmor) = (seLinux, privileges.AppArmor ?? appArmor)
             container.Privileges = privileges
         }
         task.ContainerSpec = container

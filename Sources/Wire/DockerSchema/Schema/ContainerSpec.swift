@@ -72,10 +72,11 @@ extension Docker {
         }
     }
 
-    /// Accepted but not stored: containers have no AppArmor profile.
     public struct AppArmorOptions: Codable, Hashable, Sendable {
         /// `default` or `disabled`.
         public var Mode: String?
+        /// Not in Docker's API: the name of a profile that is loaded on the nodes. `disabled` has priority.
+        public var Profile: String?
     }
 
     public struct Hook: Codable, Hashable, Sendable {

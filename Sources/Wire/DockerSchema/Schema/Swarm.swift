@@ -36,7 +36,19 @@ extension Docker {
         /// Always empty: each node has its own defaults for logs.
         public var TaskDefaults: TaskDefaults?
         public var EncryptionConfig: EncryptionConfig?
+        /// Not in Docker's API.
+        public var Protections: Protections?
         public init() {}
+    }
+
+    /// An omitted member stays as it is; in a new cluster it is true.
+    public struct Protections: Codable, Hashable, Sendable {
+        public var IsolateIngress: Bool?
+        public var AppArmor: Bool?
+        public init(IsolateIngress: Bool? = nil, AppArmor: Bool? = nil) {
+            self.IsolateIngress = IsolateIngress
+            self.AppArmor = AppArmor
+        }
     }
 
     public struct TaskDefaults: Codable, Hashable, Sendable {

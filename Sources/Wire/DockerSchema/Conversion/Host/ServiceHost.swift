@@ -1,5 +1,5 @@
 public import ClusterModel
-import Primitives
+public import Primitives
 
 /// A service's host settings are spread over three places: `Privileges` and `Resources` for those that Docker's
 /// services have, and a `HostConfig` for the rest.
@@ -31,7 +31,7 @@ extension Docker.HostConfig {
     /// nil if all settings are defaults.
     init?(ofService host: HostSettings) {
         var others = host
-        (others.systemCalls, others.swappiness) = (.usual, nil)
+        (others.systemCalls, others.appArmorProfile, others.swappiness) = (.usual, "", nil)
         guard others != HostSettings() else { return nil }
         self.init(others)
     }
@@ -50,6 +50,12 @@ extension ClusterModel.ContainerSpec {
         if let mode = docker.Privileges?.AppArmor?.Mode?.nonEmpty, !["default", "disabled"].contains(mode) {
             throw Failure(
                 .invalidArgument, "\(field).Privileges.AppArmor.Mode: \"\(mode)\" is not one of default, disabled")
+        }
+        if docker.Privileges?.AppArmor?.Mode == "disabled" {
+            host.appArmorProfile = HostSettings.noAppArmorProfile
+        } else if let name = docker.Privileges?.AppArmor?.Profile?.nonEmpty {
+            try Docker.AppArmorOptions.check(name, field: "\(field).Privileges.AppArmor.Profile")
+            host.appArmorProfile = name
         }
         if let seccomp = docker.Privileges?.Seccomp {
             host.systemCalls = try .init(seccomp, field: "\(field).Privileges.Seccomp")
@@ -101,7 +107,28 @@ extension Docker.Privileges {
     init?(_ spec: ClusterModel.ContainerSpec) {
         self.init(NoNewPrivileges: spec.noNewPrivileges.ifTrue)
         Seccomp = Docker.SeccompOptions(spec.host.systemCalls)
+        AppArmor = Docker.AppArmorOptions(profile: spec.host.appArmorProfile)
         if self == Docker.Privileges() { return nil }
+    }
+}
+
+extension Docker.AppArmorOptions {
+    private static let maximumNameBytes = 255
+
+    /// nil for the default profile.
+    public init?(profile: String) {
+        if profile.isEmpty { return nil }
+        if profile == HostSettings.noAppArmorProfile { Mode = "disabled" } else { Profile = profile }
+    }
+
+    /// Refuses all but plain names, since the kernel reads others as stacks of profiles or as namespaces.
+    public static func check(_ name: String, field: String) throws(Failure) {
+        let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_./".contains($0)) }
+        if isPlain, (1...maximumNameBytes).contains(name.utf8.count) { return }
+        throw Failure(
+            .invalidArgument,
+            "\(field): \(name.debugDescription) is not the name of an AppArmor profile, of at most "
+                + "\(maximumNameBytes) letters, digits and -_./")
     }
 }
 

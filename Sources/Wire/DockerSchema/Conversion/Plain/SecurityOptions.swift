@@ -6,6 +6,8 @@ extension Docker {
     public struct SecurityOptions: Hashable, Sendable {
         public var systemCalls = HostSettings.SystemCalls.usual
         public var noNewPrivileges = false
+        /// ``HostSettings/appArmorProfile``.
+        public var appArmorProfile = ""
         /// The `label` option verbatim; nil if there is none, or only `label=disable`.
         public private(set) var label: String?
 
@@ -26,6 +28,7 @@ extension Docker {
         init(_ spec: ClusterModel.ContainerSpec) {
             systemCalls = spec.host.systemCalls
             noNewPrivileges = spec.noNewPrivileges
+            appArmorProfile = spec.host.appArmorProfile
         }
 
         /// As `docker inspect` shows them.
@@ -36,7 +39,8 @@ extension Docker {
                 case .all: ["seccomp=unconfined"]
                 case .profile(let text): ["seccomp=" + text]
                 }
-            return (noNewPrivileges ? ["no-new-privileges"] : []) + calls
+            let profile = appArmorProfile.isEmpty ? [] : ["apparmor=" + appArmorProfile]
+            return (noNewPrivileges ? ["no-new-privileges"] : []) + calls + profile
         }
 
         private mutating func read(_ name: String, _ value: String, _ option: String) throws(Failure) {
@@ -52,13 +56,8 @@ extension Docker {
                     default: .profile(value)
                     }
             case "apparmor":
-                // Containers never get an AppArmor profile.
-                guard value == "unconfined" else {
-                    throw Failure(
-                        .invalidArgument,
-                        "SecurityOpt \"\(option)\": containers of this node have no AppArmor profile: leave it out, or use "
-                            + "apparmor=unconfined")
-                }
+                if !value.isEmpty { try AppArmorOptions.check(value, field: "SecurityOpt apparmor") }
+                appArmorProfile = value
             case "writable-cgroups":
                 guard value == "false" else {
                     throw Failure(

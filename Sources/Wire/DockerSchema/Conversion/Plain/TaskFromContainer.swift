@@ -28,6 +28,7 @@ extension ClusterModel.TaskSpec {
         self.init(container: try ContainerSpec(spec, field: "Container", resolving: .none))
         container.host = try HostSettings(host, isPlain: true)
         container.host.systemCalls = security.systemCalls
+        container.host.appArmorProfile = security.appArmorProfile
         container.noNewPrivileges = security.noNewPrivileges
         limits = try ResourceLimits(host)
         reservations.memoryBytes = try FieldCheck.notNegative(host.MemoryReservation, "MemoryReservation")

@@ -16,6 +16,7 @@ extension Docker {
         /// With a leading slash.
         public var Name: String
         public var RestartCount: Int
+        public var AppArmorProfile: String?
         public var HostConfig: HostConfig
         public var SizeRw: Int64?
         public var SizeRootFs: Int64?

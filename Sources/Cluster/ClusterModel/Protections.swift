@@ -1,0 +1,44 @@
+public import Primitives
+
+/// The limits that nodes put on all containers of a cluster. Confined tasks get them regardless of these settings.
+public struct Protections: Hashable, Sendable {
+    /// Whether tasks reach only the nodes through the ingress network, and no other tasks.
+    public var isolatesIngress: Bool
+    /// Whether containers that name no AppArmor profile get the default one, where the kernel has AppArmor.
+    public var usesAppArmor: Bool
+
+    /// The settings of a new cluster. One that was created before 0.5.0 has none.
+    public static let all = Protections(isolatesIngress: true, usesAppArmor: true)
+
+    public init(isolatesIngress: Bool = false, usesAppArmor: Bool = false) {
+        self.isolatesIngress = isolatesIngress
+        self.usesAppArmor = usesAppArmor
+    }
+}
+
+extension Protections: StructMessage {
+    public static let blank = Protections()
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "isolates_ingress", &isolatesIngress)
+        try coder.field(2, "uses_app_armor", &usesAppArmor)
+    }
+}
+
+/// The stored form: labels of the cluster, which managers of every version keep. New fields would keep older nodes from
+/// joining any new cluster.
+extension Protections {
+    private static let ingressLabel = "swarm.protection.ingress"
+    private static let appArmorLabel = "swarm.protection.apparmor"
+
+    /// Removes the settings from a cluster's stored labels.
+    public init(takenFrom labels: inout [String: String]) {
+        isolatesIngress = labels.removeValue(forKey: Protections.ingressLabel) == "true"
+        usesAppArmor = labels.removeValue(forKey: Protections.appArmorLabel) == "true"
+    }
+
+    func store(in labels: inout [String: String]) {
+        labels[Protections.ingressLabel] = isolatesIngress ? "true" : nil
+        labels[Protections.appArmorLabel] = usesAppArmor ? "true" : nil
+    }
+}
