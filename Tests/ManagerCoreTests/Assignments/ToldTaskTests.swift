@@ -78,6 +78,33 @@ import Testing
         #expect(tables.cluster?.logins.map(\.registry) == ["docker.io", "one:5000", "two:5000"])
     }
 
+    @Test mutating func aRevisionConcernsOnlyNodesThatGetItsAccount() throws {
+        let task = try run("one:5000/web")
+        var spec = try #require(tables.services[task.serviceID]).spec
+        func affected(_ subject: Revision.Subject) throws -> [AffectedNodes] {
+            let id = RevisionID(value: UInt128(index))
+            let revision = Revision(id: id, subject: subject, number: index, since: .zero, services: [spec])
+            let changes = try apply([.create(.revision(revision))]) + apply([.delete(.revision(id), version: nil)])
+            return changes.map(tables.nodesAffected)
+        }
+        #expect(try affected(.service(task.serviceID)) == [.nobody, .nobody])
+        spec.task.container.registryAuth = RegistryAuth(username: "own", password: "x")
+        #expect(try affected(.stack("shop")) == [.nobody, .nobody])
+        #expect(try affected(.service(task.serviceID)) == [.some([node]), .some([node])])
+    }
+
+    @Test mutating func aPushedImageConcernsNoNode() throws {
+        _ = try apply([.create(.cluster(Cluster(id: ClusterID(value: 1), addressPools: [])))])
+        func push(_ tag: String, and change: (inout Cluster) -> Void) throws -> [AffectedNodes] {
+            var cluster = try #require(tables.cluster)
+            cluster.images.append(ClusterImage(repository: "web", tag: tag, digest: "sha256:1", platform: .blank))
+            change(&cluster)
+            return try apply([.update(.cluster(cluster), bySpec: false)]).map(tables.nodesAffected)
+        }
+        #expect(try push("1") { _ in } == [.nobody])
+        #expect(try push("2") { $0.logins = [RegistryLogin.blank] } == [.everybody])
+    }
+
     @Test mutating func tasksReportUsageOnceTheirServiceIsAutoscaled() throws {
         let task = try run("web")
         #expect(told(task)?.reportsUsage == false)

@@ -228,6 +228,16 @@ extension ClusterTables {
         case (nil, .secret), (nil, .config): return .nobody
         // ``DoorOrders`` follows certificates.
         case (.certificate, _), (_, .certificate): return .nobody
+        case (.revision(let revision), _), (_, .revision(let revision)):
+            // Tasks get nothing from revisions but their service's earlier registry accounts.
+            guard case .service(let id) = revision.subject,
+                revision.services.contains(where: { $0.task.container.registryAuth != nil })
+            else { return .nobody }
+            return .some(Set(tasks(of: id).compactMap(\.nodeID)))
+        case (.cluster(let before), .cluster(var after)) where before.images != after.images:
+            // Nodes ask for the cluster's images when they need one.
+            (after.images, after.meta) = (before.images, before.meta)
+            return before == after ? .nobody : .everybody
         case _ where change.isUnused: return .nobody
         default: return .everybody
         }
