@@ -62,9 +62,11 @@ struct StandInSSH {
         }
     }
 
-    @Test func aNodeThatOnlyCopiesBytesIsReachedToo() async throws {
+    @Test(arguments: ["", "Welcome\\nto this node"])
+    func aNodeThatOnlyCopiesBytesIsReachedToo(banner: String) async throws {
         try await FakeEngine.serve { engine in
             let script = """
+                printf '\(banner)'
                 [ "$(wc -l <"${0%/*}/logins")" = 1 ] || exec "$@"
                 printf 'HTTP/1.1 200 OK\\r\\n\\r\\n'
                 """

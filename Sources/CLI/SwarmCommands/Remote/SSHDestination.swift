@@ -82,7 +82,8 @@ struct SSHDestination: Hashable, Sendable {
             return "swarmctl is not installed on \(host), or not in the PATH of commands that ssh runs there"
         case CommandFailure.Status.unreachable.rawValue where errors.contains("Permission denied"):
             return "the user may not use the daemon's socket on \(host). Log in as root, or add the user to the group "
-                + "swarm there (`usermod -aG swarm \(user ?? "USER")`)"
+                + "swarm there (`usermod -aG swarm \(user ?? "USER")`). If ssh shares an earlier login, end that: "
+                + "`ssh -O exit`"
         case CommandFailure.Status.unreachable.rawValue:
             return "\(SSHDestination.silentDaemon) \(host) (`systemctl status swarmd` there shows why)"
         default:

@@ -8,13 +8,17 @@ final class SSHTunnel: Sendable {
         case shared
         /// The node's swarmctl only copies bytes, so each connection needs its own `ssh`.
         case plain
+        /// As ``plain``, and the shell's startup files print text before each answer.
+        case plainAfterText
+
+        static let answer = Array("HTTP/1.1 ".utf8)
 
         /// Returns nil if more output is needed. Output of the shell's startup files is skipped.
         init?(_ output: [UInt8]) {
             if output.firstRange(of: SharedLink.acceptance) != nil {
                 self = .shared
-            } else if output.firstRange(of: Array("HTTP/1.1 ".utf8)) != nil {
-                self = .plain
+            } else if let range = output.firstRange(of: Greeting.answer) {
+                self = range.lowerBound == 0 ? .plain : .plainAfterText
             } else {
                 return nil
             }
@@ -81,7 +85,7 @@ final class SSHTunnel: Sendable {
             shutdown(stream, Int32(SHUT_RDWR))
             ssh.waitForEnd()
         }
-        Thread.detachNewThread { self.serve(listener, shared) }
+        Thread.detachNewThread { self.serve(listener, shared, skipsText: greeting == .plainAfterText) }
         return path
     }
 
@@ -104,7 +108,7 @@ final class SSHTunnel: Sendable {
                 + "user's shell on \(destination.host) silent")
     }
 
-    private func serve(_ listener: Int32, _ shared: SharedLink?) {
+    private func serve(_ listener: Int32, _ shared: SharedLink?, skipsText: Bool) {
         defer { close(listener) }
         while true {
             let socket = accept(listener, nil, nil)
@@ -116,9 +120,44 @@ final class SSHTunnel: Sendable {
                 continue
             }
             do {
-                let ssh = try SSHProcess(destination, socket: socket)
+                let ssh = try SSHProcess(destination, socket: skipsText ? SSHTunnel.skippingText(socket) : socket)
                 Thread.detachNewThread { ssh.waitForEnd() }
             } catch { Console.error("swarmctl: \(address): \(error)") }
         }
+    }
+
+    /// Takes over a client's socket, and returns one for ssh whose output reaches the client from the first answer on.
+    private static func skippingText(_ client: Int32) throws -> Int32 {
+        let (own, other): (Int32, Int32)
+        do { (own, other) = try SSHProcess.socketPair() } catch {
+            close(client)
+            throw error
+        }
+        @Sendable func copy(from source: Int32, to target: Int32) {
+            while let bytes = BlockingIO.read(upTo: SSHLimits.frameBytes, from: source),
+                BlockingIO.write(bytes, to: target)
+            {}
+        }
+        let sent = DispatchSemaphore(value: 0)
+        Thread.detachNewThread {
+            copy(from: client, to: own)
+            shutdown(own, Int32(SHUT_WR))
+            sent.signal()
+        }
+        Thread.detachNewThread {
+            var text: [UInt8] = []
+            while text.count < SSHLimits.greetingBytes,
+                let bytes = BlockingIO.read(upTo: SSHLimits.frameBytes, from: own)
+            {
+                text += bytes
+                guard let start = text.firstRange(of: Greeting.answer)?.lowerBound else { continue }
+                if BlockingIO.write(Array(text[start...]), to: client) { copy(from: own, to: client) }
+                break
+            }
+            for socket in [client, own] { shutdown(socket, Int32(SHUT_RDWR)) }
+            sent.wait()
+            for socket in [client, own] { close(socket) }
+        }
+        return other
     }
 }
