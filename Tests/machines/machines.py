@@ -361,6 +361,40 @@ def ways_back():
         has(lab.swarmctl("config", "ls"), "kept")
 
 
+def bad_day():
+    old, new = released(), today()
+    with Lab(options.programs, "abc") as lab:
+        # a has room for the old programs only. b's /usr is read-only, as on Flatcar.
+        lab["a"].sh("mount -t tmpfs -o size=300m,mode=755 small /usr/local/bin")
+        lab["b"].sh("mkdir /opt && mount -o remount,bind,ro /usr")
+        key = re.search(r"SWMKEY-\S+", lab.swarmctl("init", "--autolock", "--package", old.archive, "root@a"))[0]
+        lab.swarmctl("node", "add", "--package", old.archive, "root@b")
+        lab["b"].sh("test -x /opt/bin/swarmd && systemctl stop swarmd")
+        has(lab.swarmctl("init", "--context", "two", "root@b", status=1), "its swarmd does not answer")
+        lab["b"].sh("! systemctl is-active swarmd && systemctl start swarmd")
+        lab["a"].sh("usermod -s /bin/bash root; echo 'echo Welcome' >.bashrc")
+
+        def upgrade(*arguments, status=0):
+            return lab.swarmctl("upgrade", *arguments, new.archive, stdin=f"{key}\n{PASSWORD}\n", status=status)
+
+        assert "refused" not in upgrade("--dry-run", "--machine", "b=admin@b")
+        lab["b"].sh("mount -t tmpfs -o size=200m small /var/cache")
+        has(upgrade(status=1), "root@b: problem: /var/cache has", "nothing was changed")
+        lab["b"].sh("umount --lazy /var/cache")
+        files = lab["a"].sh("cksum /usr/local/bin/*")
+        has(upgrade(status=2), "b is back", "No space left", "the installed files are unchanged")
+        assert lab["a"].sh("cksum /usr/local/bin/*") == files
+        lab["a"].sh("mount -o remount,size=1g /usr/local/bin")
+        has(upgrade("--skip", "b"), "a is the last node")
+        expect_nodes(lab, new.version, "a", "b")
+
+        # c has an installation from before the upgrade.
+        lab.swarmctl("init", "--context", "three", "--package", old.archive, "root@c")
+        lab["c"].sh("swarmctl leave --force")
+        lab.swarmctl("node", "add", "--package", new.archive, "root@c")
+        expect_nodes(lab, new.version, "a", "bc")
+
+
 def converse(lab, arguments, answers):
     """Runs swarmctl on a terminal, and answers each (prompt, line) in turn. Returns its status and the screen."""
     terminal, other = os.openpty()
@@ -415,7 +449,7 @@ def tutorial():
 
 
 QUICK = [first_cluster, upgrade_under_load]
-LONG = [refusals, killed_installations, killed_upgrade, ways_back, on_a_terminal, own_package, tutorial]
+LONG = [refusals, killed_installations, killed_upgrade, ways_back, bad_day, on_a_terminal, own_package, tutorial]
 
 
 def main():

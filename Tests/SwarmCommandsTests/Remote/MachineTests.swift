@@ -51,8 +51,47 @@ struct MachineTests {
         #expect(kinds("apt\ndpkg config-files") == [.deb, .archive])
         #expect(kinds("systemd") == [.archive])
         #expect(kinds("apt\ndpkg \nprogram /usr/local/bin/swarmd") == [.archive])
-        #expect(kinds("program /opt/bin/swarmd").isEmpty)
+        #expect(kinds("program /opt/bin/swarmd") == [.archive])
+        #expect(kinds("program /srv/bin/swarmd").isEmpty)
         #expect(!MachineFacts("apt\ndpkg unpacked\nprogram /usr/bin/swarmd", now: 0).isInstalled)
+    }
+
+    @Test(arguments: [
+        ("", "/usr/local/bin"), ("readonly", "/opt/bin"), ("program /opt/bin/swarmd", "/opt/bin"),
+        ("readonly\nprogram /usr/local/bin/swarmd", "/usr/local/bin"),
+    ])
+    func anArchiveGoesWhereTheProgramsAreOrCanBe(facts: String, folder: String) {
+        #expect(MachineFacts(facts, now: 0).folder(of: .archive) == folder)
+    }
+
+    @Test func aPackageIsNotSentToADiskThatItWouldFill() {
+        func fits(_ text: String) -> Bool { MachineFacts(text, now: 0).lackOfRoom(forPackageOf: 50 << 20) == nil }
+        #expect(!fits("free 300000") && !fits("free 0"))
+        #expect(fits("free 1000000") && fits(""))
+    }
+
+    @Test func anArchiveReplacesAllFilesOrNone() throws {
+        let script = """
+            set -e; stage=$(mktemp -d); trap 'rm -r $stage' EXIT; root=$stage/machine prefix=/opt
+            mkdir -p $stage/root/usr/local/bin $stage/root/usr/local/lib/systemd/system $root/opt/bin
+            echo new >$stage/root/usr/local/bin/swarmd; echo old >$root/opt/bin/swarmd
+            echo /usr/local/bin/swarmd >$stage/root/usr/local/lib/systemd/system/swarmd.service
+            # A file in the place of the units' folder.
+            : >$root/etc
+            sh -ec "stage=$stage root=$root prefix=$prefix; $1" 2>/dev/null || cat $root/opt/bin/*
+            rm $root/etc
+            eval "$1"; cat $root/opt/bin/* $root/etc/systemd/system/*
+            """
+        let output = try Tool.run("sh", "-c", script, "sh", MachineScripts.placeArchive)
+        #expect(output == "old\nnew\n/opt/bin/swarmd\n")
+    }
+
+    @Test func onlyASkippedNodeOfAnEarlierVersionKeepsTheWayBack() {
+        let new = UpgradeNode(id: "n", name: "n", version: "0.5.0")
+        #expect(UpgradePlan.endsTheWayBack(manager("a"), to: "0.5.0", skipped: []))
+        #expect(UpgradePlan.endsTheWayBack(manager("a"), to: "0.5.0", skipped: [new]))
+        #expect(!UpgradePlan.endsTheWayBack(manager("a"), to: "0.5.0", skipped: [new, manager("b")]))
+        #expect(!UpgradePlan.endsTheWayBack(new, to: "0.4.0", skipped: []))
     }
 
     @Test func aTunnelsAddressIsNotAdvertised() {

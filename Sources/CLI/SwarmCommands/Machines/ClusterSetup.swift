@@ -66,6 +66,12 @@ struct ClusterSetup {
         let clocks = MachineFinding.clocks(machines.map(\.facts.clockOffset), cluster: cluster?.clockOffset)
         for (index, machine) in machines.enumerated() {
             if let finding = clocks[index] { machines[index].findings.append(finding) }
+            if machine.facts.isInstalled, machine.facts.hasIdentity, machine.swarm == nil {
+                machines[index].findings.append(
+                    .problem(
+                        "it is a node of a cluster, and its swarmd does not answer",
+                        "Leave it out, or run `systemctl start swarmd` there, which resumes its work in that cluster"))
+            }
             guard let swarm = machine.swarm, machine.isMember else { continue }
             if let finding = ClusterSetup.finding(ofMember: swarm, among: cluster?.nodes.map(\.ID) ?? []) {
                 machines[index].findings.append(finding)
@@ -78,7 +84,9 @@ struct ClusterSetup {
         let versions = Set(cluster?.nodes.compactMap { $0.Description?.Engine.EngineVersion } ?? [])
         try await machines.update { machine in
             guard !machine.isMember else { return machine.say("is a node already") }
-            if machine.facts.isInstalled {
+            // The cluster may refuse an earlier version, and `upgrade` reaches only nodes.
+            let isBehind = UpgradePlan.isEarlier(machine.facts.version, thanAll: versions)
+            if machine.facts.isInstalled, given.isEmpty || !isBehind {
                 machine.say("swarmd \(machine.facts.version) is installed already, and stays")
             } else {
                 try await machine.stage(packages)
@@ -93,7 +101,9 @@ struct ClusterSetup {
                     severity: .warning,
                     message:
                         "it will run \(version), and the cluster runs \(versions.sorted().joined(separator: ", "))",
-                    remedy: "`swarmctl upgrade PACKAGE` brings all nodes to one version"))
+                    remedy: UpgradePlan.isEarlier(version, thanAll: versions)
+                        ? "If the cluster refuses it, name the cluster's version with --package FILE"
+                        : "`swarmctl upgrade PACKAGE` brings all nodes to one version"))
         }
         try await chooseAddresses(toward: cluster?.managerPorts.first?.address)
         try await probe(cluster)
@@ -227,7 +237,7 @@ struct ClusterSetup {
             if let staged = machine.staged {
                 machine.say("installing swarmd \(staged.version)")
                 try await machine.run(
-                    MachineScripts.install(staged.kind, isFirst: true), to: "install swarmd",
+                    MachineScripts.install(staged.kind, in: staged.folder, isFirst: true), to: "install swarmd",
                     seconds: MachineLimits.installSeconds)
             }
             try await machine.run(MachineScripts.start, to: "start swarmd")

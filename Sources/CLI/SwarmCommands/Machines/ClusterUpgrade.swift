@@ -54,7 +54,7 @@ struct ClusterUpgrade {
         }
         for (id, machine) in zip(ids, machines) {
             guard let staged = machine.staged, !machine.facts.isHalfInstalled, machine.swarm != nil,
-                try await machine.outcome(of: MachineScripts.runsStaged(staged.kind)).status == 0
+                try await machine.outcome(of: MachineScripts.runsStaged(staged.kind, in: staged.folder)).status == 0
             else { continue }
             machine.say("runs this package already")
             upgraded.insert(id)
@@ -104,12 +104,15 @@ struct ClusterUpgrade {
             let machine = machine(node.id)
             guard let staged = machine.staged else { return }
             try ClusterUpgrade.checkMajority(restarting: node, among: nodes)
-            if pending.count == 1, !UpgradePlan.isTooOld(staged.version, for: [node]) { try beforeLast(node.name) }
+            let skipped = nodes.filter { !ids.contains($0.id) }
+            if pending.count == 1, UpgradePlan.endsTheWayBack(node, to: staged.version, skipped: skipped) {
+                try beforeLast(node.name)
+            }
             machine.say("upgrading the \(node.role) \(node.name) to \(staged.version)")
             upgraded.insert(node.id)
             do {
                 try await machine.run(
-                    MachineScripts.install(staged.kind, isFirst: false), to: "install the package",
+                    MachineScripts.install(staged.kind, in: staged.folder, isFirst: false), to: "install the package",
                     seconds: MachineLimits.installSeconds)
                 if let absence = try await awaitReturn(of: node.id, steady: .seconds(MachineLimits.steadySeconds)) {
                     let log = await machine.log()
@@ -134,7 +137,7 @@ struct ClusterUpgrade {
         guard let staged = machine.staged else { return nil }
         let key = unlockKey
         let script =
-            "pid=$(\(MachineScripts.mainProcess)); [ /proc/$pid/exe -ef \(staged.kind.folder)/swarmd ]; echo $pid"
+            "pid=$(\(MachineScripts.mainProcess)); [ /proc/$pid/exe -ef \(staged.folder)/swarmd ]; echo $pid"
         var seen: (process: String, since: ContinuousClock.Instant)?
         return try await MachineWait.until(timeout + steady) {
             let process = try await machine.outcome(of: script)

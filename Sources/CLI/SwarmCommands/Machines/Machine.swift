@@ -7,6 +7,8 @@ struct Machine: Sendable {
     struct Staged: Hashable, Sendable {
         var kind: NodePackage.Kind
         var version: String
+        /// The folder in which its programs will be.
+        var folder: String
     }
 
     let shell: MachineShell
@@ -84,6 +86,7 @@ struct Machine: Sendable {
         }
         var reasons: [String] = []
         for package in candidates.filter(named) + candidates.filter({ !named($0) }) {
+            if let finding = facts.lackOfRoom(forPackageOf: package.content.count) { return findings.append(finding) }
             let built = try await send(package)
             guard built == architecture else {
                 reasons.append("\(package.name) is for \(built?.rawValue ?? "another one")")
@@ -96,7 +99,7 @@ struct Machine: Sendable {
                         "the programs of \(package.name) do not start: \(version.lastWords)",
                         "Install the missing library, or use a newer release of the distribution"))
             }
-            staged = Staged(kind: package.kind, version: String(number))
+            staged = Staged(kind: package.kind, version: String(number), folder: facts.folder(of: package.kind))
             return
         }
         guard let kind = facts.packageKinds.first else {
@@ -111,7 +114,7 @@ struct Machine: Sendable {
         let mismatch =
             facts.program == nil
             ? "it has no apt for a Debian package"
-            : "its swarmd is installed in \(kind.folder), by another kind of package"
+            : "its swarmd is installed in \(facts.folder(of: kind)), by another kind of package"
         findings.append(
             .problem(
                 reasons.isEmpty

@@ -13,6 +13,12 @@ struct MachineFacts: Hashable, Sendable {
     var clockOffset: Int64 = 0
     var hasSystemd = false
     var hasApt = false
+    /// Whether /usr/local is read-only, as on Flatcar.
+    var isLocalReadOnly = false
+    /// Whether it has the certificate of a node, in the default folder.
+    var hasIdentity = false
+    /// The room where packages are unpacked; nil if it is unknown.
+    var freeBytes: Int64?
     /// The package's state in dpkg, such as `installed` or `half-configured`; empty if it has none.
     var packageState = ""
     /// The program that swarmd.service starts; nil without that unit.
@@ -36,6 +42,9 @@ struct MachineFacts: Hashable, Sendable {
             case "architecture": architecture = value
             case "systemd": hasSystemd = true
             case "apt": hasApt = true
+            case "readonly": isLocalReadOnly = true
+            case "identity": hasIdentity = true
+            case "free": freeBytes = Int64(value).map { min(max($0, 0), .max >> 10) << 10 }
             case "dpkg": packageState = ["not-installed", "config-files"].contains(value) ? "" : value
             case "program": program = value
             case "version": version = value
@@ -53,7 +62,22 @@ struct MachineFacts: Hashable, Sendable {
     var packageKinds: [NodePackage.Kind] {
         if isHalfInstalled { return [.deb] }
         guard let program else { return hasApt ? [.deb, .archive] : [.archive] }
-        return NodePackage.Kind.allCases.filter { program == $0.folder + "/swarmd" }
+        return NodePackage.Kind.allCases.filter { program == folder(of: $0) + "/swarmd" }
+    }
+
+    /// The folder of the programs that a package installs here.
+    func folder(of kind: NodePackage.Kind) -> String {
+        let other = "/opt/bin"
+        return kind == .archive && (program.map { $0 == other + "/swarmd" } ?? isLocalReadOnly) ? other : kind.folder
+    }
+
+    /// Why a package must not be sent: filling the disk would also stop the writes of the node's containers.
+    func lackOfRoom(forPackageOf bytes: Int) -> MachineFinding? {
+        let needed = Int64(bytes) + 2 * MachineLimits.unpackedBytes
+        guard let freeBytes, freeBytes < needed else { return nil }
+        return .problem(
+            "/var/cache has \(Humanize.size(freeBytes)) free, and the installation needs \(Humanize.size(needed))",
+            "Make room there; on a node, `swarmctl image prune` may do so")
     }
 
     /// Why no package can work here.

@@ -19,6 +19,8 @@ enum MachineLimits {
     static let pollMilliseconds = 250
     /// An upgraded daemon must keep its process for this long, so that a crash loop does not count as a return.
     static let steadySeconds = 2
+    /// Room for a package's files. They are on the disk twice during an installation.
+    static let unpackedBytes: Int64 = 250_000_000
     static let outputBytes = 64 << 20
     /// The end of a failed script's output that is shown.
     static let errorLines = 12

@@ -33,7 +33,10 @@ enum MachineLogin {
                     throw CommandFailure("sudo refused the password")
                 }
                 if refusals > 0 { Console.error("\(destination.name): sudo refused the password") }
-                let given = try Console.secret("Password for sudo on \(destination.name): ", isTrimmed: false)
+                let prompt = "Password for sudo on \(destination.name): "
+                var given = try Console.secret(prompt, isTrimmed: false)
+                // A script gives `upgrade` the unlock key first, also when it is not asked for. Machines must not get it.
+                if given.hasPrefix("SWMKEY-") { given = try Console.secret(prompt, isTrimmed: false) }
                 guard !given.isEmpty else {
                     throw CommandFailure("sudo needs a password: type it, or give it as a line of standard input")
                 }

@@ -2,7 +2,7 @@
 enum MachineScripts {
     /// Directs swarmctl to the machine's own daemon, whatever the user's settings are.
     static let environment = """
-        export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \(DaemonChoice.localVariable)=1
+        export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin \(DaemonChoice.localVariable)=1
         unset DOCKER_HOST
         export SWARM_HOST="$(sed -n 's/^SWARM_HOST=//p' /etc/swarm/swarmd.conf 2>/dev/null | tail -n 1 | tr -d \\"\\')"
         umask 022; cd /
@@ -34,6 +34,9 @@ enum MachineScripts {
         echo "system $(uname -s)"
         echo "architecture $(uname -m)"
         if [ -d /run/systemd/system ]; then echo systemd; fi
+        if [ -d /usr/local ] && [ ! -w /usr/local ]; then echo readonly; fi
+        if [ -e /var/lib/swarm/identity/node.pem ]; then echo identity; fi
+        df -Pk /var/cache 2>/dev/null | tail -n 1 | while read -r _ _ _ free _; do echo "free $free"; done
         if command -v apt-get >/dev/null && command -v dpkg >/dev/null; then
             echo apt
             echo "dpkg $(dpkg-query -W -f '${db:Status-Status}' swarmd 2>/dev/null)"
@@ -72,11 +75,11 @@ enum MachineScripts {
     }
 
     /// Succeeds if the daemon runs the staged programs. Builds of one version differ, so it compares the files.
-    static func runsStaged(_ kind: NodePackage.Kind) -> String {
+    static func runsStaged(_ kind: NodePackage.Kind, in folder: String) -> String {
         """
-        [ "/proc/$(\(mainProcess))/exe" -ef \(kind.folder)/swarmd ]
+        [ "/proc/$(\(mainProcess))/exe" -ef \(folder)/swarmd ]
         for program in swarmd swarmctl container-init; do
-            [ "$(cksum <\(staged(kind))/$program)" = "$(cksum <\(kind.folder)/$program)" ]
+            [ "$(cksum <\(staged(kind))/$program)" = "$(cksum <\(folder)/$program)" ]
         done
         """
     }
@@ -85,8 +88,10 @@ enum MachineScripts {
 
     /// Installs the staged package, and restarts the daemon unless the package has done so.
     ///
-    /// - Parameter isFirst: also installs what the package recommends.
-    static func install(_ kind: NodePackage.Kind, isFirst: Bool) -> String {
+    /// - Parameters:
+    ///   - folder: of the installed programs.
+    ///   - isFirst: also installs what the package recommends.
+    static func install(_ kind: NodePackage.Kind, in folder: String, isFirst: Bool) -> String {
         let apt =
             "apt-get -qq -o DPkg::Lock::Timeout=\(MachineLimits.dpkgLockSeconds) -o Dpkg::Use-Pty=0 "
             + "-o Dpkg::Options::=--force-confold install --reinstall --allow-downgrades --no-remove "
@@ -97,17 +102,43 @@ enum MachineScripts {
             \(isFirst ? "" : apt + " || ") { apt-get -qq update || :; \(apt); }
             """
         let archive = """
-            tar -C / -xzf \(file(kind))
-            if command -v restorecon >/dev/null; then tar -tzf \(file(kind)) | sed 's|^|/|' | restorecon -f - || :; fi
+            prefix=\(folder.dropLast("/bin".count)) root=
+            \(placeArchive)
             systemd-sysusers swarmd.conf
             systemctl daemon-reload
             \(isFirst ? "systemctl restart systemd-sysctl || :" : "systemctl try-restart swarm-dashboard || :")
             """
         return (kind == .deb ? debian : archive) + """
 
-            [ "/proc/$(\(mainProcess))/exe" -ef \(kind.folder)/swarmd ] || systemctl restart --no-block swarmd
+            [ "/proc/$(\(mainProcess))/exe" -ef \(folder)/swarmd ] || systemctl restart --no-block swarmd
             """
     }
+
+    /// Copies the unpacked archive to `$prefix` below `$root`, to the same places as ``FirstBootScript``. No file is
+    /// replaced before all are written, so a full disk leaves the former programs whole.
+    static let placeArchive = #"""
+        system=$prefix/lib
+        [ $prefix = /usr/local ] && [ -w "$root/usr" ] || system=/etc
+        cd "$stage/root"
+        sed -i "s|/usr/local/bin/|$prefix/bin/|" usr/local/lib/systemd/system/*.service
+        each() {
+            find . ! -type d | while read -r file; do
+                case $file in
+                ./usr/local/lib/systemd/* | ./usr/local/lib/*.d/*) to=$root$system/${file#./usr/local/lib/} ;;
+                ./usr/local/*) to=$root$prefix/${file#./usr/local/} ;;
+                *) to=$root${file#.} ;;
+                esac
+                new=$to.swarmctl-new
+                "$1" || exit 1
+            done
+        }
+        discard() { rm -f "$new"; }
+        copy() { mkdir -p "${to%/*}" && discard && cp -P "$file" "$new" && { [ ! -x "$new" ] || sync "$new"; }; }
+        replace() { mv -f "$new" "$to" && { restorecon "$to" 2>/dev/null || :; }; }
+        each copy || { each discard; echo 'the installed files are unchanged' >&2; exit 1; }
+        each replace
+        cd /
+        """#
 
     static let start = """
         systemctl --quiet is-enabled swarmd || systemctl --quiet enable swarmd

@@ -78,7 +78,6 @@ struct UpgradeCommand: EngineCommand {
         try await BackupCommand.parse(["--key-file=\(keyPath)", "--", file]).run(current)
         let restoring = UpgradePlan.restoring(file, keyFile: keyPath)
         try await upgrade.run(restoring: restoring) { last in
-            guard skip.isEmpty else { return }
             Console.error("WARNING: \(last) is the last node. After it, only the backup leads back: \(restoring).")
             guard !yes, isatty(STDIN_FILENO) == 1, try !Console.confirms("Upgrade \(last) now? [y/N] ") else { return }
             throw CommandFailure(

@@ -49,8 +49,19 @@ enum UpgradePlan {
 
     /// Whether every node runs a later version, whose data this one may be unable to read.
     static func isTooOld(_ version: String, for nodes: [UpgradeNode]) -> Bool {
-        guard let wanted = EngineVersion(version) else { return false }
-        return nodes.allSatisfy { EngineVersion($0.version).map { $0 > wanted } ?? false }
+        isEarlier(version, thanAll: Set(nodes.map(\.version)))
+    }
+
+    static func isEarlier(_ version: String, thanAll others: Set<String>) -> Bool {
+        guard let wanted = EngineVersion(version), !others.isEmpty else { return false }
+        return others.allSatisfy { EngineVersion($0).map { $0 > wanted } ?? false }
+    }
+
+    /// Whether no node runs an earlier version once this last one is upgraded. A skipped node may be upgraded already.
+    static func endsTheWayBack(_ last: UpgradeNode, to version: String, skipped: [UpgradeNode]) -> Bool {
+        guard let wanted = EngineVersion(version) else { return true }
+        return !isTooOld(version, for: [last])
+            && !skipped.contains { EngineVersion($0.version).map { $0 < wanted } ?? false }
     }
 
     /// The condition that an upgraded node still lacks in the managers' list; nil if it is back.
