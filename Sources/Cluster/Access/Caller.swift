@@ -19,5 +19,9 @@ public struct Caller: Hashable, Sendable {
     /// The daemon itself, and whoever can open its socket.
     public static let root = Caller(author: Author(name: "root"), rights: .administrator, origin: "local")
 
+    /// Every client of the socket that can only view.
+    public static let viewSocket = Caller(
+        author: Author(name: "(viewing socket)"), rights: .limited(deploy: [], view: ["*"]), origin: "local")
+
     public var isAdministrator: Bool { rights == .administrator }
 }

@@ -1,0 +1,102 @@
+public import ClusterModel
+
+/// How much of an object a caller sees.
+public enum Sight: Hashable, Sendable {
+    case nothing
+    /// All except for the places where people put secrets.
+    case outline
+    case whole
+}
+
+extension Rights {
+    /// - Parameter stack: nil for an object outside of stacks.
+    public func sight(of stack: String?) -> Sight {
+        mayDeploy(stack) ? .whole : mayView(stack) ? .outline : .nothing
+    }
+
+    /// Whether every stack may be viewed, and what is outside of stacks.
+    public var viewsAll: Bool { mayView(nil) }
+
+    public var deploysAny: Bool { if case .limited(let deploy, _) = self { !deploy.isEmpty } else { true } }
+}
+
+extension ServiceSpec {
+    /// The spec as a viewer sees it.
+    public var outline: ServiceSpec {
+        var spec = self
+        spec.labels = labels.outline
+        spec.task = task.outline
+        return spec
+    }
+}
+
+extension TaskSpec {
+    /// The spec as a viewer sees it. Commands go too, because compose files put variables into them.
+    public var outline: TaskSpec {
+        var spec = self
+        spec.logDriver?.options = [:]
+        spec.container.labels = container.labels.outline
+        (spec.container.environment, spec.container.command, spec.container.arguments) = ([], [], [])
+        (spec.container.startHooks, spec.container.stopHooks) = ([], [])
+        if spec.container.healthcheck?.test != ["NONE"] { spec.container.healthcheck?.test = [] }
+        spec.container.registryAuth = nil
+        switch container.readiness?.probe {
+        case .command?: spec.container.readiness?.probe = .command(["CMD", HiddenLabels.value])
+        case .http(var request)?:
+            (request.path, request.headers) = (String(request.path.prefix { $0 != "?" }), [:])
+            spec.container.readiness?.probe = .http(request)
+        case .tcp?, nil: break
+        }
+        for (index, mount) in container.mounts.enumerated() {
+            guard case .volume(let name, let copies, var definition) = mount.source else { continue }
+            (definition.options, definition.labels) = ([:], definition.labels.outline)
+            spec.container.mounts[index].source = .volume(
+                name: name, copiesImageContent: copies, definition: definition)
+        }
+        return spec
+    }
+}
+
+extension [String: String] {
+    /// The labels as a viewer sees them. A hidden label keeps its name, so that a proxy which reads it refuses the route
+    /// instead of serving it without a login.
+    public var outline: [String: String] {
+        var labels = self
+        labels[ServiceSpec.spellingLabel] = nil
+        for (name, value) in labels where HiddenLabels.isHidden(name, value) { labels[name] = HiddenLabels.value }
+        return labels
+    }
+}
+
+/// Recognizes labels that hold passwords, their hashes, or tokens.
+public enum HiddenLabels {
+    public static let value = "(hidden)"
+
+    /// Looked for in the last part of a name only: the parts before it are names of routers and the like.
+    private static let words = [
+        "password", "passwd", "secret", "token", "credential", "authorization", "apikey", "api-key", "api_key",
+        "request-headers",
+    ]
+    private static let loginKinds: Set<Substring> = ["basicauth", "basic_auth", "basic-auth", "digestauth"]
+    private static let loginSettings: Set<Substring> = ["usersfile", "realm", "removeheader", "headerfield"]
+    private static let hashMarks = ["$apr1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$argon2", "{SHA}"]
+
+    public static func isHidden(_ name: String, _ value: String) -> Bool {
+        let parts = name.lowercased().split(separator: ".")
+        guard let last = parts.last else { return false }
+        if ["key", "pass"].contains(last) || words.contains(where: { last.contains($0) }) { return true }
+        if parts.suffix(2).contains(where: loginKinds.contains), !loginSettings.contains(last) { return true }
+        if Readiness.isLabel(name), parts.contains("exec") || parts.contains(where: { $0.hasPrefix("header") }) {
+            return true
+        }
+        return hashMarks.contains { value.contains($0) } || hasAccount(value)
+    }
+
+    /// Whether the text has an address such as `https://user:password@host`.
+    private static func hasAccount(_ text: String) -> Bool {
+        text.split(separator: "://").dropFirst().contains { rest in
+            let authority = rest.prefix { $0 != "/" && $0 != " " }
+            return authority.contains("@") && authority.prefix { $0 != "@" }.contains(":")
+        }
+    }
+}

@@ -1,0 +1,53 @@
+import Access
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@Suite struct ImageOwnershipTests {
+    private static let digest = "sha256:" + String(repeating: "b", count: 64)
+
+    /// `bank` has pushed an image, and has a repository by its policy. `grafana` and `shop-eu` run public images.
+    private var tables: ClusterTables {
+        var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
+        cluster.images = [ClusterImage(repository: "bank/web", tag: "1", digest: Self.digest, platform: Platform())]
+        var bank = StackRecord(id: StackID(value: 2), name: "bank")
+        bank.policy = StackPolicy()
+        bank.policy?.entries = [.init(kind: "image", value: "registry.test/bank/*")]
+        let services = [("grafana", "grafana/loki:3"), ("shop-eu", "shop/public:1")].enumerated().map { number, pair in
+            let spec = ServiceSpec(
+                name: pair.0, labels: [ClusterTask.stackLabel: pair.0],
+                task: TaskSpec(container: ContainerSpec(image: pair.1)))
+            return ClusterObject.service(Service(id: ServiceID(value: UInt128(3 + number)), spec: spec))
+        }
+        return ClusterTables(objects: [.cluster(cluster), .stack(bank)] + services, index: 1)
+    }
+
+    @Test(arguments: [
+        ("shop", "shop/web:1", true), ("shop", "shop-web", true), ("shop", "docker.io/library/shop_web:1", true),
+        ("shop", "shop:1", false), ("shop", "shopware/web", false), ("shop", "postgres:16", false),
+        ("shop", "shop-eu-web", false), ("shop-eu", "shop-eu-web", true), ("shop", "shop/public:1", false),
+        ("hello", "hello-world", false), ("library", "library/postgres:16", false), ("shop", "ghcr.io/shop/web", false),
+        ("bank", "registry.test/bank/web:2", true), ("shop", "registry.test/bank/web:2", false),
+    ])
+    func namesBelongToStacks(stack: String, image: String, isAllowed: Bool) {
+        let refusal = ImageOwnership(tables) { $0 == stack }.refusal(ofNaming: image)
+        #expect((refusal == nil) == isAllowed, "\(refusal ?? "")")
+    }
+
+    @Test(arguments: [
+        ("postgres:16", true), ("grafana/loki:3", true), ("ghcr.io/any/thing", true), ("shop/web:1", true),
+        ("bank/web:1", false), ("docker.io/bank/web:9", false), ("registry.test/bank/web", false),
+        ("localhost:5000/web", false), ("shop/web@\(digest)", false), (digest, false), ("bbbb", false),
+    ])
+    func imagesOfOtherStacksAreNotUsable(image: String, isAllowed: Bool) {
+        let refusal = ImageOwnership(tables) { $0 == "shop" }.refusal(ofUsing: image)
+        #expect((refusal == nil) == isAllowed, "\(refusal ?? "")")
+    }
+
+    @Test func aNameThatWasBuiltHereBelongsToItsStack() {
+        let ownership = ImageOwnership(tables) { $0 == "shop" }
+        #expect(ownership.refusal(ofUsing: "grafana/own:1", isLocal: true) != nil)
+        #expect(ownership.refusal(ofUsing: "tools:1", isLocal: true) == nil)
+    }
+}

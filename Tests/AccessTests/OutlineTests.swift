@@ -1,0 +1,33 @@
+import Access
+import ClusterModel
+import Testing
+
+@Suite struct OutlineTests {
+    @Test(arguments: [
+        ("traefik.http.middlewares.in.basicauth.users", "ann:x", true),
+        ("traefik.http.middlewares.in.basicauth.usersfile", "/run/secrets/users", false),
+        ("traefik.http.middlewares.in.headers.customrequestheaders.Authorization", "Bearer x", true),
+        ("traefik.http.routers.token-service.rule", "Host(`a.test`)", false),
+        ("traefik.http.services.web.loadbalancer.server.port", "80", false), ("caddy.basic_auth.ann", "x", true),
+        ("homepage.widget.key", "x", true), ("swarm.http.2.request-headers", "X-Key: x", true),
+        ("swarm.http", "a.test", false), ("swarm.readiness.exec", "check x", true), ("note", "ann:$apr1$x$y", true),
+        ("note", "rest:https://ann:x@a.test/repository", true), ("note", "https://a.test:8443/@ann", false),
+    ])
+    func labelsWithPasswordsAreHidden(name: String, value: String, isHidden: Bool) {
+        #expect([name: value].outline == [name: isHidden ? HiddenLabels.value : value])
+    }
+
+    @Test func probesAndVolumeOptionsAreLeftOut() {
+        var container = ContainerSpec(image: "web")
+        container.healthcheck = Healthcheck(test: ["CMD", "hunter2"])
+        container.readiness = Readiness(.http(.init(port: 80, path: "/?hunter2", headers: ["Key": "hunter2"])))
+        let definition = VolumeDefinition(options: ["o": "password=hunter2"])
+        container.mounts = [
+            Mount(source: .volume(name: "a", copiesImageContent: true, definition: definition), target: "/a")
+        ]
+        let outline = TaskSpec(container: container).outline.container
+        #expect(outline.healthcheck?.test == [])
+        #expect(outline.readiness?.probe == .http(.init(port: 80)))
+        #expect(outline.mounts.map(\.source) == [.volume(name: "a", copiesImageContent: true)])
+    }
+}
