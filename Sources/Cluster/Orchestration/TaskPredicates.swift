@@ -198,7 +198,7 @@ extension Node {
 
     /// Whether the node meets the constraints and platforms, so that such tasks may run and stay here.
     func satisfies(_ placement: Placement) -> Bool {
-        placement.constraints.allSatisfy { $0.isSatisfied(by: self) } && runsImage(of: placement)
+        placement.unmetConstraint(on: self) == nil && runsImage(of: placement)
     }
 
     func runsImage(of placement: Placement) -> Bool {

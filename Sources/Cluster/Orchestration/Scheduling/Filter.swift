@@ -66,17 +66,26 @@ struct Demand: Sendable {
     }
 
     private var isSelective: Bool {
-        !placement.constraints.isEmpty || !placement.platforms.isEmpty || oldestVersion != nil
+        !placement.constraints.isEmpty || placement.avoidsManagers || !placement.platforms.isEmpty
+            || oldestVersion != nil
     }
 
     /// Why the node can never take the task, whatever its load; nil if it can.
     func mismatch(with node: Node) -> PlacementObstacle? {
-        if let constraint = placement.constraints.first(where: { !$0.isSatisfied(by: node) }) {
+        if let constraint = placement.unmetConstraint(on: node) {
             return .constraint(constraint)
         }
         if !node.runsImage(of: placement) { return .platform(of: placement.platforms) }
         if let oldestVersion, node.runsVersion(before: oldestVersion) { return .version(before: oldestVersion) }
         return nil
+    }
+}
+
+extension Placement {
+    /// The first constraint that the node does not meet, including the one that keeps confined tasks off managers.
+    func unmetConstraint(on node: Node) -> Constraint? {
+        if avoidsManagers, node.spec.role == .manager { return Constraint(key: .role, .notEqual("manager")) }
+        return constraints.first { !$0.isSatisfied(by: node) }
     }
 }
 

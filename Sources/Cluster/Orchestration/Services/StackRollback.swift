@@ -145,11 +145,15 @@ extension ServiceSpec {
     public func withReferences(in tables: ClusterTables) throws(Failure) -> ServiceSpec {
         var spec = self
         for (index, secret) in task.container.secrets.enumerated() where tables.secrets[secret.id] == nil {
-            guard let other = tables.secret(named: secret.name) else { throw gone("secret \(secret.name)") }
+            guard let other = tables.secret(named: secret.name), mayTake(other.name, other.labels) else {
+                throw gone("secret \(secret.name)")
+            }
             spec.task.container.secrets[index].id = other.id
         }
         for (index, config) in task.container.configs.enumerated() where tables.configs[config.id] == nil {
-            guard let other = tables.config(named: config.name) else { throw gone("config \(config.name)") }
+            guard let other = tables.config(named: config.name), mayTake(other.name, other.labels) else {
+                throw gone("config \(config.name)")
+            }
             spec.task.container.configs[index].id = other.id
         }
         for name in httpRoutes.flatMap(\.secrets) where tables.secret(named: name) == nil {
@@ -159,6 +163,12 @@ extension ServiceSpec {
             guard let found = tables.networks[network], !found.isRemoved else { throw gone("network \(network)") }
         }
         return spec
+    }
+
+    /// A confined service does not get another stack's object in place of its own: `shop_a_b` fits `shop` and `shop_a`.
+    private func mayTake(_ name: String, _ labels: [String: String]) -> Bool {
+        guard task.isConfined, let stack, name.hasPrefix(stack + "_") else { return true }
+        return labels[ClusterTask.stackLabel].map { $0 == stack } ?? true
     }
 
     private func gone(_ what: String) -> Failure {

@@ -1,0 +1,138 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+extension Confinement {
+    /// In a confined task, nodes replace these by the socket that can only view.
+    private static let apiSockets = ["/var/run/docker.sock", "/run/docker.sock"]
+    private static let viewingSocket = "/run/swarm/view/swarm.sock"
+    private static let timeZoneFiles = ["/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo"]
+    private static let plainTmpfsOptions: Set<Substring> = [
+        "size", "uid", "gid", "mode", "nr_inodes", "noexec", "nosuid", "nodev", "noatime", "rw", "ro",
+    ]
+
+    /// The sorted names of the services that have the whole API, and will lose it when they are confined.
+    public var servicesLosingSocket: [String] {
+        guard tables.stack(named: stack)?.policy != nil, !policy.allows(.unconfined) else { return [] }
+        return tables.services(ofStack: stack).map(\.spec).filter { spec in
+            !spec.task.isConfined
+                && spec.task.container.mounts.contains { mount in
+                    if case .bind(let path, _, _) = mount.source { Self.apiSockets.contains(path) } else { false }
+                }
+        }.map(\.name)
+    }
+
+    func checkMounts(of spec: ServiceSpec, _ findings: inout Findings) {
+        if spec.task.container.mounts.isEmpty { return }
+        for mount in spec.taskWithLabels.value.container.mounts {
+            findings.check(mount)
+            switch mount.source {
+            case .tmpfs, .image: break
+            case .bind(let path, let propagation, _):
+                checkBind(path, isReadOnly: mount.readOnly && mount.recursion != .writable, of: spec, &findings)
+                findings.need(
+                    .propagation, if: [.shared, .rshared].contains(propagation),
+                    "its mounts below \(path) would appear on the node")
+            case .volume(let name, _, let definition):
+                findings.check(definition)
+                if !name.isEmpty { checkVolume(TaskText(name, of: spec), &findings) }
+                if !definition.isFolder { checkDriver(of: definition, in: spec, &findings) }
+            }
+        }
+    }
+
+    private func checkBind(_ text: String, isReadOnly: Bool, of spec: ServiceSpec, _ findings: inout Findings) {
+        let isTimeZone = Self.timeZoneFiles.contains(text)
+        if Self.apiSockets.contains(text) || text == Self.viewingSocket || isTimeZone && isReadOnly { return }
+        let expanded = TaskText(text, of: spec)
+        guard var path = HostPath(expanded.samples.0), let other = HostPath(expanded.samples.1) else {
+            return findings.refuse("the bind of \(text) needs an absolute path without ..")
+        }
+        path.names = zip(path.names, other.names).prefix { $0 == $1 }.map(\.0)
+        let isAllowed = policy.values(.bind).contains { value in
+            let onlyReads = value.hasSuffix(Allowance.readOnlySuffix)
+            let folder = HostPath(String(value.dropLast(onlyReads ? Allowance.readOnlySuffix.count : 0)))
+            return folder?.contains(path) == true && (isReadOnly || !onlyReads)
+        }
+        if isAllowed { return }
+        findings.refuse(
+            "it binds \(path) of the node" + (isTimeZone ? " for writing; with :ro it needs no exception" : ""),
+            lift: Allowance(.bind, path.description + (isReadOnly ? Allowance.readOnlySuffix : "")))
+    }
+
+    private func checkVolume(_ name: TaskText, _ findings: inout Findings) {
+        guard !name.isCovered(by: policy.values(.volume)), let fault = fault(ofVolume: name) else { return }
+        findings.refuse("the volume \(name.pattern) \(fault)", lift: Allowance(.volume, name.pattern))
+    }
+
+    /// The exception names a plugin, or what the `local` driver mounts: `nfs:192.0.2.1:/export`, `bind:/srv/shop`.
+    private func checkDriver(of definition: VolumeDefinition, in spec: ServiceSpec, _ findings: inout Findings) {
+        guard definition.driverName == VolumeDefinition.localDriver else {
+            return findings.need(.volumeDriver, definition.driver, "it uses the volume driver \(definition.driver)")
+        }
+        if definition.options.isEmpty { return }
+        func option(_ name: String) -> TaskText { TaskText(definition.options[name] ?? "", of: spec) }
+        let flags = option("o").samples.0.split(separator: ",")
+        let names = flags.map { $0.prefix { $0 != "=" }.stripped }
+        let type = names.contains { $0 == "bind" || $0 == "rbind" } ? "bind" : option("type").pattern
+        if type == "tmpfs", names.allSatisfy(Self.plainTmpfsOptions.contains) { return }
+        let device = option("device").pattern
+        guard !device.split(separator: "/").contains("..") else {
+            return findings.refuse("the device \(device) of a volume has .. in its path")
+        }
+        let addresses = zip(names, flags).filter { $0.0 == "addr" || $0.0 == "ip" }.map {
+            $0.1.dropFirst($0.0.count + 1)
+        }
+        let mounted = "\(type):\(addresses.joined(separator: ","))\(device)"
+        findings.need(.volumeDriver, mounted, "the options of a volume make the node mount \(mounted)")
+    }
+
+    /// Checks backups and standby copies, and the labels by which nodes keep track of volumes.
+    func checkVolumeLabels(of spec: ServiceSpec, _ findings: inout Findings) {
+        for case .volume(_, _, let definition) in spec.task.container.mounts.map(\.source) {
+            let labels = definition.labels
+            if let named = labels[ClusterTask.stackLabel], named != stack {
+                findings.refuse("a volume has the label of the stack \(named)")
+            }
+            for label in labels.keys.sorted() where label.hasPrefix("swarm.") || label == VolumeName.anonymousLabel {
+                guard label != Standby.label, BackupPolicy.Label(rawValue: label) == nil else { continue }
+                findings.need(.label, label, "the label \(label) of a volume is the cluster's, or has no known meaning")
+            }
+            if isPreview, !definition.policyLabels.isEmpty {
+                findings.refuse("a preview has no backups or standby copies")
+            }
+            if let location = labels[BackupPolicy.Label.repository.rawValue] {
+                let name = BackupRepository.name(of: location)
+                findings.need(.backup, name, "its backups go to the repository \(name)")
+            }
+            if let service = labels[BackupPolicy.Label.service.rawValue] {
+                checkReference(toService: service, "backup's command", &findings)
+                if let runner = tables.service(named: service)?.spec, service != spec.name, runner.stack == stack,
+                    !mayReach(runner)
+                {
+                    findings.refuse(
+                        "its backup's command would run in \(service), which has more than the stack may use")
+                }
+            }
+        }
+    }
+
+    /// Checks the data that a request gives to a service's slots: `volume use`, or the volumes of a renamed service.
+    func refusals(ofBindings service: Service, before: [VolumeBinding]) -> [PolicyRefusal] {
+        var findings = Findings("service \(service.spec.name)", policy)
+        let known = Set(before.map(\.volume))
+        for binding in service.volumeBindings where !before.contains(binding) {
+            for name in [binding.volume, binding.choice?.source ?? ""] where !name.isEmpty && !known.contains(name) {
+                let reported = tables.nodes[binding.node]?.description?.volumes?.named(name)
+                if let owner = reported?.service.flatMap({ tables.services[$0] }) {
+                    if owner.spec.stack == stack { continue }
+                } else if let reported, reported.service != nil, reported.stack.isEmpty || reported.stack == stack {
+                    // The anonymous volume of a removed service.
+                    if fault(ofName: reported.usedBy) == nil { continue }
+                }
+                checkVolume(TaskText(exactly: name), &findings)
+            }
+        }
+        return findings.refusals
+    }
+}

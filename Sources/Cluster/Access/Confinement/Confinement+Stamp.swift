@@ -1,0 +1,74 @@
+public import ClusterModel
+public import ClusterState
+
+extension Confinement {
+    /// The service as it is stored: the only place that sets `isConfined` and `avoidsManagers`.
+    ///
+    /// A deployer's service is confined, and stays so when an administrator changes it: its image and its folders are
+    /// still the deployer's. Other services become confined with their next tasks if their stack has a policy that
+    /// allows them.
+    public static func stamped(_ service: Service, by caller: Caller, in tables: ClusterTables) -> Service {
+        let former = tables.services[service.id]
+        let staysConfined = !caller.isAdministrator || former?.spec.task.isConfined == true
+        let stack = service.spec.stack ?? ""
+        guard staysConfined || tables.stack(named: stack)?.policy != nil else { return service }
+        let confinement = Confinement(of: stack, in: tables)
+        let keepsTasks = former?.taskVersion == service.taskVersion
+        guard staysConfined || !keepsTasks && confinement.refusals(of: service.spec).isEmpty else { return service }
+        var result = service
+        confinement.stamp(&result.spec, former: former)
+        if var previous = service.previousSpec {
+            // The leader returns to this spec by itself when an update fails.
+            confinement.stamp(&previous, former: former)
+            result.previousSpec = caller.isAdministrator || confinement.refusals(of: previous).isEmpty ? previous : nil
+        }
+        // A job's next run gets the new spec.
+        if let former, keepsTasks, !service.spec.mode.isJob, !former.spec.task.makesSameTask(as: result.spec.task) {
+            result.taskVersion = max(former.taskVersion, former.meta.version) + 1
+            if result.update?.state != .rollbackStarted { result.update = nil }
+        }
+        return result
+    }
+
+    private func stamp(_ spec: inout ServiceSpec, former: Service?) {
+        let isConfined = !policy.allows(.unconfined)
+        let avoidsManagers =
+            !policy.allows(.managers) && hasWorkers && !needsManager(spec.task.placement) && !hasDataOnManager(former)
+        if spec.task.isConfined != isConfined { spec.task.isConfined = isConfined }
+        if spec.task.placement.avoidsManagers != avoidsManagers { spec.task.placement.avoidsManagers = avoidsManagers }
+    }
+
+    /// In a cluster of managers only, tasks have no other place.
+    var hasWorkers: Bool {
+        var found = false
+        tables.nodes.forEachUnordered { found = found || $0.spec.role != .manager }
+        return found
+    }
+
+    func isManager(_ node: NodeID?) -> Bool { node.flatMap { tables.nodes[$0] }?.spec.role == .manager }
+
+    /// Whether the constraints fit a manager, and no worker.
+    func needsManager(_ placement: Placement) -> Bool {
+        if placement.constraints.isEmpty { return false }
+        let fitting = tables.nodes.sorted.filter { node in placement.constraints.allSatisfy { $0.isSatisfied(by: node) }
+        }
+        return !fitting.isEmpty && fitting.allSatisfy { $0.spec.role == .manager }
+    }
+
+    /// Whether the service got its volumes on a manager while it was allowed there. Elsewhere it would wait for them.
+    private func hasDataOnManager(_ service: Service?) -> Bool {
+        guard let service, !service.spec.task.placement.avoidsManagers else { return false }
+        let hasVolumes = service.spec.task.container.mounts.contains { $0.volume != nil }
+        return service.homes.values.contains { isManager($0) } || service.volumeBindings.contains { isManager($0.node) }
+            || hasVolumes && tables.tasks(of: service.id).contains { isManager($0.nodeID) }
+    }
+}
+
+extension ServiceSpec {
+    /// Takes over what the API has stamped on the stored spec, which clients neither see nor send.
+    public mutating func keepConfinement(of stored: ServiceSpec) {
+        guard stored.task.isConfined || stored.task.placement.avoidsManagers else { return }
+        task.isConfined = stored.task.isConfined
+        task.placement.avoidsManagers = stored.task.placement.avoidsManagers
+    }
+}
