@@ -24,7 +24,7 @@ public struct Finding: Hashable, Sendable {
 
 /// The subjects of the checks, in the order they run.
 public enum Subject: String, Hashable, Sendable, CaseIterable {
-    case kernel, modules, cgroups, container, randomness
+    case kernel, modules, cgroups, apparmor, container, randomness
     case ports, http, addresses, width, firewall, forwarding, names, hostname
     case engines, clock, certificate, disk, limits
 
@@ -33,6 +33,7 @@ public enum Subject: String, Hashable, Sendable, CaseIterable {
         case .kernel: host.kernelFindings
         case .modules: host.moduleFindings
         case .cgroups: host.cgroupFindings
+        case .apparmor: host.appArmorFindings
         case .container: host.containerFindings
         case .randomness: host.randomnessFindings
         case .ports: host.portFindings

@@ -10,6 +10,7 @@ public struct HostReadings: Hashable, Sendable {
     /// The kernel supports modules, but those of its release are missing, because it was upgraded since boot.
     public var hasLostModules = false
     public var cgroups = Cgroups.version2(controllers: ["cpu", "cpuset", "io", "memory", "pids"])
+    public var appArmor = AppArmor.usable
     /// The kind of container that the host itself runs in, such as `lxc`.
     public var container: String?
     /// Whether `getrandom` returns without blocking.
@@ -46,6 +47,14 @@ public struct HostReadings: Hashable, Sendable {
     public var openFiles: Int64 = 1 << 19
 
     public init() {}
+
+    public enum AppArmor: Hashable, Sendable {
+        case usable
+        /// The kernel lacks it, or has it turned off.
+        case off
+        /// The kernel has it, but the program that loads profiles is missing.
+        case withoutParser
+    }
 
     public enum Cgroups: Hashable, Sendable {
         case none

@@ -46,6 +46,26 @@ extension HostReadings {
         ]
     }
 
+    var appArmorFindings: [Finding] {
+        switch appArmor {
+        case .usable: []
+        case .off:
+            [
+                Finding(
+                    .apparmor, .note, "the kernel has no AppArmor: containers run without a profile",
+                    "Where several teams share the cluster, use a kernel that has it, as those of Debian and Ubuntu do."
+                )
+            ]
+        case .withoutParser:
+            [
+                Finding(
+                    .apparmor, .warning,
+                    "apparmor_parser is missing: confined tasks do not start, and other containers get no AppArmor profile",
+                    "Install it: apt install apparmor")
+            ]
+        }
+    }
+
     var containerFindings: [Finding] {
         guard let container else { return [] }
         return [

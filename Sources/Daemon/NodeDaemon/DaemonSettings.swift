@@ -140,11 +140,11 @@ public struct DaemonSettings: Sendable {
 
 extension DaemonSettings {
     /// - Parameter owner: the subdirectory for the runtime's containers, in the state and run directories.
-    func runtime(for owner: String) throws -> ContainerRuntime {
+    func runtime(for owner: String, appArmor: AppArmor) throws -> ContainerRuntime {
         try ContainerRuntime(
             RuntimeSettings(
                 stateFolder: "\(state)/\(owner)", runFolder: "\(run)/\(owner)",
-                cgroupParent: String(cgroupParent.drop { $0 == "/" }), initPath: containerInit))
+                cgroupParent: String(cgroupParent.drop { $0 == "/" }), initPath: containerInit), appArmor: appArmor)
     }
 
     /// Arranges for the empty cgroups that this process created to be removed when it exits, however it exits.

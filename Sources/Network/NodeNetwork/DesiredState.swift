@@ -102,6 +102,8 @@ struct DesiredState: Hashable, Sendable {
     var isComplete = false
     /// Links of exited containers, which the kernel removes together with their namespaces.
     var departing: Set<String> = []
+    /// Nil while a cluster member waits for its view: the rules stay as they are.
+    var isolation: IngressIsolation?
 
     var locals: [LocalNetwork] { networks.compactMap(\.local) }
 }

@@ -8,13 +8,14 @@ import Synchronization
 final class KernelNetwork: Sendable {
     /// The tables that this module keeps in the host's namespace and in the node's.
     enum RuleTable: Hashable {
-        case host, node, forwarding
+        case host, node, forwarding, isolation
         case hostIPv6, nodeIPv6, forwardingIPv6
 
         var name: String {
             switch self {
             case .host, .node: AddressFamily.ipv4.table
             case .forwarding: AddressFamily.ipv4.forwardingTable
+            case .isolation: NetworkLimits.isolationTable
             case .hostIPv6, .nodeIPv6: AddressFamily.ipv6.table
             case .forwardingIPv6: AddressFamily.ipv6.forwardingTable
             }
@@ -22,7 +23,7 @@ final class KernelNetwork: Sendable {
 
         /// The message for a table that was changed externally.
         var difference: String {
-            let place = [.node, .nodeIPv6].contains(self) ? "the node's namespace" : "the host"
+            let place = [.node, .nodeIPv6, .isolation].contains(self) ? "the node's namespace" : "the host"
             return "the rules of \(place) in table \(name) differ"
         }
     }
@@ -36,6 +37,7 @@ final class KernelNetwork: Sendable {
     private struct State {
         var rules: [RuleTable: Rules] = [:]
         var closedRelays: [String] = []
+        var isolationFault: String?
         var forwarding = Forwarding()
     }
 
@@ -77,6 +79,7 @@ final class KernelNetwork: Sendable {
         let settled = repairs.withLock { $0.settled }
         let delta = isRepair ? nil : settled.flatMap { StateDelta(from: $0, to: desired, attaching: attaching) }
         try thread.inside(namespace) {
+            if let isolation = desired.isolation { try isolate(isolation, attaching: attaching, isRepair: isRepair) }
             var rounds = 0
             while true {
                 // A bridge that is created anew has lost all its ports, so later rounds observe all links.
@@ -293,6 +296,8 @@ final class KernelNetwork: Sendable {
         state.withLock { $0.rules[table] = Rules(text: rules, listing: now) }
     }
 
+    func hasRules(in table: RuleTable) -> Bool { state.withLock { $0.rules[table] != nil } }
+
     /// Removes a table if it exists.
     func remove(_ table: RuleTable) throws {
         state.withLock { _ = $0.rules.removeValue(forKey: table) }
@@ -326,6 +331,11 @@ final class KernelNetwork: Sendable {
             var found = try nodeDifferences()
             found += possible(Reconciler.plan(desired, try observe()), namespaces: namespaces).map(\.description)
             found += KernelNetwork.differences(ofLinks: desired.networks.flatMap(KernelNetwork.settings))
+            if let isolationFault {
+                found.append(isolationFault)
+            } else if hasRules(in: .isolation) {
+                found += differences(in: .isolation)
+            }
             return found + differences(in: .node)
         }
         found += try hostDifferences(desired.locals) + ipv6Differences(desired) + differences(in: .host)
@@ -351,6 +361,12 @@ final class KernelNetwork: Sendable {
     var closedRelays: [String] {
         get { state.withLock { $0.closedRelays } }
         set { state.withLock { $0.closedRelays = newValue } }
+    }
+
+    /// Why the rules of ``IngressIsolation`` could not be set.
+    var isolationFault: String? {
+        get { state.withLock { $0.isolationFault } }
+        set { state.withLock { $0.isolationFault = newValue } }
     }
 
     // MARK: Containers

@@ -69,6 +69,8 @@ enum NetworkLimits {
     /// The host's forwarding table. It exists only while the host forwards for containers and nothing else.
     static let forwardingTable = "ip swarm_forward"
     static let ipv6ForwardingTable = "ip6 swarm_forward"
+    /// The table of ``IngressIsolation``, in the node's namespace.
+    static let isolationTable = "bridge swarm"
     static let containerTable = "ip swarm_dns"
     /// The table for virtual IPs. It is in each container's namespace, like `containerTable`.
     static let servicesTable = "ip swarm_services"

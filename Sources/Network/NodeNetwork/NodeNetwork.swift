@@ -218,6 +218,8 @@ public actor NodeNetwork {
         var state = DesiredState(
             view: part?.view, node: node, tasks: tasks, locals: locals, kept: lingering.networks, lans: lans)
         state.departing = lingering.links
+        state.isolation = IngressIsolation()
+        if let node { state.isolation = part?.view.map { IngressIsolation($0, node: node, tasks: tasks) } }
         // A network that has left the view is kept as long as a container has an address in it.
         let known = Set((part?.view?.networks ?? []).map(\.id))
         let areKnown = tasks.values.allSatisfy { clusterNetworks(of: $0).isSubset(of: known) }

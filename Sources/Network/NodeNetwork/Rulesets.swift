@@ -193,7 +193,7 @@ enum Rulesets {
         oversized: "{ type filter hook prerouting priority dstnat + 1; policy accept; }"
     )
 
-    private static func table(_ table: String, _ chains: [(String, String)], _ rules: [String]) -> String {
+    static func table(_ table: String, _ chains: [(String, String)], _ rules: [String]) -> String {
         var lines = ["add table \(table)"]
         lines += chains.map { "add chain \(table) \($0.0) \($0.1)" }
         lines.append("flush table \(table)")

@@ -11,13 +11,15 @@ enum StoredView {
     private static let portsVersion: UInt8 = 2
     /// In version 1 (release 0.1), endpoints also lack the virtual IP, their own names and the stack.
     private static let firstVersion: UInt8 = 1
+    /// ``NetworkView/isolatesIngress``, among the flags of the ingress network. Older programs ignore it.
+    private static let isolationFlag: UInt8 = 16
     private static let greatestTextBytes = 1 << 16
 
     static func encode(_ view: NetworkView) -> [UInt8] {
         var writer = ByteWriter()
         writer.write(version)
         writer.write(UInt32(view.networks.count))
-        for network in view.networks { write(network, to: &writer) }
+        for network in view.networks { write(network, isolates: view.isolatesIngress, to: &writer) }
         writer.write(UInt32(view.endpoints.count))
         for endpoint in view.endpoints { write(endpoint, to: &writer) }
         writer.write(UInt32(view.peers.count))
@@ -38,7 +40,9 @@ enum StoredView {
             throw DecodeError("version of a stored view", offset: 0)
         }
         var view = NetworkView(networks: [], endpoints: [], peers: [])
-        for _ in 0..<(try reader.readUInt32()) { view.networks.append(try network(&reader)) }
+        for _ in 0..<(try reader.readUInt32()) {
+            view.networks.append(try network(&reader, isolates: &view.isolatesIngress))
+        }
         for _ in 0..<(try reader.readUInt32()) { view.endpoints.append(try endpoint(&reader, version)) }
         for _ in 0..<(try reader.readUInt32()) {
             view.peers.append(
@@ -64,7 +68,7 @@ enum StoredView {
     }
 
     /// Writes only the fields that this module uses. The record ends early for a network without an allocation.
-    private static func write(_ network: Network, to writer: inout ByteWriter) {
+    private static func write(_ network: Network, isolates: Bool, to writer: inout ByteWriter) {
         write(network.id, to: &writer)
         writer.writePrefixed(string: network.spec.name)
         let ipv6 = network.dualSubnet?.ipv6
@@ -72,7 +76,7 @@ enum StoredView {
         let flags =
             (network.spec.isInternal ? 1 : 0) | (network.spec.isIngress ? 2 : 0) | (ipv6 == nil ? 0 : 4)
             | (configuration == nil ? 0 : 8)
-        writer.write(UInt8(flags))
+        writer.write(UInt8(flags) | (isolates && network.spec.isIngress ? isolationFlag : 0))
         if let ipv6 { writer.writePrefixed(string: ipv6.description) }
         if let configuration { writer.writePrefixed(string: configuration) }
         let allocation = network.allocation
@@ -90,10 +94,11 @@ enum StoredView {
         }
     }
 
-    private static func network(_ reader: inout ByteReader) throws(DecodeError) -> Network {
+    private static func network(_ reader: inout ByteReader, isolates: inout Bool) throws(DecodeError) -> Network {
         let id: NetworkID = try identifier(&reader)
         let name = try reader.readPrefixedString(maximum: greatestTextBytes)
         let flags = try reader.readUInt8()
+        if flags & isolationFlag != 0 { isolates = true }
         var spec = NetworkSpec(name: name, isInternal: flags & 1 != 0, isIngress: flags & 2 != 0)
         if flags & 4 != 0 { spec.ipv6Subnet = IPv6Network(try reader.readPrefixedString(maximum: greatestTextBytes)) }
         if flags & 8 != 0 { spec.configuration = try reader.readPrefixedString(maximum: greatestTextBytes) }

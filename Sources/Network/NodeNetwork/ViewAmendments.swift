@@ -61,9 +61,11 @@ struct ViewAmendments {
         let known = Set(old.endpoints.map(Place.init(of:)))
         let added = new.endpoints.filter { $0.isServing && !$0.virtualIPs.isEmpty && !known.contains(Place(of: $0)) }
         if added.isEmpty { return nil }
-        return NetworkView(
+        var view = NetworkView(
             networks: new.networks, endpoints: old.endpoints + added.map(\.addressOnly), services: old.services,
             peers: new.peers)
+        view.isolatesIngress = new.isolatesIngress
+        return view
     }
 
     /// All addresses that are in use.

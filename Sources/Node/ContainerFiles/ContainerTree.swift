@@ -7,6 +7,8 @@ public struct ContainerTree: Hashable, Sendable {
         public enum Source: Hashable, Sendable, CustomStringConvertible {
             /// A directory or file on the host.
             case path(String)
+            /// The same, unless its path has a symlink.
+            case pathWithoutLinks(String)
             /// A subpath of a host directory that others can write to. Symlinks cannot escape the directory.
             case part(of: String, path: String)
             /// An image's files, or a subpath of them. `layers` is ordered as for a container.
@@ -14,7 +16,7 @@ public struct ContainerTree: Hashable, Sendable {
 
             public var description: String {
                 switch self {
-                case .path(let path): path
+                case .path(let path), .pathWithoutLinks(let path): path
                 case .part(let folder, let path): "\(folder)/\(path)"
                 case .image(_, let path): "/\(path) of an image"
                 }

@@ -240,6 +240,7 @@ final class TreeView: Sendable {
     ) throws(Errno) -> OwnedDescriptor {
         switch source {
         case .path(let path): return try File.open(path, File.pathOnly)
+        case .pathWithoutLinks(let path): return try AnchoredFolder(path: "/").openPathWithoutLinks(path)
         case .part(let folder, let path): return try AnchoredFolder(path: folder).openPath(path)
         case .image(let layers, let path):
             try File.createFolders(imagePlace, mode: 0o700)

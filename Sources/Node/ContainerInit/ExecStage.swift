@@ -48,6 +48,7 @@ enum ExecStage {
         try during("oom_score_adj", "\(adjustment)") { () throws(Errno) in
             try File.writeValue("/proc/self/oom_score_adj", "\(adjustment)")
         }
+        try AppArmorChange.atExec(configuration.appArmorProfile)
         for folder in configuration.cgroups.legacy { try GroupEntry.enter(legacy: folder.value) }
         try during("setns") { () throws(Errno) in
             try Namespaces([.cgroup, .hostname, .interProcess, .network, .process, .mount]).enter(target)

@@ -12,10 +12,11 @@ enum Init {
     private static let awaited = (Int32(1)...64).filter { !kept.contains($0) && $0 != 32 && $0 != 33 }
 
     /// This process stays as pid 1; only its child returns, with no signal blocked.
-    static func fork(for arguments: [String], hasTerminal: Bool) throws(Errno) {
+    static func fork(for arguments: [String], hasTerminal: Bool, profile: String) throws(Errno) {
         // Block signals before the fork, so that an early exit or stop request is queued for pid 1.
         _ = try SignalQueue(awaited)
         try ChildProcess.becomeChild { child in
+            AppArmorChange.now(profile)
             CurrentProcess.setName("swarm-init")
             // Hide the supervisor's command line from the container.
             CurrentProcess.setCommandLine(["container-init", "--"] + arguments)

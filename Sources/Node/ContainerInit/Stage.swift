@@ -36,7 +36,9 @@ struct Stage: ~Copyable {
             // The init process gets the same user, capabilities and seccomp filter as the program.
             if configuration.usesInit {
                 try during("fork init") { () throws(Errno) in
-                    try Init.fork(for: configuration.process.arguments, hasTerminal: hasTerminal)
+                    try Init.fork(
+                        for: configuration.process.arguments, hasTerminal: hasTerminal,
+                        profile: configuration.appArmorProfile)
                 }
             }
             return start.execute(environment)
@@ -102,6 +104,7 @@ struct Stage: ~Copyable {
         try during("oom_score_adj", "\(adjustment)") { () throws(Errno) in
             try File.writeValue("/proc/self/oom_score_adj", "\(adjustment)")
         }
+        try AppArmorChange.atExec(configuration.appArmorProfile)
         let root = try StageMounts(configuration, sharedMemoryOwner: owner).build()
         try identify()
         guard let terminal = root.terminal else {

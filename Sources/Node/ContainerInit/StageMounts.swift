@@ -202,7 +202,10 @@ struct StageMounts {
             switch mount.kind {
             case .bind(let source, let propagation, let isRecursive):
                 let bind = try during("mount", source) { () throws(Errno) in
-                    let place = try File.open(source, File.pathOnly)
+                    let place =
+                        mount.followsLinks
+                        ? try File.open(source, File.pathOnly)
+                        : try AnchoredFolder(path: "/").openPathWithoutLinks(source)
                     let copy = try DetachedMount(copyOf: place, isRecursive: isRecursive)
                     switch propagation {
                     case .private: try copy.set(DetachedMount.Propagation.private, isRecursive: isRecursive)

@@ -35,6 +35,8 @@ public struct ContainerConfiguration: Hashable, Sendable {
     public var noNewPrivileges = false
     /// A compiled filter, such as that of `SeccompProfile.containerDefault`; empty means unconfined.
     public var seccompFilter: [UInt8] = []
+    /// A profile that ``ContainerRuntime/prepare(appArmorProfile:)`` has accepted; empty for none.
+    public var appArmorProfile = ""
     /// Device nodes in addition to the default ones; `deviceRules` controls access to them.
     public var devices: [LaunchDevice] = []
     public var deviceRules = DeviceRule.containerDefault

@@ -31,6 +31,7 @@ public final class ContainerRuntime: Sendable {
     let settings: RuntimeSettings
     let layout: CgroupLayout
     let pool: BlockingPool
+    public let appArmor: AppArmor
     public let figures = RuntimeMetrics()
     private let reactor: SupervisorReactor
     private let removed: ContainerTrash
@@ -39,7 +40,8 @@ public final class ContainerRuntime: Sendable {
     let program: SharedDescriptor
 
     /// Throws if the node has no cgroups or `container-init` is missing.
-    public init(_ settings: RuntimeSettings) throws {
+    public init(_ settings: RuntimeSettings, appArmor: AppArmor = AppArmor()) throws {
+        self.appArmor = appArmor
         self.settings = settings
         layout = try ContainerRuntime.attempt("find the cgroup mounts") { () throws(Errno) in
             try CgroupLayout.ofThisNode()

@@ -45,6 +45,7 @@ extension LaunchConfiguration {
         }
         namespaces = container.namespaces
         hasWritableSystem = container.hasWritableSystem
+        appArmorProfile = container.appArmorProfile
         log = LogConfiguration(
             path: container.keepsLog ? paths.logPath : LogConfiguration.nowhere,
             maximumBytes: container.logMaximumBytes,

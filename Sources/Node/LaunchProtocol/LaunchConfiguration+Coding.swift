@@ -2,6 +2,7 @@ public import Primitives
 
 extension LaunchConfiguration: LaunchCodable {
     public var version: UInt16 {
+        if !appArmorProfile.isEmpty { return 6 }
         let isAsBefore =
             streams == .pipes(.closed) && namespaces == ContainerNamespaces() && !hasWritableSystem
         let versions = mounts.map(\.version) + devices.map(\.version)
@@ -32,6 +33,7 @@ extension LaunchConfiguration: LaunchCodable {
         namespaces.write(to: &writer)
         writer.write(hasWritableSystem)
         if writer.version >= 3 { writer.write(rootIsTransient) }
+        if writer.version >= 6 { writer.write(appArmorProfile) }
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -58,6 +60,7 @@ extension LaunchConfiguration: LaunchCodable {
         namespaces = try ContainerNamespaces(from: &reader)
         hasWritableSystem = try reader.readBool()
         if reader.version >= 3 { rootIsTransient = try reader.readBool() }
+        if reader.version >= 6 { appArmorProfile = try reader.readText() }
     }
 }
 
@@ -144,6 +147,7 @@ extension LaunchMount: LaunchCodable {
     }
 
     public var version: UInt16 {
+        if !followsLinks { return 6 }
         if yields || hasWritableMounts { return 5 }
         return switch kind {
         case .bind: 1
@@ -179,6 +183,7 @@ extension LaunchMount: LaunchCodable {
         guard writer.version >= 5 else { return }
         writer.write(yields)
         writer.write(hasWritableMounts)
+        if writer.version >= 6 { writer.write(followsLinks) }
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -199,6 +204,7 @@ extension LaunchMount: LaunchCodable {
         guard reader.version >= 5 else { return }
         yields = try reader.readBool()
         hasWritableMounts = try reader.readBool()
+        if reader.version >= 6 { followsLinks = try reader.readBool() }
     }
 }
 

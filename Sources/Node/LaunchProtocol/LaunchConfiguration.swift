@@ -31,6 +31,8 @@ public struct LaunchConfiguration: Hashable, Sendable {
     public var namespaces = ContainerNamespaces()
     /// /sys and the container's cgroup can be written to.
     public var hasWritableSystem = false
+    /// The loaded AppArmor profile of all the container's programs; empty for none.
+    public var appArmorProfile = ""
 
     public init(
         id: String, stateFolder: String, runFolder: String, rootfs: RootFilesystem, process: ProcessConfiguration
@@ -149,6 +151,8 @@ public struct LaunchMount: Hashable, Sendable {
     public var yields = false
     /// With ``isReadOnly``: submounts of a bind stay writable.
     public var hasWritableMounts = false
+    /// False refuses a bind whose source has a symlink anywhere in its path.
+    public var followsLinks = true
 
     public init(_ kind: Kind, target: String, isReadOnly: Bool = false) {
         self.kind = kind

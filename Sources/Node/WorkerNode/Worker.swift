@@ -51,6 +51,7 @@ public actor Worker {
     /// The managers' last known addresses, as `HOST:PORT`.
     public private(set) var managers: [String]
     private(set) var heartbeatPeriod = Duration.seconds(5)
+    private var isolatesIngress = false
     private let onManagers: @Sendable ([String]) -> Void
 
     /// A message to the managers.
@@ -181,6 +182,10 @@ public actor Worker {
     func take(_ message: AssignmentMessage) {
         heartbeatPeriod = message.heartbeatPeriod
         follow(message.managers)
+        if let protections = message.protections {
+            isolatesIngress = protections.isolatesIngress
+            runtime.setAppArmorDefault(protections.usesAppArmor)
+        }
         act { $0.onAssignments(message, now: $1, wallClock: $2) }
         if message.wantsAnswer { unanswered = message.sequence }
         updateNetworks()
@@ -217,12 +222,13 @@ public actor Worker {
     private func updateNetworks() {
         // Before the last part of the first assignments the view is empty, and would take the networks away.
         guard !networkUpdates.isUnderWay, let httpOrders = agent.httpOrders else { return }
-        let view = NetworkView(
+        var view = NetworkView(
             networks: agent.networks.values.sorted { $0.id < $1.id },
             endpoints: agent.endpoints.sorted { $0.key < $1.key }.map(\.value),
             services: agent.services.sorted { $0.key < $1.key }.map(\.value),
             peers: agent.peers.values.sorted { $0.node < $1.node },
             httpOrders: httpOrders.sorted { $0.key < $1.key }.map(\.value))
+        view.isolatesIngress = isolatesIngress
         switch networkUpdates.step(to: view) {
         case .done: answer(unanswered, in: sessionCount)
         case .apply(let view): apply(view)

@@ -118,10 +118,24 @@ enum ServiceChanges {
     }
 
     /// Drops volume labels while some nodes are too old to read them. `docker stack deploy` labels every volume, and
-    /// must keep working during an upgrade.
+    /// must keep working during an upgrade. Likewise an AppArmor profile, which older versions accepted and ignored.
     ///
     /// - Returns: warnings for the client.
-    static func removeUnreadLabels(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
+    static func removeUnreadSettings(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
+        removeUnreadProfile(from: &spec, in: tables) + removeUnreadLabels(from: &spec, in: tables)
+    }
+
+    private static func removeUnreadProfile(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
+        let profile = spec.task.container.host.appArmorProfile
+        guard !profile.isEmpty, let refusal = StoredFeature.refusal(of: [.access], in: tables) else { return [] }
+        spec.task.container.host.appArmorProfile = ""
+        if profile == HostSettings.noAppArmorProfile, tables.cluster?.spec.protections.usesAppArmor != true {
+            return []
+        }
+        return ["for now, apparmor=\(profile) is ignored: \(refusal.message)"]
+    }
+
+    private static func removeUnreadLabels(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
         guard let refusal = StoredFeature.refusal(of: [.volumeLabels], in: tables), spec.task.removeVolumeLabels()
         else {
             return []

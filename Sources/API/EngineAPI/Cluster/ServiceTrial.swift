@@ -66,7 +66,7 @@ struct ServiceTrial {
         do {
             try ServiceValidation.validateAlone(spec)
             try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-            _ = ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
+            _ = ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
             try expectRepositories(of: spec)
             try expectSecrets(ofRoutes: spec)
             tables = try PortRelease(for: spec, among: services, in: tables).applied(for: spec, to: tables, now: now)

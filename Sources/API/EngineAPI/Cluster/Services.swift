@@ -88,7 +88,7 @@ extension Service: UpdatableKind {
             resolving: ServiceChanges.references(in: tables, locals: try await api.localNetworks()), warnings: &warnings
         )
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-        warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
+        warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
         // docker-py sends the mode only to change it. Falling back to the default replica count would stop replicas.
         if body.value.Mode?.chosen.isEmpty ?? true {
             spec.mode = current.spec.mode
@@ -190,7 +190,7 @@ extension EngineAPI {
         try ServiceValidation.validateAlone(spec)
         ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-        warnings += ServiceChanges.removeUnreadLabels(from: &spec, in: tables)
+        warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
         ServiceChanges.nameSlots(in: &spec, in: tables)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec)

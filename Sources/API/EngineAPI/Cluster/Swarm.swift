@@ -104,6 +104,7 @@ extension EngineAPI {
                 throw Failure(.invalidArgument, "SubnetSize: \(length) does not fit the pools, or is above 29")
             }
         }
+        request.spec.protections = .all
         if let spec = docker.Spec { try request.spec.merge(spec) }
         request.locksManagers =
             docker.AutoLockManagers ?? false || docker.Spec?.EncryptionConfig?.AutoLockManagers ?? false

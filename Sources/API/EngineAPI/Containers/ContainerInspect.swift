@@ -38,6 +38,7 @@ extension Docker.Container {
         Path = container.command.first ?? ""
         Args = Array(container.command.dropFirst())
         Image = container.imageID
+        AppArmorProfile = container.appArmorProfile
         LogPath = container.logPath
         ExecIDs = container.execs.isEmpty ? nil : container.execs
         RestartCount = container.restartCount

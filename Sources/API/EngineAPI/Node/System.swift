@@ -99,6 +99,10 @@ extension EngineAPI {
         info.LiveRestoreEnabled = true
         info.InitBinary = "container-init"
         info.SecurityOptions = ["name=seccomp,profile=builtin"]
+        if let profile = facts.appArmorProfile {
+            info.SecurityOptions.insert("name=apparmor,profile=\(profile)", at: 0)
+        }
+        info.Warnings += facts.warnings.map { "WARNING: \($0)" }
         info.IndexServerAddress = "https://index.docker.io/v1/"
         return try Reply.json(try JSONValue(encoding: info).completed(with: Docker.Info.defaults))
     }

@@ -105,6 +105,8 @@ public struct ContainerDetails: Sendable {
     public var logPath: String
     /// The ids of the container's execs that have not exited. Not filled in for lists.
     public var execs: [String] = []
+    /// The AppArmor profile of a running container. Not filled in for lists.
+    public var appArmorProfile: String?
     /// Whether the container belongs to a task. Clients cannot rename, remove or start such a container.
     public var isTask: Bool
     /// The container's task, with the status that its node reports.

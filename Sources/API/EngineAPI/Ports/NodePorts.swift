@@ -37,6 +37,9 @@ public struct NodeFacts: Hashable, Sendable {
     public var subnets: [IPv4Network] = []
     /// Limits that the kernel does not support, named like the options of `docker run`: `memory-swap`.
     public var missingLimits: Set<String> = []
+    /// The AppArmor profile that containers get without asking; nil for none.
+    public var appArmorProfile: String?
+    public var warnings: [String] = []
     /// The default log driver.
     public var logDriver = "json-file"
 

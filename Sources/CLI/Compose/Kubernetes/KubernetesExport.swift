@@ -80,7 +80,9 @@ struct KubernetesObjects {
             specs.filter { $0.mode == .global }.flatMap(\.task.container.mounts).compactMap { mount -> String? in
                 if case .volume(let name, _, let definition) = mount.source, definition.isFolder { name } else { nil }
             })
-        protectedHosts = Set(specs.flatMap(\.httpRoutes).filter { $0.auth != nil }.flatMap(\.hosts))
+        protectedHosts = Set(
+            specs.flatMap(\.httpRoutes).filter { $0.auth != nil || $0.forwardAuth != nil || !$0.allowed.isEmpty }
+                .flatMap(\.hosts))
         // Valid names come first, so that no changed name or alias takes one.
         for key in specs.map({ short($0.name) }) { _ = services.claim(key) }
         for key in specs.map({ short($0.name) }) { _ = services.name(for: key) }

@@ -209,6 +209,12 @@ extension KubernetesWorkload {
     private mutating func takePodSecurity() -> ManifestValue {
         let isUnconfined = container.host.systemCalls == .all
         if isUnconfined { container.host.systemCalls = .usual }
+        var appArmor: ManifestValue?
+        switch exchange(&container.host.appArmorProfile, with: "") {
+        case "", "docker-default", "swarm-default": break
+        case HostSettings.noAppArmorProfile: appArmor = ["type": "Unconfined"]
+        case let name: appArmor = ["type": "Localhost", "localhostProfile": .text(name)]
+        }
         let groups = Self.take(from: &container.groups) { Self.id($0) }
         var sysctls: [ManifestValue] = []
         // Kubernetes refuses parameters of the node's namespaces.
@@ -220,7 +226,7 @@ extension KubernetesWorkload {
         if !sysctls.isEmpty { note("the kubelet must allow its sysctls") }
         return [
             "seccompProfile": ["type": isUnconfined ? "Unconfined" : "RuntimeDefault"], "supplementalGroups": groups,
-            "sysctls": .list(sysctls),
+            "sysctls": .list(sysctls), "appArmorProfile": appArmor,
         ]
     }
 

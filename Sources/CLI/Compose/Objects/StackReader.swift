@@ -71,6 +71,7 @@ struct StackReader {
             try diagnostics.budget.checkTime(at: service.keyPlace)
         }
         for login in translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
+        resolveForwardAuth(of: &services, in: root)
         try checkTrafficRules(of: services, in: root)
         services.sort { $0.key < $1.key }
         dropImpossibleDependencies(of: &services)

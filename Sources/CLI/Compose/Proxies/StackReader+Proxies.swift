@@ -102,6 +102,10 @@ extension StackReader {
         }
         // Traefik chooses among paths differently: `/admin` also matches `/admin.php`, and the longest rule wins.
         let routes = sharers.flatMap(\.translation.routes).filter { $0.hosts.contains(host) }
-        return Set(routes.map(\.route.users)).count > 1 ? "a login guards only a part of \(host)" : nil
+        func differ<Value: Hashable>(_ value: (ProxyTranslation.Route) -> Value) -> Bool {
+            Set(routes.map { value($0.route) }).count > 1
+        }
+        if differ(\.users) || differ({ $0.settings[.forwardAuth] }) { return "a login guards only a part of \(host)" }
+        return differ { $0.settings[.allow] } ? "a list of addresses guards only a part of \(host)" : nil
     }
 }

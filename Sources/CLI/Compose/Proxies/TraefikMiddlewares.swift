@@ -5,6 +5,8 @@ import Primitives
 struct TraefikMiddlewares {
     private var prefixes: [String]?
     private var users: [UInt8]?
+    /// The settings `allow`, `forwardAuth` and `forwardAuthHeaders`.
+    private var guards: [HTTPRoute.Key: String] = [:]
     /// Values by the header's name in lower case, for `headers` and `requestHeaders`.
     private var headers: [HTTPRoute.Key: [String: String]] = [:]
 
@@ -38,6 +40,16 @@ struct TraefikMiddlewares {
         case "basicauth" where users == nil:
             try readLogin(&options)
             if options.take("realm") != nil { notes.append("the realm of the middleware \(name) is ignored") }
+        case "ipallowlist" where guards[.allow] == nil, "ipwhitelist" where guards[.allow] == nil:
+            guard let ranges = options.take("sourcerange") else { throw options.refusal("\(kind) without sourcerange") }
+            guards[.allow] = ProxyTranslation.list(ranges).joined(separator: ",")
+        case "forwardauth" where guards[.forwardAuth] == nil:
+            guard let address = options.take("address") else { throw options.refusal("forwardauth without address") }
+            guards[.forwardAuth] = address
+            let copied = ProxyTranslation.list(options.take("authresponseheaders"))
+            if !copied.isEmpty { guards[.forwardAuthHeaders] = copied.joined(separator: ",") }
+            // The cluster's trusted proxies decide whose headers are believed.
+            _ = try options.isOn("trustforwardheader")
         case "headers": try readHeaders(&options)
         default:
             guard let effect = Self.dropped[kind] else { throw options.refusal(kind) }
@@ -49,7 +61,7 @@ struct TraefikMiddlewares {
 
     /// - Parameter path: the rule's `PathPrefix`; nil for all paths.
     func route(at path: String?) throws(Failure) -> ProxyTranslation.Route {
-        var route = ProxyTranslation.Route(users: users)
+        var route = ProxyTranslation.Route(settings: guards, users: users)
         route.settings[.path] = path
         for (key, values) in headers {
             route.settings[key] = TextList.text(of: values.map { "\($0.key): \($0.value)" }.sorted())

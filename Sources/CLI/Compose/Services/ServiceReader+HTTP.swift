@@ -51,8 +51,9 @@ extension ServiceReader {
         guard let host = route.written("host") else { throw route.error("has no host") }
         try note(nil, try hosts(host), of: host, number)
         for key in HTTPRoute.Key.allCases {
-            // An empty `auth:` is an error, because ignoring it would publish the service without a login.
-            guard let field = key == .auth ? route[key.composeKey] : route.written(key.composeKey) else { continue }
+            // An empty guard is an error, because ignoring it would publish the service to everybody.
+            let isGuard = [.auth, .allow, .forwardAuth].contains(key)
+            guard let field = isGuard ? route[key.composeKey] : route.written(key.composeKey) else { continue }
             try note(key, try text(of: key, field), of: field, number)
         }
     }

@@ -1,4 +1,5 @@
 import ClusterModel
+import DockerSchema
 import Primitives
 
 /// Settings for the containers' access to their host, and lifecycle hooks.
@@ -175,8 +176,10 @@ extension ServiceReader {
         case ("systempaths", "unconfined"):
             spec.task.container.host.maskedPaths = []
             spec.task.container.host.readOnlyPaths = []
-        // Containers have no AppArmor profile or SELinux label to disable.
-        case ("apparmor", "unconfined"), ("label", "disable"): break
+        case ("apparmor", let name) where (try? Docker.AppArmorOptions.check(name, field: "")) != nil:
+            spec.task.container.host.appArmorProfile = name
+        // Containers have no SELinux label to disable.
+        case ("label", "disable"): break
         default: stack.diagnostics.warn("\(item.path) \(text) is not supported and ignored", at: item.place)
         }
     }

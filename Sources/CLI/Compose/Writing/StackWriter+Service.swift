@@ -87,6 +87,7 @@ extension StackWriter {
         let host = container.host
         var security = container.noNewPrivileges ? ["no-new-privileges"] : []
         if host.systemCalls == .all { security.append("seccomp=unconfined") }
+        if !host.appArmorProfile.isEmpty { security.append("apparmor=\(host.appArmorProfile)") }
         if host.maskedPaths == [], host.readOnlyPaths == [] { security.append("systempaths=unconfined") }
         return [
             ("privileged", .value(host.isPrivileged, unless: false)), ("security_opt", .texts(security)),

@@ -50,6 +50,8 @@ struct HostReader {
                 }
         }
         host.cgroups = HostReader.cgroups()
+        let hasParser = ["/usr/sbin", "/sbin", "/usr/bin"].contains { File.exists($0 + "/apparmor_parser") }
+        host.appArmor = !File.exists("/sys/kernel/security/apparmor") ? .off : hasParser ? .usable : .withoutParser
         let container = HostReader.text("/run/systemd/container").trimmingCharacters(in: .whitespacesAndNewlines)
         host.container = container.isEmpty ? nil : container
         let source = try? File.open("/dev/random", O_RDONLY | O_NONBLOCK)

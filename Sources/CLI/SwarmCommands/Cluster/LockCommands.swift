@@ -100,6 +100,7 @@ struct UpdateCommand: EngineCommand {
         discussion: """
             EXAMPLES
               swarmctl update --autolock true
+              swarmctl update --isolate-ingress true --apparmor true
               swarmctl update --cert-expiry 720h --task-history-limit 10
             """)
 
@@ -110,12 +111,15 @@ struct UpdateCommand: EngineCommand {
     @Option(help: "Number of ended tasks to keep per replica", transform: FlagValue.count) var taskHistoryLimit: UInt64?
     @Option(help: "Validity of node certificates, such as 2160h") var certExpiry: String?
     @Option(help: "Time between heartbeats of a node, such as 5s") var dispatcherHeartbeat: String?
+    @OptionGroup var protections: ProtectionOptions
 
     func validate() throws {
-        if autolock == nil, taskHistoryLimit == nil, certExpiry == nil, dispatcherHeartbeat == nil {
+        if autolock == nil, taskHistoryLimit == nil, certExpiry == nil, dispatcherHeartbeat == nil,
+            protections.wanted == nil
+        {
             throw ValidationError(
-                "nothing to change: give --autolock, --task-history-limit, --cert-expiry or "
-                    + "--dispatcher-heartbeat")
+                "nothing to change: give --autolock, --task-history-limit, --cert-expiry, "
+                    + "--dispatcher-heartbeat, --isolate-ingress or --apparmor")
         }
         try ClusterDurations.check(certExpiry: certExpiry, heartbeat: dispatcherHeartbeat)
     }
@@ -131,13 +135,16 @@ struct UpdateCommand: EngineCommand {
         if let dispatcherHeartbeat {
             spec.Dispatcher = Docker.DispatcherConfig(HeartbeatPeriod: try FlagValue.duration(dispatcherHeartbeat))
         }
+        spec.Protections = protections.wanted
         let wasLocked = swarm.Spec.EncryptionConfig?.AutoLockManagers == true
         if autolock == true, !wasLocked {
-            return try await UnlockKeyCommand.lock(engine, spec, version: swarm.Version.Index) {
+            try await UnlockKeyCommand.lock(engine, spec, version: swarm.Version.Index) {
                 Console.line("Swarm updated.")
             }
+            return try await protections.confirm(engine)
         }
         try await engine.send("POST", ["swarm", "update"], [("version", String(swarm.Version.Index))], spec)
+        try await protections.confirm(engine)
         Console.line("Swarm updated.")
     }
 }

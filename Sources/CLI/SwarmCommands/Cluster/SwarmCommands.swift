@@ -44,6 +44,7 @@ struct InitCommand: EngineCommand {
     @Option(help: "Number of ended tasks to keep per replica (default: 5)") var taskHistoryLimit: UInt64?
     @Option(help: "Validity of node certificates (default: 2160h)") var certExpiry: String?
     @Option(help: "Time between heartbeats of a node (default: 5s)") var dispatcherHeartbeat: String?
+    @OptionGroup var protections: ProtectionOptions
 
     func validate() throws {
         try ClusterDurations.check(certExpiry: certExpiry, heartbeat: dispatcherHeartbeat)
@@ -82,6 +83,7 @@ struct InitCommand: EngineCommand {
             Docker.DispatcherConfig(HeartbeatPeriod: try FlagValue.duration($0))
         }
         if autolock { spec.EncryptionConfig = Docker.EncryptionConfig(AutoLockManagers: true) }
+        spec.Protections = protections.wanted
         request.AutoLockManagers = autolock
         request.Spec = spec
         let id = try await engine.post(["swarm", "init"], [], request, as: String.self)
@@ -95,6 +97,7 @@ struct InitCommand: EngineCommand {
             Console.line("")
             UnlockKeyCommand.explain(key)
         }
+        try await protections.confirm(engine)
     }
 }
 

@@ -45,9 +45,15 @@ struct InfoCommand: EngineCommand {
                 " Root Rotation In Progress: true (`swarmctl node ls` shows which nodes have an old certificate)")
         }
         if !swarm.Error.isEmpty { lines.append(" Error: \(swarm.Error)") }
+        if let cluster = swarm.Cluster {
+            lines.append(" Isolate Ingress: \(cluster.Spec.Protections?.IsolateIngress ?? false)")
+            lines.append(" AppArmor by Default: \(cluster.Spec.Protections?.AppArmor ?? false)")
+        }
         let peers = (swarm.RemoteManagers ?? []).map(\.Addr)
         if !peers.isEmpty { lines.append(" Manager Addresses: \(peers.joined(separator: ", "))") }
         if !info.Labels.isEmpty { lines.append("Labels: \(info.Labels.joined(separator: ", "))") }
+        let security = info.SecurityOptions.map { $0.trimmingPrefix("name=").prefix { $0 != "," } }
+        if !security.isEmpty { lines.append("Security Options: \(security.joined(separator: ", "))") }
         return lines + [
             "Kernel Version: \(info.KernelVersion)", "Operating System: \(info.OperatingSystem)",
             "Architecture: \(info.Architecture)", "CPUs: \(info.NCPU)",

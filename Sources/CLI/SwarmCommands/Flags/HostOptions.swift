@@ -102,6 +102,7 @@ struct HostOptions: ParsableArguments {
         let names = Set(flags.options.map { $0.prefix { $0 != "=" && $0 != ":" } })
         var privileges = container.Privileges ?? Docker.Privileges()
         if names.contains("seccomp") { privileges.Seccomp = Docker.SeccompOptions(asked.systemCalls) }
+        if names.contains("apparmor") { privileges.AppArmor = Docker.AppArmorOptions(profile: asked.appArmorProfile) }
         if names.contains("no-new-privileges") { privileges.NoNewPrivileges = asked.noNewPrivileges }
         container.Privileges = privileges
     }

@@ -67,6 +67,8 @@ extension InitCommand {
             ("data-path-port", dataPathPort?.description), ("default-addr-pool-mask-length", maskLength?.description),
             ("availability", availability), ("task-history-limit", taskHistoryLimit?.description),
             ("cert-expiry", certExpiry), ("dispatcher-heartbeat", dispatcherHeartbeat),
+            ("isolate-ingress", protections.isolateIngress?.description),
+            ("apparmor", protections.apparmor?.description),
         ]
         for pool in pools { options.append(("default-addr-pool", pool)) }
         return options.compactMap { name, value in value.map { "--\(name)=\($0)" } } + (autolock ? ["--autolock"] : [])

@@ -40,6 +40,7 @@ public struct Dispatcher: Sendable {
         var role: WantedRole?
         /// The trust digest last sent to the agent.
         var trustDigest: [UInt8] = []
+        var protections: Protections?
         var marks = SessionMarks()
         /// Whether the agent acknowledges messages on request.
         var answers = false
@@ -529,6 +530,7 @@ extension Dispatcher {
         session.managers = tables.managerList
         session.role = tables.nodes[session.node]?.wantedRole
         session.trustDigest = tables.trustDigest
+        session.protections = tables.cluster?.spec.protections
         let (items, kept) = shared.complete(
             own, in: session.own.networks, node: session.node, held: held, withServices: session.knowsServices)
         let directives = messages(
@@ -551,16 +553,18 @@ extension Dispatcher {
         let role = tables.nodes[session.node]?.wantedRole
         let trustDigest = tables.trustDigest
         let period = tables.heartbeatPeriod
+        let protections = tables.cluster?.spec.protections
         // Ask even if nothing changed: earlier messages, which needed no answer, may not have arrived.
         let isAsked = session.answers && withdrawals.concern(networks)
         guard
             isAsked || !updates.isEmpty || !removals.isEmpty || !delta.removedNodes.isEmpty
                 || managers != session.managers || role != session.role || period != session.period
-                || trustDigest != session.trustDigest
+                || trustDigest != session.trustDigest || protections != session.protections
         else { return [] }
         session.managers = managers
         session.role = role
         session.trustDigest = trustDigest
+        session.protections = protections
         if period != session.period {
             let longest = max(period, session.period, session.earlier?.period ?? .zero)
             session.earlier = (longest, AssignmentLimits.heartbeatsByOldPeriod)
@@ -586,14 +590,14 @@ extension Dispatcher {
         let directives = parts.indices.map { index in
             session.sequence += 1
             let isLast = index == parts.count - 1
-            return Directive.send(
-                id,
-                AssignmentMessage(
-                    kind: kind, sequence: session.sequence, isLast: isLast, updates: parts[index].updates,
-                    removals: parts[index].removals, managers: session.managers.addresses,
-                    managerNodes: session.managers.nodes, removedNodes: index == 0 ? removed : [],
-                    heartbeatPeriod: session.period, role: session.role, trustDigest: session.trustDigest,
-                    wantsAnswer: isAsked && isLast, kept: isLast ? kept : []))
+            var message = AssignmentMessage(
+                kind: kind, sequence: session.sequence, isLast: isLast, updates: parts[index].updates,
+                removals: parts[index].removals, managers: session.managers.addresses,
+                managerNodes: session.managers.nodes, removedNodes: index == 0 ? removed : [],
+                heartbeatPeriod: session.period, role: session.role, trustDigest: session.trustDigest,
+                wantsAnswer: isAsked && isLast, kept: isLast ? kept : [])
+            message.protections = session.protections
+            return Directive.send(id, message)
         }
         if isAsked { withdrawals.onTold(session.node, session.own.networks, kind, sequence: session.sequence) }
         return directives

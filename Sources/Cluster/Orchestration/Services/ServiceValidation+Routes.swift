@@ -9,6 +9,11 @@ extension ServiceValidation {
         let routes = spec.httpRoutes
         if routes.isEmpty { return }
         if let refusal = StoredFeature.refusal(of: [.frontDoor], in: tables) { throw refusal }
+        if spec.labels.keys.contains(where: HTTPRoute.isAccessLabel),
+            let refusal = StoredFeature.refusal(of: [.access], in: tables)
+        {
+            throw Failure(refusal.code, "a route with allow or forward_auth cannot be served yet: \(refusal.message)")
+        }
         if spec.mode.isJob { throw refuse("a job cannot have a host name: it takes no clients") }
         guard spec.task.hasInterfaces else {
             throw refuse("the front door cannot reach tasks in the network host or none: use an overlay network")

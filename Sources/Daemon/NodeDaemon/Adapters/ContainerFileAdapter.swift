@@ -1,4 +1,5 @@
 import AgentCore
+import ClusterModel
 import ContainerFiles
 import ContainerRuntime
 import DockerSchema
@@ -153,7 +154,7 @@ struct ContainerFileAdapter: ContainerFilePort {
         // A container that is exiting right now is treated as exited.
         if container.state.pid > 0 { tree.process = try? ProcessIdentity(ofProcess: container.state.pid) }
         for mount in container.mounts {
-            guard let source = await source(of: mount) else { continue }
+            guard let source = await source(of: mount, container.task?.spec) else { continue }
             tree.mounts.append(.init(target: mount.target, source: source, isReadOnly: mount.isReadOnly))
         }
         let taken = Set(tree.mounts.map(\.target))
@@ -168,8 +169,13 @@ struct ContainerFileAdapter: ContainerFilePort {
     }
 
     /// Returns nil for an in-memory mount and for a removed image: an exited task does not keep its images in use.
-    private func source(of mount: ContainerMount) async -> ContainerTree.Mount.Source? {
+    private func source(of mount: ContainerMount, _ task: TaskSpec?) async -> ContainerTree.Mount.Source? {
         if mount.source.isEmpty { return nil }
+        if mount.kind == "bind", let task,
+            !ConfinedBind.followsLinks(in: mount.source, isReadOnly: mount.isReadOnly, of: task)
+        {
+            return .pathWithoutLinks(mount.source)
+        }
         guard mount.kind == "image" else {
             return mount.subpath.isEmpty
                 ? .path(ContainerPlan.source(ofBind: mount.source, apiSocket: apiSocket))

@@ -72,7 +72,7 @@ struct ContainerMaker: Sendable {
             mountedImages: try await images.store().layersForMount(
                 imageIDs: (kept.mountedImages ?? [:]).compactMapValues { ContentDigest($0) }),
             apiSocket: apiSocket, domainName: kept.definition.config.Domainname ?? "")
-        return try await host.configuration(plan) { configuration in
+        return try await host.configuration(plan, isBuildStep: steps != nil) { configuration in
             try configuration.apply(kept.definition, neighbours)
             try applyNames(&configuration, task, kept.definition, neighbours)
             configuration.isTransient = kept.definition.HostConfig?.AutoRemove == true

@@ -81,6 +81,7 @@ struct NodeContainers: ContainerPort {
         }
         if details.state.pid > 0, let process = try? await process(details.id) {
             details.execs = await execs.ids(in: details.id)
+            details.appArmorProfile = AppArmor.profile(ofProcess: details.state.pid)
             details.state.wasOutOfMemory = await process.hasRunOutOfMemory
         }
         return details

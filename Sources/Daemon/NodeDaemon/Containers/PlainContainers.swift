@@ -50,11 +50,12 @@ actor PlainContainers {
     /// Plain containers have their own runtime and records under the daemon's directories.
     init(
         settings: DaemonSettings, images: ImageAdapter, volumes: NodeVolumes, networks: LocalNetworks,
-        tasks: RunningTasks, events: EventHub, log: Logger
+        tasks: RunningTasks, events: EventHub, appArmor: AppArmor, log: Logger
     ) throws {
         maker = ContainerMaker(
             host: ContainerHost(
-                of: .container, runtime: try settings.runtime(for: "containers"), volumes: volumes, networks: networks,
+                of: .container, runtime: try settings.runtime(for: "containers", appArmor: appArmor), volumes: volumes,
+                networks: networks,
                 hostname: ContainerConfiguration.hostnameOfNode, log: log),
             images: images, networks: networks, apiSocket: settings.socket)
         records = try ContainerRecords(folder: "\(settings.state)/engine/containers")

@@ -67,10 +67,11 @@ final class Machine: NodePort {
         networks = try LocalNetworks(
             network, folder: "\(settings.state)/engine/networks", containers: "\(settings.state)/containers",
             bridgeIPv6: settings.bridgeIPv6, tasks: tasks, events: events, log: log)
-        runtime = try settings.runtime(for: "tasks")
+        let appArmor = AppArmor(marker: "\(settings.state)/apparmor-default")
+        runtime = try settings.runtime(for: "tasks", appArmor: appArmor)
         plain = try PlainContainers(
             settings: settings, images: images, volumes: nodeVolumes, networks: networks, tasks: tasks, events: events,
-            log: log)
+            appArmor: appArmor, log: log)
         engineID = Machine.engineID(folder: "\(settings.state)/engine", log)
         builds = BuildAdapter(maker: plain.maker, events: events, log: log)
         tasks.set(plain)
@@ -232,6 +233,12 @@ final class Machine: NodePort {
         facts.subnets = hostRoutes()
         facts.engineID = engineID
         facts.logDriver = settings.logs.driverName
+        if AppArmor.isEnabled, runtime.appArmor.isDefault {
+            do {
+                try await runtime.prepare(appArmorProfile: AppArmor.defaultProfile)
+                facts.appArmorProfile = AppArmor.defaultProfile
+            } catch { facts.warnings.append("containers run without AppArmor: \(error)") }
+        }
         do {
             var missing = missingLimits.withLock { $0 }
             if missing == nil { missing = Set(try await runtime.missing(Machine.usualLimits)) }

@@ -12,9 +12,12 @@ extension ProxyConfiguration {
     }
 
     /// Adds the route's own guards, and those of the routes to which other readings of a request lead: all their
-    /// logins, and the lowest of their rates. Rates come first, because they also limit guesses at passwords.
+    /// addresses and logins, and the lowest of their rates. Rates precede logins, because they also limit guesses at
+    /// passwords.
     mutating func addGuards(of route: ProxyPlan.Route) {
         let others = addReadings(of: route)
+        addAllowed(of: route, if: nil)
+        for (other, condition) in others { addAllowed(of: other, if: condition) }
         addRate(of: route, counter: 0, if: nil)
         // HAProxy has three counters for a request, and failed gRPC calls use the second.
         for (other, condition) in others where other.settings.rate != nil {
@@ -25,6 +28,11 @@ extension ProxyConfiguration {
         for (other, condition) in others where other.users == nil || other.users != route.users {
             addLogin(of: other, if: condition)
         }
+        removeIdentityHeaders(of: route)
+        for (other, condition) in others where other.settings.forwardAuth != route.settings.forwardAuth {
+            addForwardAuth(of: other, copiesHeaders: other.service == route.service, if: condition)
+        }
+        addForwardAuth(of: route, copiesHeaders: true, if: nil)
         // A password for one service must not reach the tasks of another.
         for (other, condition) in others where other.users != nil && other.service != route.service {
             if route.users == nil { addRule("del-header authorization", if: condition) }
@@ -32,9 +40,15 @@ extension ProxyConfiguration {
         addBodyLimit(of: route)
     }
 
-    private mutating func addRule(_ action: String, if conditions: String?...) {
+    mutating func addRule(_ action: String, if conditions: String?...) {
         let condition = conditions.compactMap { $0 }.joined(separator: " ")
         add("http-request \(action)" + (condition.isEmpty ? "" : " if \(condition)"))
+    }
+
+    private mutating func addAllowed(of route: ProxyPlan.Route, if condition: String?) {
+        if route.settings.allowed.isEmpty { return }
+        let list = file("\(route.backend).allowed.list", route.settings.allowed)
+        addRule("deny deny_status 403", if: condition, "!{ var(txn.client) -m ip -f \(list) }")
     }
 
     private mutating func addRate(of route: ProxyPlan.Route, counter: Int, if condition: String?) {

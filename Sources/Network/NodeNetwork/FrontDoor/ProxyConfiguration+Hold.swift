@@ -7,8 +7,8 @@ import ClusterModel
 extension ProxyConfiguration {
     /// The table whose only entry counts the held requests of all routes: the open ones, and the total in `gpc0`.
     static let holdTable = "hold"
-    /// Part of the alert that HAProxy prints when a client's disconnect interrupts ``holdScript``.
-    static let holdAlert = "Lua function 'hold'"
+    /// Part of the alert that HAProxy prints when a client's disconnect interrupts a script.
+    static let scriptAlert = "Lua function '"
 
     /// Releases a request once its backend has a server. A worker that is being replaced learns of none, so it passes
     /// the request on to its successor.

@@ -40,6 +40,7 @@ struct ProxyConfiguration: Sendable {
         }
         addFrontend()
         addHoldFrontends()
+        addAuthListeners()
         addFailedCalls()
         addUserLists()
         for route in plan.routes { addBackends(of: route) }
@@ -72,11 +73,11 @@ struct ProxyConfiguration: Sendable {
     }
 
     /// Any text as one argument in which HAProxy expands neither variables nor samples.
-    func literal(_ text: String) -> String {
-        text.utf8.map { byte in
-            byte.isLetterOrDigit
-                ? String(Unicode.Scalar(byte)) : byte == UInt8(ascii: "%") ? "%%" : "\\x" + Hexadecimal.text(of: [byte])
-        }.joined()
+    func literal(_ text: String) -> String { word(text).replacing("\\x25", with: "%%") }
+
+    /// Any text as one argument of a keyword that does not expand samples.
+    func word(_ text: String) -> String {
+        text.utf8.map { $0.isLetterOrDigit ? String(Unicode.Scalar($0)) : "\\x" + Hexadecimal.text(of: [$0]) }.joined()
     }
 
     // MARK: All nodes
@@ -100,6 +101,9 @@ struct ProxyConfiguration: Sendable {
             ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
             """)
         if plan.door.isEntry { add("lua-load \(file("hold.lua", [Self.holdScript]))") }
+        if plan.routes.contains(where: { $0.settings.forwardAuth != nil }) {
+            add("lua-load \(file("auth.lua", [Self.forwardAuthScript]))")
+        }
         section("defaults")
         add(
             """

@@ -53,6 +53,11 @@ enum ProxyLimits {
     static let trustedHops = 3
     /// The clients whose rate a route remembers.
     static let ratedClients = 100_000
+    /// How long a route's `forward_auth` service may take to answer.
+    static let authSeconds = 10
+    /// The most of its answer that is passed to a client, which must fit into a buffer, and the room for each header.
+    static let authAnswerBytes = 24 << 10
+    static let authHeaderOverheadBytes = 16
     /// The servers whose failed gRPC calls are counted, the length of `BACKEND/SERVER`, and how long a count is kept.
     static let failingServers = 10_000
     static let serverKeyBytes = 128

@@ -11,10 +11,10 @@ struct ProxyPlan: Hashable, Sendable {
         /// Whether requests wait for a task.
         var holds: Bool
         var canary: CanaryRule?
-        /// The service's routes that may lead to the same port, with a login that this one lacks.
+        /// The service's routes that may lead to the same port, with a login or an `allow` that this one lacks.
         var otherLogins: [HTTPRoute] = []
 
-        var isGuarded: Bool { settings.auth != nil || settings.rate != nil }
+        var isGuarded: Bool { settings.hasLogin || !settings.allowed.isEmpty || settings.rate != nil }
         var backend: String { "\(service).\(settings.number)" }
         /// Exists as long as the service has a ``canary`` rule, so that no update needs a reload.
         var canaryBackend: String { backend + ".canary" }
@@ -87,12 +87,29 @@ struct ProxyPlan: Hashable, Sendable {
         for case .site(let site) in orders {
             add(site, issued, ProxyPlan.preferring(endpoints[site.name] ?? []) { !unreachable.contains($0.node) })
         }
+        addAuthServers(view, ingress: ingress.id, unreachable: unreachable)
+    }
+
+    private mutating func addAuthServers(_ view: NetworkView, ingress: NetworkID, unreachable: Set<NodeID>) {
+        for route in routes {
+            guard let auth = route.settings.forwardAuth else { continue }
+            let tasks = view.endpoints.filter { $0.network == ingress && $0.serviceName == auth.service }
+            let serving = ProxyPlan.preferring(tasks.filter(\.isServing)) { !unreachable.contains($0.node) }
+            servers[auth.backend] =
+                Set(serving.map { Server(address: $0.address, port: auth.port, options: ProxyPlan.poolOptions) })
+                .sorted()
+            guard tasks.isEmpty, !view.services.contains(where: { $0.network == ingress && $0.name == auth.service })
+            else { continue }
+            faults.append(
+                "\(route.settings.hosts[0]) refuses all requests: its forward_auth needs a service named "
+                    + "\(auth.service) that has a route or a published port")
+        }
     }
 
     /// The hosts that refuse requests because they lack a certificate. A private name without a login keeps its plain
     /// HTTP instead, since the authority may never certify it.
     var waitingHosts: [HostName] {
-        let withLogin = Set(routes.filter { $0.settings.auth != nil }.flatMap(\.settings.hosts))
+        let withLogin = Set(routes.filter(\.settings.hasLogin).flatMap(\.settings.hosts))
         let missing = certificates.filter { $0.value == nil }.keys
         return missing.filter { host in
             // A host leaves the paths that it does not have to its wildcard.
@@ -122,7 +139,7 @@ struct ProxyPlan: Hashable, Sendable {
             let otherLogins = all.filter { other in
                 let mayShare =
                     other.port == settings.port || [other.port, settings.port].contains(HTTPRoute.exposedPort)
-                return mayShare && other.auth != nil && other.auth != settings.auth
+                return mayShare && other.admitsFewer(than: settings)
             }
             let route = Route(
                 service: site.name, settings: settings, users: users, holds: !site.isStopped, canary: canary,
@@ -150,5 +167,16 @@ struct ProxyPlan: Hashable, Sendable {
             servers[route.backend] = stable.isEmpty && canary?.percent != 0 ? sorted : stable
             if canary != nil { servers[route.canaryBackend] = sorted.filter { canaries[$0.address] != nil } }
         }
+    }
+}
+
+extension HTTPRoute {
+    var hasLogin: Bool { auth != nil || forwardAuth != nil }
+
+    /// Whether this route has a login or a list of addresses that the other one lacks.
+    fileprivate func admitsFewer(than other: HTTPRoute) -> Bool {
+        if auth != nil, auth != other.auth { return true }
+        if forwardAuth != nil, forwardAuth != other.forwardAuth { return true }
+        return !allowed.isEmpty && allowed != other.allowed
     }
 }

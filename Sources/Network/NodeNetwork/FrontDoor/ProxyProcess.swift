@@ -67,7 +67,7 @@ struct ProxyProcess: Sendable {
         // A reload goes on after this alert, which only says that the old worker had no socket of its own to pass on.
         let harmless = "Failed to get the sockets from the old process"
         return output.split(separator: "\n")
-            .first { $0.hasPrefix("[ALERT]") && !$0.contains(harmless) && !$0.contains(ProxyConfiguration.holdAlert) }
+            .first { $0.hasPrefix("[ALERT]") && !$0.contains(harmless) && !$0.contains(ProxyConfiguration.scriptAlert) }
             .map { String(($0.split(separator: " : ", maxSplits: 1).last ?? $0).stripped) }
     }
 

@@ -3,7 +3,7 @@ import ClusterModel
 /// The ways in which a request for one route may reach what another route guards, because its task reads it differently
 /// than the proxy.
 struct RouteOverlaps: Sendable {
-    /// A route with a login or a rate, whose path is above or below that of another route, in any letter case.
+    /// A route with a login, an `allow` or a rate, whose path is above or below that of another route, in any letter case.
     struct Neighbour: Sendable {
         var route: ProxyPlan.Route
         /// Whether the other route is an exception from this one's guards.

@@ -160,7 +160,10 @@ public struct ContainerPlan: Sendable {
         switch mount.source {
         case .bind(let wanted, let propagation, let createsSource):
             let path = ContainerPlan.source(ofBind: wanted, apiSocket: apiSocket)
-            if createsSource, !File.exists(path) {
+            let followsLinks = ConfinedBind.followsLinks(in: wanted, isReadOnly: mount.readOnly, of: task.spec)
+            if !followsLinks {
+                try ConfinedBind.prepare(path, creates: createsSource)
+            } else if createsSource, !File.exists(path) {
                 do {
                     try File.createFolders(path)
                 } catch { throw Failure(.failedPrecondition, "cannot make the folder \(path) to mount: \(error)") }
@@ -174,6 +177,7 @@ public struct ContainerPlan: Sendable {
                     isRecursive: mount.recursion != .disabled),
                 target: mount.target, isReadOnly: mount.readOnly)
             bind.hasWritableMounts = mount.readOnly && mount.recursion == .writable
+            bind.followsLinks = followsLinks
             return bind
         case .volume(let name, _, _):
             guard let folder = folders[mount.target] else {

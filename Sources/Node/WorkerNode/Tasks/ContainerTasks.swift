@@ -66,6 +66,11 @@ public final class ContainerTasks: Sendable {
         self.machine = machine
     }
 
+    /// Follows the cluster's ``Protections/usesAppArmor``, also for plain containers.
+    func setAppArmorDefault(_ isDefault: Bool) {
+        do { try host.runtime.appArmor.setDefault(isDefault) } catch { log.warning("\(error)") }
+    }
+
     /// Derives the container's id from the task's, so that a half-created container can be found after a daemon
     /// restart.
     public static func containerID(of task: TaskID) -> String {

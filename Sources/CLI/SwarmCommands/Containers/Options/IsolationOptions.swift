@@ -6,8 +6,9 @@ struct IsolationOptions: ParsableArguments {
     @Flag(help: "Give the container extended privileges: it can do everything that root can") var privileged = false
     @Option(help: "Add a Linux capability, such as NET_ADMIN; repeatable") var capAdd: [String] = []
     @Option(help: "Drop a Linux capability, or ALL; repeatable") var capDrop: [String] = []
-    @Option(help: "Security option: seccomp=FILE, seccomp=unconfined or no-new-privileges; repeatable") var securityOpt:
-        [String] = []
+    @Option(
+        help: "Security option: seccomp=FILE, seccomp=unconfined, apparmor=PROFILE or no-new-privileges; repeatable")
+    var securityOpt: [String] = []
     @Option(help: "Add a host device: HOST-PATH[:CONTAINER-PATH][:rwm]; repeatable") var device: [String] = []
     @Option(help: "Allow access to devices: 'TYPE MAJOR:MINOR ACCESS', such as 'c 1:3 rwm'; repeatable")
     var deviceCgroupRule: [String] = []

@@ -1,0 +1,50 @@
+public import ClusterModel
+import LinuxSystem
+import Primitives
+
+/// The binds of confined tasks. The managers allow a source by its text, and a task that can write to an allowed folder
+/// could put a link there that leads anywhere. So nodes follow no link in such a source.
+public enum ConfinedBind {
+    private static let zoneFiles: [[Substring]] = [["etc", "localtime"], ["etc", "timezone"]]
+    private static let zoneFolder: [Substring] = ["usr", "share", "zoneinfo"]
+
+    /// Whether links in a bind's source are followed. Time zone files are links on most hosts, and only root changes
+    /// them. Docker's socket is replaced by a path of the daemon.
+    public static func followsLinks(in source: String, isReadOnly: Bool, of spec: TaskSpec) -> Bool {
+        guard spec.isConfined, ContainerPlan.source(ofBind: source, apiSocket: "") == source else { return true }
+        let names = source.split(separator: "/")
+        return isReadOnly && !names.contains("..") && (zoneFiles.contains(names) || names.starts(with: zoneFolder))
+    }
+
+    /// Creates a missing source if `creates`, and explains why one cannot be bound. The supervisor resolves the source
+    /// again in the same way, and mounts what it has opened.
+    static func prepare(_ source: String, creates: Bool) throws(Failure) {
+        let names = source.split(separator: "/").map(String.init).filter { $0 != "." }
+        if names.contains("..") {
+            throw Failure(.invalidArgument, "cannot mount \(source) in a confined task: write its path without ..")
+        }
+        do throws(Errno) {
+            let root = try AnchoredFolder(path: "/")
+            do throws(Errno) {
+                _ = try root.openPathWithoutLinks(source)
+            } catch {
+                guard error == .noSuchFile, creates else { throw error }
+                try createFolders(names[...], in: root)
+            }
+        } catch {
+            // The supervisor reports a missing source, as for other tasks.
+            if error == .noSuchFile, !creates { return }
+            let reason =
+                error == .tooManyLinks
+                ? "a part of its path is a symbolic link, which confined tasks do not follow: bind the real path"
+                : error.description
+            throw Failure(.failedPrecondition, "cannot mount \(source): \(reason)")
+        }
+    }
+
+    private static func createFolders(_ names: ArraySlice<String>, in folder: borrowing AnchoredFolder) throws(Errno) {
+        guard let name = names.first else { return }
+        guard let child = try folder.createPlainFolder(name) else { throw .tooManyLinks }
+        try createFolders(names.dropFirst(), in: AnchoredFolder(child))
+    }
+}
