@@ -76,9 +76,9 @@ extension ProxyConfiguration {
             if copied[name:gsub("_", "-")] then txn.http:req_del_header(name) end
           end
           for name in pairs(copied) do
-            for _, value in ipairs(headers[name] or {}) do
-              if txn.http:req_add_header(name, value) == false then return end
-            end
+            for _, value in ipairs(headers[name] or {}) do txn.http:req_add_header(name, value) end
+            -- HAProxy silently omits a header for which the request has no room.
+            if txn.f:req_fhdr_cnt(name) ~= #(headers[name] or {}) then return end
           end
           txn:set_var("txn.admitted", true)
         end
@@ -90,7 +90,8 @@ extension ProxyConfiguration {
           if socket:connect(address) and socket:send(question(txn, authority, target)) then
             status, headers, size = read_head(socket)
           end
-          local body = status and status >= 300 and read_body(socket, headers, limit - size)
+          -- A connection to a task is reused only if its answer has been read.
+          local body = status and read_body(socket, headers, limit - size)
           socket:close()
           if not status then return end
           if status < 300 then return admit(txn, headers, set(copied)) end
