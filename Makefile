@@ -165,6 +165,10 @@ test-core: ## Run the tests of the pure modules only, with 50 seeds.
 test-cgroup2: test-deps build ## Run containers on cgroup v2 alone, in a virtual machine (QEMU).
 	@PROGRAMS=$(RELEASE) Tests/scripts/cgroup2.sh
 
+.PHONY: test-apparmor
+test-apparmor: test-deps build ## Run containers under AppArmor, in a virtual machine (QEMU).
+	@PROGRAMS=$(RELEASE) Tests/scripts/apparmor.sh
+
 .PHONY: package-deps
 package-deps: test-deps ## Install what `make test-package` needs.
 	@Tests/scripts/install.sh "to try the package" $(PACKAGE_DEPS)

@@ -33,7 +33,8 @@ import Testing
         ("{host: a.test, port: x}", "x-http.port: \"x\" is not a port"), ("{path: /a}", "x-http has no host"),
         ("{host: a.test, auth: }", "x-http.auth is empty"), ("{host: a.test, auth: nobody}", "is not declared"),
         ("{host: a.test, strip-path: true}", "is not one of host"), ("https://a.test", "leave out the scheme"),
-        ("true", "must be a host"),
+        ("true", "must be a host"), ("{host: a.test, allow: }", "x-http.allow"),
+        ("{host: a.test, allow: []}", "x-http.allow"), ("{host: a.test, forward_auth: }", "x-http.forward_auth"),
     ])
     func mistakesAreRefusedAtTheirPlace(value: String, reason: String) {
         let text = fault(webFile("x-http: \(value)"))

@@ -99,10 +99,16 @@ import Testing
             privileged:
             shm_size: ""
             network_mode: ""
-            security_opt: [apparmor=unconfined, 'label:disable']
+            security_opt: ['label:disable']
             devices: []
             """
         ) { _ in }
+    }
+
+    @Test func anAppArmorProfileIsKept() throws {
+        for (option, profile) in [("apparmor=unconfined", "unconfined"), ("'apparmor:own'", "own")] {
+            #expect(try web("security_opt: [\(option)]").spec.task.container.host.appArmorProfile == profile)
+        }
     }
 
     @Test func swapIsMemswapLimitMinusTheMemoryLimit() throws {

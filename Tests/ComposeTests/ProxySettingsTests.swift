@@ -90,7 +90,9 @@ import Testing
     }
 
     @Test(arguments: [
-        (["ipallowlist.sourcerange=10.0.0.0/8"], "ipallowlist of the middleware m"),
+        (["ipallowlist.sourcerange=10.0.0.0/8", "ipallowlist.ipstrategy.depth=1"], "ipallowlist.ipstrategy.depth"),
+        (["forwardauth.address=https://login.example.com"], "is not the address of a service"),
+        (["forwardauth.address=http://a", "forwardauth.authrequestheaders=A"], "forwardauth.authrequestheaders"),
         (["compress=true", "forwardauth.address=http://login"], "forwardauth.address of the middleware m"),
         (["basicauth.users=ann:$$apr1$$salt$$hash"], "htpasswd -nB"),
         (["basicauth.users=ann:$$5$$salt$$hash", "basicauth.headerfield=X-User"], "basicauth.headerfield"),
@@ -117,6 +119,19 @@ import Testing
     ])
     func routersWithAnotherMeaningAreRefused(labels: [String], reason: String) throws {
         try expectRefusal(traefik(labels), reason)
+    }
+
+    @Test func addressesAndForwardAuthAreTranslated() throws {
+        let plan = try traefik(
+            [
+                "routers.a.middlewares=m,n", "middlewares.m.ipAllowList.sourceRange=10.0.0.0/8, 192.0.2.7",
+                "middlewares.n.forwardAuth.address=http://login:9091/verify",
+                "middlewares.n.forwardAuth.trustForwardHeader=true",
+                "middlewares.n.forwardAuth.authResponseHeaders=Remote-User",
+            ], others: "login: {image: i, x-http: b.test}")
+        let route = try #require(try routes(plan).first)
+        #expect(route.allowed == ["10.0.0.0/8", "192.0.2.7"] && route.forwardAuthHeaders == ["remote-user"])
+        #expect(route.forwardAuth?.description == "http://app_login:9091/verify" && plan.warnings.isEmpty)
     }
 
     @Test func aRouterThatOnlyRedirectsPublishesNothing() throws {

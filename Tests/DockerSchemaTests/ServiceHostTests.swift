@@ -94,12 +94,21 @@ import Testing
         #expect(failure?.message.contains(message) == true, "\(failure?.message ?? "")")
     }
 
+    @Test func anAppArmorProfileIsNamedOrDisabled() throws {
+        func profile(_ options: String) throws -> String {
+            try container(#""Privileges":{"AppArmor":{\#(options)}}"#).host.appArmorProfile
+        }
+        #expect(try profile(#""Profile":"own""#) == "own")
+        #expect(try profile(#""Mode":"disabled","Profile":"own""#) == "unconfined")
+        #expect(throws: (any Error).self) { try profile(#""Profile":"own//&other""#) }
+    }
+
     /// Users copy such default values from `docker inspect`.
     @Test func defaultValuedHostSettingsAreAccepted() throws {
         let json = """
             "HostConfig":{"Binds":null,"NetworkMode":"","ConsoleSize":[],"CgroupParent":"","Privileged":false,"Devices":[],
             "UsernsMode":"host","CgroupnsMode":"private","IpcMode":"shareable","ShmSize":0},
-            "Privileges":{"AppArmor":{"Mode":"disabled"},"SELinuxContext":{"Disable":true},"Seccomp":{"Mode":"default"}}
+            "Privileges":{"AppArmor":{"Mode":"default"},"SELinuxContext":{"Disable":true},"Seccomp":{"Mode":"default"}}
             """
         #expect(try container(json) == ContainerSpec(image: "a"))
     }

@@ -26,6 +26,7 @@ import Testing
             ("warning modules", { $0.hasLostModules = true }),
             ("problem cgroups", { $0.cgroups = .none }),
             ("warning cgroups", { $0.cgroups = .version1(controllers: ["cpu", "pids"]) }),
+            ("note apparmor", { $0.appArmor = .off }), ("warning apparmor", { $0.appArmor = .withoutParser }),
             ("warning container", { $0.container = "lxc" }),
             ("problem randomness", { $0.hasRandomNumbers = false }),
             ("problem ports", { $0.sockets = [.init(.tcp, 2377, program: "dockerd")] }),

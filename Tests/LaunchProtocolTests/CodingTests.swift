@@ -144,6 +144,14 @@ import Testing
             #expect(partial.version == 4)
             try survives(partial)
         }
+        var (profiled, linkless) = (CodingTests.configuration, CodingTests.configuration)
+        profiled.appArmorProfile = "own"
+        linkless.mounts.append(LaunchMount(.bind(source: "/a", propagation: .private, isRecursive: true), target: "/x"))
+        linkless.mounts[linkless.mounts.count - 1].followsLinks = false
+        for configuration in [profiled, linkless] {
+            #expect(configuration.version == 6)
+            try survives(configuration)
+        }
         var owned = CodingTests.configuration
         owned.devices.append(
             LaunchDevice(path: "/dev/dri/card0", isBlock: false, major: 226, minor: 0, mode: 0o660, group: 44))

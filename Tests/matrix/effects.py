@@ -49,6 +49,18 @@ def routed(service: "Service") -> None:
         expect(f"the front door of {node}", ask(service.cluster.address(node), 80, service.host), service.version)
 
 
+def refuses_loopback(service: "Service") -> None:
+    script = f"busybox wget -O- --header 'Host: {service.host}' http://127.0.0.1/ 2>&1; true"
+    for node in service.cluster.reachable:
+        expect(f"403 for a client on {node}", " 403 " in service.cluster.on(node, "sh", "-c", script), True)
+
+
+def without_profile(service: "Service") -> None:
+    for task in service.tasks():
+        privileges = task["Spec"]["ContainerSpec"].get("Privileges", {})
+        expect("AppArmor of a task", privileges.get("AppArmor"), {"Mode": "disabled"})
+
+
 def virtual_ips(count: int):
     def check(service: "Service") -> None:
         ingress = service.cluster.get("/networks/ingress")["Id"]

@@ -96,6 +96,9 @@ CONFINEMENT = [
             excludes="cap-drop seccomp-profile hidden-paths"),
     Setting("unconfined", "SystemCalls.all", {"security_opt": ["seccomp=unconfined"]}, probe=("status Seccomp", "0"),
             group="seccomp"),
+    # Tests/apparmor has the profiles' effects.
+    Setting("apparmor", "HostSettings.app_armor_profile", {"security_opt": ["apparmor=unconfined"]},
+            check=effects.without_profile),
     Setting("seccomp-profile", "SystemCalls.profile", group="seccomp", probe=("renice -n 1 -p $$", ".*not permitted.*"),
             spec=container(Privileges={
                 "Seccomp": {"Mode": "custom", "Profile": base64.b64encode(FORBID_RENICE.encode()).decode()}})),
@@ -241,6 +244,8 @@ NETWORK = [
             modes=SERVICES, needs="port", traits=Trait.LOCAL_PORTS),
     Setting("route", "TaskSpec.http_ports swarm.http", {"x-http": {"host": "m@N@.test", "port": "22@N@"}},
             check=effects.routed, modes=SERVICES, traits=Trait.ROUTED | Trait.AWAITED),
+    Setting("allow", "swarm.http.allow", {"x-http": {"allow": "10.213.0.0/16"}}, check=effects.refuses_loopback,
+            modes=SERVICES, needs="route"),
     Setting("canary", "swarm.canary", {"x-canary": {"share": "50%", "promote_after": "3s", "max_latency": "1000x"}},
             modes=(Mode.REPLICATED,), needs="route", excludes="host-port one-per-node sticky"),
     Setting("sleep", "swarm.sleep", {"x-sleep": "1h"}, modes=SCALABLE, needs="route",
@@ -314,6 +319,8 @@ WITHOUT_ROW = {
     "swarm.job": "a schedule starts runs by the clock: OrchestrationTests",
     "swarm.backup swarm.standby": "labels of volumes: VolumeBackupTests, StandbyTests",
     "swarm.shared-volumes": "it relates two services: VolumeRivalsTests",
+    "swarm.http.forward-auth": "it relates two services: Tests/guards",
+    "swarm.protection": "settings of the cluster: Tests/guards, Tests/apparmor",
     "swarm.depends-on swarm.pre-deploy": "they relate two services: SwarmCommandsTests",
     "swarm.volume swarm.stack swarm.macvlan swarm.ipv6": "the product sets them",
 }

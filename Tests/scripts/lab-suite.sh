@@ -13,6 +13,7 @@ start=$SECONDS
 command=("$bundle" --testing-library swift-testing --no-parallel --xunit-output "$work/$suite.xml" --filter "LabTests\.$suite/")
 # The matrix starts hundreds of tasks, which must not delay the daemons of the other suites.
 [ "$suite" != Matrix ] || command=(nice Tests/matrix/matrix.py "${bundle%/*}" --xunit "$work/$suite.xml")
+[ "$suite" != Guards ] || command=(Tests/guards/guards.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Machines ] || command=(Tests/machines/machines.py "${bundle%/*}" quick --xunit "$work/$suite.xml")
 timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "${command[@]}" >"$work/$suite.log" 2>&1
 status=$?

@@ -21,6 +21,7 @@ extension RandomObjects {
             case 1: .all
             default: .profile(text())
             }
+        host.appArmorProfile = text()
         host.maskedPaths = maybe { $0.texts() }
         host.readOnlyPaths = maybe { $0.texts() }
         host.cpuShares = number()

@@ -274,12 +274,14 @@ public struct RandomObjects: Sendable {
 
 extension RandomObjects {
     public mutating func assignments() -> AssignmentMessage {
-        AssignmentMessage(
+        var message = AssignmentMessage(
             kind: flag() ? .complete : .incremental, sequence: number(), isLast: flag(),
             updates: list { $0.assignmentItem() }, removals: list { $0.assignmentItem().key }, managers: texts(),
             managerNodes: list { $0.id() }, removedNodes: list { $0.id() }, heartbeatPeriod: duration(),
             role: maybe { $0.wantedRole() }, trustDigest: bytes(count: flag() ? 32 : 0),
             wantsAnswer: flag())
+        message.protections = maybe { Protections(isolatesIngress: $0.flag(), usesAppArmor: $0.flag()) }
+        return message
     }
 
     private mutating func wantedRole() -> WantedRole {

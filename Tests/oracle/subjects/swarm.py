@@ -5,7 +5,8 @@ from session import Session
 from .common import SECOND, only, service, setting
 
 ADDRESSES = {"ListenAddr": "127.0.0.1:2377", "AdvertiseAddr": "127.0.0.1:2377"}
-VARYING = ["*TLSInfo", "JoinTokens"]
+# Docker has no Protections.
+VARYING = ["*TLSInfo", "JoinTokens", "*Protections"]
 
 
 def outside(api: Session) -> None:
