@@ -149,6 +149,10 @@ test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker'
 test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd and back, also with swarmctl killed midway.
 	@Tests/migration/migration.py $(RELEASE)
 
+.PHONY: test-follow
+test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under load, with broken ones and killed leaders.
+	@Tests/scripts/shop.sh $(RELEASE) Tests/follow/shop.py
+
 .PHONY: test-docker-py
 test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
 	@Tests/scripts/docker-py.sh $(RELEASE)
@@ -229,6 +233,10 @@ bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervi
 bench-raft: bench-deps build ## Measure replicated writes, compared with etcd.
 	$(SWIFT_RELEASE) --product raft-bench
 	@Tests/benchmarks/raft.py $(RELEASE)
+
+.PHONY: bench-follow
+bench-follow: test-deps build ## Measure what STACKS (100) stacks that follow repositories cost the leader at rest.
+	@Tests/scripts/inside.sh Tests/follow/follow.py $(RELEASE) rest
 
 .PHONY: bench-control
 bench-control: deps build ## Measure three managers with AGENTS (1,000) simulated nodes and TASKS (100,000) tasks.

@@ -84,7 +84,7 @@ let subjects: KeyValuePairs<String, [String]> = [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
         "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "WorkerNode",
     ],
-    "API": ["EngineAPI", "BuildKitAPI"],
+    "API": ["Following", "EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
     "CLI": ["ByteStreams", "Compose", "HostCheck", "DashboardPage", "SwarmCommands", "swarmctl"],
     "Tools": [
@@ -250,6 +250,8 @@ let drivers: [Target] = [
     module("DockerSchema", ["Primitives", "ClusterModel"]),
     module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
     module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
+    module("Following", ["Primitives", "ClusterModel", "ClusterState", "Access", "SourceSchema"], for: .size),
+    tests("Following", ["Primitives", "ClusterModel", "ClusterState", "SourceSchema"]),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
@@ -299,6 +301,7 @@ let drivers: [Target] = [
     module(
         "EngineAPI",
         [
+            "Following",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
             "DockerSchema", crypto, hummingbird, hummingbirdTLS, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -390,6 +393,7 @@ let shells: [Target] = [
     module(
         "NodeDaemon",
         [
+            "Following", asyncHTTPClient, nioHTTP1,
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",

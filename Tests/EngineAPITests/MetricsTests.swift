@@ -226,7 +226,7 @@ private final class Complaints: Sendable {
     }
 
     @Test func `An address of IPv6 stands in brackets`() throws {
-        let listener = try MetricsListener("[2001:db8::1]:9323")
+        let listener = try MetricsListener("[2001:db8::1]:9323").listener
         #expect(listener.host == "2001:db8::1" && listener.port == 9323)
     }
 
@@ -291,7 +291,7 @@ private final class Complaints: Sendable {
     func `The metrics listener serves a connection over its limit after another closes`() async throws {
         let port = try freePort()
         var listener = try MetricsListener("127.0.0.1:\(port)")
-        listener.connections = 1
+        listener.listener.connections = 1
         let api = EngineAPI.fake
         var logger = Logger(label: "metrics")
         logger.logLevel = .error

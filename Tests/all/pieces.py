@@ -62,6 +62,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("migration", f"Tests/migration/migration.py {PROGRAMS} ledger kills", 700, ("bench-deps",)),
         Piece("docker-py", f"{SCRIPTS}/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("shop", f"{SCRIPTS}/shop.sh {PROGRAMS}", 1100, ("client-deps",)),
+        Piece("shop/follow", f"{SCRIPTS}/shop.sh {PROGRAMS} Tests/follow/shop.py", 1100, ("client-deps",)),
         Piece("machines", f"{INSIDE} Tests/machines/machines.py {PROGRAMS} long", 700),
         *benchmarks((root / "Makefile").read_text()),
         Piece("package/files", f"{SCRIPTS}/package.sh files", 300, ("package-deps",)),

@@ -1,7 +1,7 @@
 #!/bin/bash
-# shop.sh [PROGRAMS]: the acceptance test "the shop loses nothing". Runs a real application of several services on a lab of three nodes
+# shop.sh [PROGRAMS [TRIAL]]: the acceptance test "the shop loses nothing". Runs a real application of several services on a lab of three nodes
 # and works on its cluster under load: shop.py says how. The application is in ../shared/shop; without it the test is skipped. Its packages
-# and images are kept in .build/shop. Needs root, debootstrap and python3-pip.
+# and images are kept in .build/shop. Needs root, debootstrap and python3-pip. TRIAL is a script to run in place of shop.py.
 set -eu
 cd "$(dirname "$0")/../.."
 programs=$(realpath "${1:-${PROGRAMS:-.build/release}}")
@@ -45,4 +45,4 @@ trap 'rmdir "$folder"' EXIT
 # Use a tmpfs (about 4 GB), because removing three nodes' images takes minutes on some disks. The timeout runs inside
 # the namespaces, so that the test gets SIGTERM and can clean up.
 AGAIN=1 Tests/scripts/inside.sh sh -c 'mount -t tmpfs tmpfs "$1" && shift && exec "$@"' sh "$folder" \
-    timeout --kill-after 60 $limit_seconds Tests/scripts/shop.py "$programs" "$work/source" "$folder"
+    timeout --kill-after 60 $limit_seconds "${2:-Tests/scripts/shop.py}" "$programs" "$work/source" "$folder"

@@ -54,7 +54,8 @@ public struct Swarmctl: AsyncParsableCommand {
         CommandGroup(
             name: "Application",
             subcommands: [
-                StackCommand.self, ServiceCommand.self, HTTPCommand.self, NetworkCommand.self, SecretCommand.self,
+                StackCommand.self, GitCommand.self, ServiceCommand.self, HTTPCommand.self, NetworkCommand.self,
+                SecretCommand.self,
                 ConfigCommand.self,
             ]),
         CommandGroup(

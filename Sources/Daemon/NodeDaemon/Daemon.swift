@@ -112,6 +112,7 @@ public actor Daemon {
                 group.addTask { [self] in await followAddress() }
                 group.addTask { [api] in try await api.curves.run() }
                 group.addTask { [api] in try await api.checkRepositories() }
+                group.addTask { [self, api] in try await followSources(api) }
                 if let metrics = settings.metrics {
                     group.addTask { [api, log] in
                         try await metrics.run(api, log) { PortOwner.of($1, at: HostBinding($0) ?? .everywhere) }

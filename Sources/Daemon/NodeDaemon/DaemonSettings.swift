@@ -17,6 +17,8 @@ public struct DaemonSettings: Sendable {
     var insecureRegistries: [String]
     var secure: SecureListener?
     var metrics: MetricsListener?
+    /// The listener for the webhooks of followed stacks; nil means none.
+    public var webhooks: WebhookListener?
     var advertiseAddress: String?
     /// `HOST:PORT` each.
     var namedManagers: [String]

@@ -57,6 +57,8 @@ struct Swarmd: AsyncParsableCommand {
         name: [.long, .customLong("metrics-addr")],
         help: "Serve Prometheus metrics at this HOST:PORT, without TLS, under /metrics")
     var metricsAddress: String?
+    @Option(help: "Take the webhooks of stacks that follow a git repository at this HOST:PORT, without TLS")
+    var webhookAddress: String?
     @Option(help: "Log driver of containers that name none (default: json-file)") var logDriver: String?
     @Option(
         help:
@@ -131,6 +133,7 @@ struct Swarmd: AsyncParsableCommand {
             try settings.setLabels(labels)
             try settings.setLogs(driver: logDriver, options: logOpt)
             settings.imageLimitBytes = imageLimit?.bytes
+            settings.webhooks = try webhookAddress.map { address throws(Failure) in try WebhookListener(address) }
             settings.makesLayerImages = layerImages
             if ipv6 {
                 try settings.enableBridgeIPv6(fixedSubnetIPv6)

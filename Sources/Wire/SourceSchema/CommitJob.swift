@@ -1,3 +1,4 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
 /// The standard input of `swarmctl deploy-commit`. The daemon passes the repository's credentials in git's variables.
 public struct CommitJob: Codable, Hashable, Sendable {
     public struct PreviewPlace: Codable, Hashable, Sendable {
@@ -20,7 +21,6 @@ public struct CommitJob: Codable, Hashable, Sendable {
     public var Files: [String]?
     /// Values for the variables of the compose files.
     public var Variables: [String: String]?
-    public var AgeKey: String?
     /// The host name of a repository that has only a Dockerfile.
     public var Host: String?
     public var Preview: PreviewPlace?

@@ -1,3 +1,4 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
 /// A stack's source and state: the answer of `GET /stacks/{name}/source`, and an element of `GET /sources`.
 public struct SourceView: Codable, Hashable, Sendable {
     public enum Origin: String, Codable, Sendable {

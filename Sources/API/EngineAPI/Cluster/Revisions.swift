@@ -65,8 +65,14 @@ extension EngineAPI {
         return try Reply.json(revisions)
     }
 
-    /// Records the stack's current state as a revision.
     fileprivate func stackRemember(_ name: String) async throws -> Response {
+        try Reply.json(Docker.RevisionNumber(Number: try await rememberRevision(ofStack: name)))
+    }
+
+    /// Records the stack's current state as a revision.
+    ///
+    /// - Returns: its number; 0 if the stack has never had a service.
+    public func rememberRevision(ofStack name: String) async throws -> UInt64 {
         let now = cluster.now()
         var number: UInt64 = 0
         try await writeInSteps { tables, _ in
@@ -76,7 +82,7 @@ extension EngineAPI {
             return StackRollback.steps(
                 services: [], history: history.changes(in: tables, id: freshRevisionID), in: tables)
         }
-        return try Reply.json(Docker.RevisionNumber(Number: number))
+        return number
     }
 
     fileprivate func stackForget(_ name: String) async throws -> Response {
@@ -124,6 +130,7 @@ extension EngineAPI {
             return StackRollback.steps(
                 services: services, history: history.changes(in: tables, id: freshRevisionID), in: tables)
         }
+        if !forgets { try await pauseFollowing(name, afterRollbackTo: plan?.target.number ?? 0) }
         return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
     }
 

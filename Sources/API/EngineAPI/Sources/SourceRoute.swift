@@ -1,0 +1,209 @@
+import Access
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Following
+import HTTPTypes
+import HummingbirdCore
+import Orchestration
+import Primitives
+import SourceSchema
+
+/// Routes for the git sources of stacks. An extension of Docker's API.
+enum SourceRoute: SubjectRoute {
+    case list, inspect(String), follow(String), unfollow(String)
+    case pause(String), resume(String), sync(String), push(String)
+
+    init?(_ method: HTTPRequest.Method, _ path: [String]) {
+        if method == .get, path == ["sources"] {
+            self = .list
+            return
+        }
+        guard path.count > 2, path[0] == "stacks", path[2] == "source" else { return nil }
+        switch (method, Array(path.dropFirst(3))) {
+        case (.get, []): self = .inspect(path[1])
+        case (.put, []): self = .follow(path[1])
+        case (.delete, []): self = .unfollow(path[1])
+        case (.post, ["pause"]): self = .pause(path[1])
+        case (.post, ["resume"]): self = .resume(path[1])
+        case (.post, ["sync"]): self = .sync(path[1])
+        case (.post, ["push"]): self = .push(path[1])
+        default: return nil
+        }
+    }
+
+    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        switch self {
+        case .list: return try await api.sourceList()
+        case .inspect(let name): return try await api.sourceInspect(name)
+        case .follow(let name):
+            try await api.follow(name, try await exchange.body(SourceSettings.self).value)
+            return try await api.sourceInspect(name)
+        case .push(let name): return try await api.notePush(name, try await exchange.body(PushUpdate.self).value)
+        case .unfollow(let name): try await api.unfollow(name)
+        case .pause(let name):
+            try await api.changeFollowed(name) { source, now in
+                let user = api.caller.author.name
+                source.pause = source.pause ?? SourceFault(.pausedByUser, "paused by \(user)", since: now)
+            }
+        case .resume(let name): try await api.changeFollowed(name) { $0.resume(now: $1) }
+        case .sync(let name):
+            try await api.changeFollowed(name) { source, now in
+                if let pause = source.pause {
+                    throw Failure(
+                        .failedPrecondition,
+                        "stack \(name) is paused (\(pause.message)): run `swarmctl git resume \(name)`")
+                }
+                source.requestPoll(deploys: exchange.query.flag("deploy"), now: now)
+            }
+        }
+        return Reply.empty(.noContent)
+    }
+}
+
+extension EngineAPI {
+    // MARK: Reading
+
+    fileprivate func sourceList() async throws -> Response {
+        let tables = try await managerTables()
+        let records = tables.stacks.sorted.filter { $0.source != nil && caller.rights.mayView($0.name) }
+        let services = Dictionary(grouping: records.isEmpty ? [] : tables.services.sorted.map(\.spec), by: \.stack)
+        return try Reply.json(
+            records.sorted { $0.name < $1.name }.compactMap { view(of: $0, services[$0.name] ?? [], tables) })
+    }
+
+    fileprivate func sourceInspect(_ name: String) async throws -> Response {
+        let tables = try await managerTables()
+        guard let record = tables.stack(named: name), let source = record.source,
+            var view = view(of: record, tables.services(ofStack: name).map(\.spec), tables)
+        else { throw EngineAPI.noSource(name) }
+        view.History = source.history.map(SourceView.Deployment.init)
+        if caller.isAdministrator, let repository = source.repository {
+            view.Settings = SourceSettings(repository, of: source)
+            view.Webhook = WebhookListener.path(stack: name, secret: repository.webhookSecret)
+        }
+        return try Reply.json(view)
+    }
+
+    private func view(of record: StackRecord, _ services: [ServiceSpec], _ tables: ClusterTables) -> SourceView? {
+        guard let source = record.source else { return nil }
+        var drift: [String] = []
+        if let number = source.deployed?.revision {
+            let entries = RevisionHistory(of: .stack(record.name), in: tables).entries
+            // The revision is gone after ten changes by hand, or with the stack's last service.
+            let deployed = entries.first { $0.number == number }?.services ?? []
+            let same = deployed.filter { spec in services.contains { $0.isSameRevision(as: spec) } }
+            drift = Set((deployed + services).map(\.name)).subtracting(same.map(\.name)).sorted()
+            if services.isEmpty, number > 0 { drift = ["all services"] }
+        }
+        let production = source.previewOf.isEmpty ? nil : tables.stack(named: source.previewOf)?.source
+        var view = SourceView(stack: record.name, source, production: production, drift: drift, now: cluster.now())
+        // A failure's further lines are the output of a task or a build, which viewers do not get.
+        if !caller.rights.mayDeploy(record.name) { view.Why = view.Why.map { String($0.prefix { !$0.isNewline }) } }
+        return view
+    }
+
+    private static func noSource(_ name: String) -> Failure {
+        Failure(.notFound, "stack \(name) is not deployed from git: `swarmctl git ls` lists those that are")
+    }
+
+    // MARK: Writing
+
+    /// Changes a stack's source, and nothing else of its record. The route's access is the whole check, so the write
+    /// needs no admission.
+    private func changeSource(_ name: String, _ change: (inout StackSource?, ClusterTables) throws -> Void) async throws
+    {
+        var keeper = caller
+        keeper.rights = .administrator
+        try await acting(as: keeper).write(picksName: true) { tables in
+            let stored = tables.stack(named: name)
+            var record = stored ?? StackRecord(id: StackID(value: cluster.freshID()), name: name)
+            try change(&record.source, tables)
+            if record.source == stored?.source { return [] }
+            guard stored != nil else {
+                try EngineAPI.checkName(ofStack: name)
+                return [.create(.stack(record))]
+            }
+            var empty = StackRecord(id: record.id, name: name)
+            empty.meta = record.meta
+            return [
+                record == empty
+                    ? .delete(.stack(record.id), version: record.meta.version) : .update(.stack(record), bySpec: false)
+            ]
+        }
+    }
+
+    /// The name becomes a pattern of rights, and the first part of the names of services.
+    private static func checkName(ofStack name: String) throws(Failure) {
+        try ObjectName.check(name, kind: "stack")
+        if name.contains(".") { throw Failure(.invalidArgument, "the name of a stack has no dot: \(name)") }
+    }
+
+    /// Changes the source of a stack that follows a branch, or of a preview.
+    func changeFollowed(_ name: String, _ change: (inout StackSource, Timestamp) throws -> Void) async throws {
+        try await changeSource(name) { stored, _ in
+            guard var source = stored else { throw EngineAPI.noSource(name) }
+            guard source.isFollowed else {
+                throw Failure(.failedPrecondition, "stack \(name) follows no repository: it is deployed by `git push`")
+            }
+            try change(&source, cluster.now())
+            stored = source
+        }
+    }
+
+    fileprivate func follow(_ name: String, _ settings: SourceSettings) async throws {
+        try EngineAPI.checkName(ofStack: name)
+        guard try DockerJSON.encode(settings).count <= FollowLimits.settingsBytes else {
+            throw Failure(.invalidArgument, "the settings are larger than \(FollowLimits.settingsBytes) bytes")
+        }
+        let key = DeployKey(comment: "swarm-\(name)")
+        let account = settings.Token.map { "\(settings.Username ?? "git"):\($0)" }
+        let secrets = SourceSecrets(
+            privateKey: key.privateText, publicKey: key.publicLine,
+            webhook: String(cluster.freshID() | 1 << 127, radix: 16),
+            authorization: account.map { "Basic " + DockerJSON.base64(Array($0.utf8)) })
+        try await changeSource(name) { stored, tables in
+            var source = stored ?? StackSource()
+            try source.follow(settings, secrets, in: tables, now: cluster.now())
+            stored = source
+        }
+    }
+
+    fileprivate func unfollow(_ name: String) async throws {
+        try await changeSource(name) { stored, _ in
+            guard let source = stored else { throw EngineAPI.noSource(name) }
+            guard source.previewOf.isEmpty else {
+                throw Failure(
+                    .failedPrecondition,
+                    "stack \(name) is a preview of \(source.previewOf): it ends with its branch \(source.branch)")
+            }
+            stored = nil
+        }
+    }
+
+    fileprivate func notePush(_ name: String, _ push: PushUpdate) async throws -> Response {
+        let known = try await managerTables().stack(named: name)?.source ?? StackSource()
+        try known.check(push, now: cluster.now())
+        // A revision in the middle of a deployment would be one to which nobody wants to return.
+        let isRenewal = known.attempt?.runID == push.ID && push.Report == nil
+        let isSkipped = isRenewal || push.Report?.Outcome == .interrupted
+        let revision = isSkipped ? nil : try await rememberRevision(ofStack: name)
+        var answer = PushAnswer()
+        try await changeSource(name) { stored, _ in
+            var source = stored ?? StackSource()
+            try source.apply(push, by: caller.author.name, revision: revision, now: cluster.now())
+            answer = PushAnswer(DeployedCommit: source.deployed?.commit, ReturnTo: source.returnRevision)
+            stored = source
+        }
+        return try Reply.json(answer)
+    }
+
+    /// Pauses following after a rollback by hand. Otherwise the next commit would bring back what the user has undone.
+    func pauseFollowing(_ name: String, afterRollbackTo revision: UInt64) async throws {
+        guard caller.author.commit.isEmpty else { return }
+        try await changeSource(name) { source, _ in
+            guard source?.isFollowed == true else { return }
+            source?.noteRollback(to: revision, by: caller.author.name, now: cluster.now())
+        }
+    }
+}

@@ -1,0 +1,67 @@
+/// The limits of following repositories.
+public enum FollowLimits {
+    /// The time between polls of a repository that sets none, while there are few repositories.
+    public static let pollInterval = Duration.seconds(60)
+    /// The share of each repository in that time, when there are many: polls at rest stay this far apart on average.
+    public static let pollSpacing = Duration.seconds(4)
+    public static let intervals = Duration.seconds(1)...Duration.seconds(24 * 3600)
+    /// The pause before a requested poll, after the previous one of that repository has ended.
+    public static let pollGap = Duration.milliseconds(500)
+    /// The pause after a failed poll. It doubles up to the repository's interval.
+    public static let pollRetry = Duration.seconds(5)
+    public static let pollTimeout = Duration.seconds(30)
+    public static let concurrentPolls = 8
+    /// The list of a repository's branches.
+    public static let branchListBytes = 8 << 20
+    /// Consecutive failed polls after which a notice is sent.
+    public static let pollFailuresBeforeNotice = 3
+
+    /// Deployments and removals of previews.
+    public static let concurrentRuns = 2
+    public static let runTimeout = Duration.seconds(3600)
+    /// The pause after a first run that could not deploy. It doubles up to ``longestRunRetry``.
+    public static let runRetry = Duration.seconds(2)
+    public static let longestRunRetry = Duration.seconds(300)
+    /// The runs for a commit that waits or is interrupted. They take about 85 minutes.
+    public static let runsPerCommit: UInt64 = 25
+    public static let rememberedDeployments = 10
+
+    public static let noticeTimeout = Duration.seconds(10)
+    public static let noticeAttempts = 8
+
+    public static let usualPreviews: UInt64 = 5
+    public static let previews: ClosedRange<UInt64> = 1...50
+    /// The part of a preview's name that comes from its branch. Services' names must still fit.
+    public static let slugCharacters = 24
+    /// The branches without a preview that are named in a source.
+    public static let skippedPreviews = 10
+
+    /// The time between two writes that a manager makes for calls of one webhook.
+    public static let webhookGap = Duration.seconds(2)
+
+    public static let messageBytes = 4000
+    /// An author, a subject, a branch, an address.
+    public static let textBytes = 255
+    public static let addresses = 20
+    /// All settings of a source together.
+    public static let settingsBytes = 64 << 10
+
+    /// `first`, doubled for each failure after the first one, and at most `longest`.
+    static func backoff(_ first: Duration, failures: Int, longest: Duration) -> Duration {
+        min(first * (1 << min(max(failures - 1, 0), 20)), longest)
+    }
+}
+
+extension String {
+    /// The longest beginning that has at most `bytes` bytes.
+    func clipped(to bytes: Int) -> String {
+        var room = bytes
+        let scalars = unicodeScalars.prefix { scalar in
+            room -= UTF8.width(scalar)
+            return room >= 0
+        }
+        return String(scalars)
+    }
+
+    func includes(_ part: String) -> Bool { utf8.indices.contains { utf8[$0...].starts(with: part.utf8) } }
+}
