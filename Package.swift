@@ -71,7 +71,7 @@ enum Linking {
 let subjects: KeyValuePairs<String, [String]> = [
     "Base": [
         "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
-        "CArchive", "CIsal", "CNftables",
+        "CArchive", "CIsal", "CNftables", "Age",
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
@@ -86,7 +86,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "API": ["Following", "EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
-    "CLI": ["ByteStreams", "Compose", "HostCheck", "DashboardPage", "SwarmCommands", "swarmctl"],
+    "CLI": ["ByteStreams", "Compose", "SOPS", "HostCheck", "DashboardPage", "SwarmCommands", "swarmctl"],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
         "network-node", "names-bench", "control-bench", "EmbedPage",
@@ -298,10 +298,13 @@ let drivers: [Target] = [
     module("ByteStreams"),
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "ByteStreams", yams], for: .none),
     tests("Compose", ["Primitives", "ClusterModel", "ByteStreams"]),
+    module("Age", [crypto], for: .size),
+    module("SOPS", ["Primitives", "Compose", crypto, yams], for: .size),
     module(
         "EngineAPI",
         [
             "Following",
+            "Age",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
             "DockerSchema", crypto, hummingbird, hummingbirdTLS, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
@@ -377,7 +380,7 @@ let shells: [Target] = [
         "SwarmCommands",
         [
             "Access", "AccessSchema", "SourceSchema",
-            "DashboardPage", "ByteStreams",
+            "DashboardPage", "ByteStreams", "Age", "SOPS", crypto,
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
             nioWebSocket,

@@ -37,6 +37,15 @@ public struct ComposeLoader: Sendable {
     public var profiles: [String] = []
     /// Returns the content of the file at an absolute path, or throws ``UnreadableFile``.
     public var readFile: @Sendable (String) throws -> [UInt8]
+    /// Decrypts an env file, a secret or a config.
+    public var decrypt: @Sendable (OfferedFile) throws -> Decryption = { _ in .plain }
+    /// What ``decrypt`` has returned. The caller masks the loader's errors and warnings with it.
+    public let clearText = ClearText()
+    /// The root of the checkout that the files belong to. ``readFile`` must refuse paths that lead out of it, and the
+    /// loader refuses the settings that would leave it without reading a file. Relative binds are then shipped.
+    public var checkout: String?
+    /// Whether relative binds are shipped even without `x-ship-files`.
+    public var shipsFiles = false
     /// Warnings about the `.env` files.
     private var diagnostics = Diagnostics()
     private(set) var keepsVariables = false
@@ -226,7 +235,9 @@ extension ComposeLoader {
     ///
     /// - Throws: ``ComposeError`` with line and column.
     public mutating func addEnvironment(dotEnv files: [ComposeFile]) throws(ComposeError) {
-        let added = try Self.variables(of: files, environment: environment, skipsFaults: false, &diagnostics)
+        var notes = diagnostics
+        let added = try variables(of: files, environment: environment, skipsFaults: false, &notes)
+        diagnostics = notes
         environment.merge(added) { own, _ in own }
     }
 
@@ -235,7 +246,7 @@ extension ComposeLoader {
     public mutating func addEnvironment(beside file: String) throws(ComposeError) {
         var notes = diagnostics
         let found = dotEnvironment(in: folder, shown: ProjectFolder(path: folder, file: file), &notes)
-        let added = try Self.variables(
+        let added = try variables(
             of: found.map { [$0] } ?? [], environment: environment, skipsFaults: true, &notes)
         diagnostics = notes
         environment.merge(added) { own, _ in own }
@@ -259,12 +270,14 @@ extension ComposeLoader {
         }
     }
 
-    static func variables(
+    func variables(
         of files: [ComposeFile], environment: [String: String], skipsFaults: Bool, _ diagnostics: inout Diagnostics
     ) throws(ComposeError) -> [String: String] {
         var added: [String: String] = [:]
         for file in files {
-            guard file.bytes.count <= ComposeLimits.fileBytes, let text = FileText.decoded(file.bytes) else {
+            let opened = try open(file, isVariables: true, at: Place(file: file.name), &diagnostics).file
+            guard file.bytes.count <= ComposeLimits.fileBytes, let text = FileText.decoded(opened?.bytes ?? file.bytes)
+            else {
                 let fault = ComposeError(
                     "not UTF-8 text of at most \(ComposeLimits.fileBytes) bytes", at: Place(file: file.name))
                 guard skipsFaults else { throw fault }
@@ -274,6 +287,7 @@ extension ComposeLoader {
             let known = environment.merging(added) { own, _ in own }
             let found = try DotEnvironment.parse(
                 text, file: file.name, environment: known, diagnostics: &diagnostics, skipsFaults: skipsFaults)
+            clearText.note(found, of: opened)
             added.merge(found) { _, later in later }
         }
         return added

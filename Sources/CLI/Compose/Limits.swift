@@ -36,6 +36,10 @@ enum ComposeLimits {
     static let servicePorts = 4096
     /// The kernel's maximum CPU time per period.
     static let processorMicroseconds: Int64 = 1 << 44 - 1
+    /// The shortest decrypted value that is masked in a message even outside of quotes.
+    static let maskedBytes = 4
+    /// The largest decrypted secret or config that messages are searched for.
+    static let maskedFileBytes = 4_096
     /// Positions printed per kind of warning.
     static let warningPlaces = 100
 }

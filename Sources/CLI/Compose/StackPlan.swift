@@ -28,6 +28,23 @@ public struct StackPlan: Hashable, Sendable {
     public var nearMisses: [NearMiss] = []
     /// The declarations of external volumes, by name.
     public var externalVolumes: [String: Place] = [:]
+    /// See ``ComposeLoader/checkout``.
+    public var checkout: String?
+    /// Whether a deployment copies the sources of ``ServicePlan/relativeBinds`` to the nodes.
+    public var shipsFiles = false
+}
+
+/// A bind whose source is a relative path in the compose file.
+public struct RelativeBind: Hashable, Sendable {
+    /// The path in the container.
+    public var target: String
+    /// The absolute path on the machine that reads the file.
+    public var path: String
+    /// ``path`` for messages.
+    public var shownPath: String
+    /// Whether the file says `rw` or `read_only: false`.
+    public var asksToWrite: Bool
+    public var place: Place
 }
 
 /// A line of an `env_file` whose value differs from its text, which `docker stack deploy` passes on unchanged.
@@ -62,6 +79,8 @@ public enum StackLabels {
     public static let dependencies = "swarm.depends-on"
     /// On a service: ``StackPlan/folder``. Not a Docker label.
     public static let folder = ServiceSpec.folderLabel
+    /// On a service: the settings that hold values of encrypted files, separated by commas. Not a Docker label.
+    public static let encrypted = "swarm.stack.encrypted"
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
     /// cannot be read back. Not a Docker label.
     public static let content = "swarm.stack.content"
@@ -86,6 +105,8 @@ public struct ServicePlan: Hashable, Sendable {
     public var choosesEndpointMode = false
     /// Whether the file has a `monitor` period for updates. The first deployment is then watched too.
     public var setsMonitor = false
+    /// Sorted by target.
+    public var relativeBinds: [RelativeBind] = []
 }
 
 /// A network of a service.

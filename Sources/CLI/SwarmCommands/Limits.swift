@@ -1,5 +1,14 @@
 /// All limits of this module.
 enum CommandLimits {
+    /// Files per stack whose keys the managers are asked for.
+    static let encryptedFiles = 256
+    /// The shortest decrypted value that is masked in all output, and the shortest word of one that marks a setting as
+    /// encrypted. Shorter ones occur by chance.
+    static let hiddenValueBytes = 6
+    static let encryptedWordBytes = 4
+    /// The size of all files that a stack ships, and the timeout for sending one file or folder.
+    static let shippedBytes = 256 << 20
+    static let shippingSeconds: Int64 = 600
     /// Size of a response that is not a stream.
     static let answerBytes = 64 << 20
     static let connectSeconds: Int64 = 10

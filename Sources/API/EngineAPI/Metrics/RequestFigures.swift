@@ -123,6 +123,6 @@ final class RequestFigures: Sendable {
         "restart", "restore",
         "resume", "revisions", "slots", "source", "sync", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
-        "wait", "ws",
+        "wait", "ws", "key", "unwrap",
     ]
 }

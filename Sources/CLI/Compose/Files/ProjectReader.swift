@@ -335,7 +335,7 @@ extension ProjectReader {
         } else if let file = loader.dotEnvironment(in: scope.folder, shown: self.folder, &diagnostics) {
             files = [file]
         }
-        return try ComposeLoader.variables(
+        return try loader.variables(
             of: files, environment: scope.environment, skipsFaults: names == nil, &diagnostics)
     }
 }

@@ -82,6 +82,7 @@ enum RelativePaths {
         guard case .scalar(var scalar) = value.content, !scalar.text.isEmpty, isRelative(scalar.text)
         else { return }
         scalar.text = ProjectFolder.absolute(scalar.text, in: folder)
+        scalar.wasRelative = true
         value.content = .scalar(scalar)
     }
 
@@ -112,6 +113,7 @@ enum RelativePaths {
             throw ComposeError("a mount from a folder with a colon in its name needs the longer form", at: mount.place)
         }
         scalar.text = ProjectFolder.absolute(String(scalar.text[..<colon]), in: folder) + scalar.text[colon...]
+        scalar.wasRelative = true
         mount.content = .scalar(scalar)
     }
 }

@@ -43,7 +43,7 @@ struct StackReader {
     mutating func read(_ root: Field) throws(ComposeError) -> StackPlan {
         for section in try root.members() {
             switch section.key {
-            case "version", "name", "services", "x-http": break
+            case "version", "name", "services", "x-http", Self.shippingKey: break
             case "networks": networks = try readNetworks(section)
             case "volumes": try readVolumes(section)
             case "secrets": try readPayloads(section, kind: .secret)
@@ -68,6 +68,7 @@ struct StackReader {
             services.append(try reader.read())
             diagnostics = reader.stack.diagnostics
             links = reader.stack.links
+            try checkDecryptedVariables(in: service)
             try diagnostics.budget.checkTime(at: service.keyPlace)
         }
         for login in translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
@@ -91,16 +92,19 @@ struct StackReader {
         if case .map(let entries)? = root["services"]?.element.content {
             isEmptied = entries.isEmpty && project.disabled.isEmpty
         }
+        let shipsFiles = try root.written(Self.shippingKey)?.bool() ?? false
         return StackPlan(
             name: stack, services: services,
             networks: networks.values.filter { used.contains($0.name) }.sorted { $0.name < $1.name },
             secrets: secrets.values.sorted { $0.name < $1.name }, configs: configs.values.sorted { $0.name < $1.name },
             warnings: diagnostics.warnings, logFaults: diagnostics.logFaults,
             volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied,
-            interpretedLines: diagnostics.interpretedLines, externalVolumes: externalVolumes)
+            interpretedLines: diagnostics.interpretedLines, externalVolumes: externalVolumes,
+            checkout: loader.checkout, shipsFiles: shipsFiles || loader.shipsFiles || loader.checkout != nil)
     }
 
     static let defaultNetwork = "default"
+    static let shippingKey = "x-ship-files"
 
     /// Returns the user's labels plus the stack's namespace label.
     func labels(_ field: Field? = nil) throws(ComposeError) -> [String: String] {
@@ -158,6 +162,20 @@ struct StackReader {
         try loader.absolutePath(path, from: loader.folder, of: field)
     }
 
+    /// Refuses an absolute path outside of the checkout, if there is one. Links are checked when the path is read.
+    func checkInside(_ path: String, _ field: Field) throws(ComposeError) {
+        guard let root = loader.checkout, !path.pathNames.starts(with: root.pathNames) else { return }
+        throw field.error("leads out of the repository")
+    }
+
+    mutating func open(
+        _ file: (name: String, bytes: [UInt8]), isVariables: Bool, choice: Bool?, at place: Place
+    ) throws(ComposeError) -> Decryption {
+        try loader.open(
+            ComposeFile(name: file.name, bytes: file.bytes), isVariables: isVariables, choice: choice, at: place,
+            &diagnostics)
+    }
+
     /// - Parameter limit: what the error says of a file that is too large to be read.
     /// - Returns: the content, and the file name as shown in messages.
     mutating func contents(
@@ -183,6 +201,11 @@ extension StackReader {
                 externalVolumes[external] = volume.keyPlace
                 try readPolicy(of: volume, named: external)
                 continue
+            }
+            if loader.checkout != nil, let device = volume["driver_opts"]?["device"], device.element.isRelativePath {
+                throw device.error(
+                    "is a folder of the repository, which no node has: mount it under a service's volumes, or remove "
+                        + "driver_opts")
             }
             for field in try volume.members() {
                 switch field.key {
@@ -238,6 +261,7 @@ extension StackReader {
             return PayloadPlan(name: external, source: .external, place: object.keyPlace)
         }
         var data: [UInt8]?
+        var salt: [UInt8] = []
         var objectLabels = labels()
         var isTemplate = false
         for field in try object.members() {
@@ -248,7 +272,9 @@ extension StackReader {
                 guard data == nil else {
                     throw object.error("has more than one of file, environment and content")
                 }
-                data = try payload(field, kind: kind)
+                let choice = try object.written(ComposeLoader.decryptionKey)?.bool()
+                let content = try payload(field, kind: kind, decrypts: choice)
+                (data, salt) = (content.bytes, content.salt)
             case "template_driver": isTemplate = try field.isNullOrEmpty ? false : field.choice(["golang": true])
             default: diagnostics.unsupported(field)
             }
@@ -266,7 +292,7 @@ extension StackReader {
         let isVersioned = try givenName(object) == nil
         var name = try objectName(object, kind: kind.rawValue)
         // A template gets a different version than the same bytes as plain content.
-        let version = ContentVersion.of(isTemplate ? Array("template ".utf8) + data : data)
+        let version = ContentVersion.of(salt + (isTemplate ? Array("template ".utf8) + data : data))
         if !isVersioned {
             objectLabels[StackLabels.content] = version
         } else {
@@ -283,21 +309,30 @@ extension StackReader {
             isTemplate: isTemplate, place: object.keyPlace)
     }
 
-    private mutating func payload(_ field: Field, kind: PayloadKind) throws(ComposeError) -> [UInt8] {
+    /// - Returns: the content, and a salt if it is decrypted; see ``DecryptedFile/salt``.
+    private mutating func payload(
+        _ field: Field, kind: PayloadKind, decrypts: Bool?
+    ) throws(ComposeError) -> (bytes: [UInt8], salt: [UInt8]) {
+        if decrypts == true, field.key != "file" {
+            throw field.error("cannot be decrypted: \(ComposeLoader.decryptionKey) needs a file")
+        }
         switch field.key {
         case "file":
             let file = try contents(
                 of: try field.nonEmptyText(), namedBy: field,
                 limit: "a \(kind.rawValue) has at most \(kind.limitBytes) bytes")
             try diagnostics.budget.spend(using: file, at: field.place)
-            return file.bytes
-        case "content": return Array(try field.text().utf8)
+            let opened = try open(file, isVariables: false, choice: decrypts, at: field.place).file
+            return (opened?.bytes ?? file.bytes, opened?.salt ?? [])
+        case "content":
+            let text = try field.text()
+            return (Array(text.utf8), field.element.written == nil ? [] : loader.clearText.salt(of: text))
         default:
             let name = try field.nonEmptyText()
             guard let value = environment(at: field.place)[name] else {
                 throw field.error("names \(name), which is not set")
             }
-            return Array(value.utf8)
+            return (Array(value.utf8), loader.clearText.salt(of: value))
         }
     }
 }

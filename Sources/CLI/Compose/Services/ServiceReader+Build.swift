@@ -46,7 +46,8 @@ extension ServiceReader {
         do throws(ComposeError) {
             return try build(field)
         } catch {
-            guard service.written("image") != nil else { throw error }
+            // A commit must not run another image than the one that it asks to build.
+            guard service.written("image") != nil, stack.loader.checkout == nil else { throw error }
             stack.diagnostics.warn(
                 "\(error.message); the image \(spec.task.container.image) is not built", at: error.place)
             return nil
@@ -90,7 +91,13 @@ extension ServiceReader {
 
     /// Makes a local directory path absolute.
     private func address(_ text: String, _ field: Field) throws(ComposeError) -> String {
-        try RelativePaths.isFolder(text) ? stack.absolutePath(text, of: field) : text
+        guard RelativePaths.isFolder(text) else {
+            if stack.loader.checkout == nil || text.hasPrefix("docker-image://") { return text }
+            throw field.error("names \(text), but a commit is built only from the folders of its own repository")
+        }
+        let path = try stack.absolutePath(text, of: field)
+        try stack.checkInside(path, field)
+        return path
     }
 
     /// A name without a value takes the caller's value, or else keeps the Dockerfile's default.

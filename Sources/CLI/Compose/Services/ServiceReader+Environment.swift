@@ -40,21 +40,27 @@ extension ServiceReader {
     ) throws(ComposeError) -> (values: [String: String], interpreted: [String: InterpretedLine]) {
         var path: Field? = item
         var (isRequired, isRaw) = (true, false)
+        var decrypts: Bool?
         if item.element.isMap {
             path = item.written("path")
             isRequired = try item.written("required")?.bool() ?? true
             isRaw = try item.written("format")?.choice(["raw": true]) ?? false
+            decrypts = try item.written(ComposeLoader.decryptionKey)?.bool()
             for member in try item.members() where !["path", "required", "format"].contains(member.key) {
                 stack.diagnostics.unsupported(member)
             }
         }
         guard let path else { throw item.error("has no path") }
-        guard let file = try text(ofFile: path, in: "env_file", isRequired: isRequired) else { return ([:], [:]) }
+        guard let file = try text(ofFile: path, in: "env_file", isRequired: isRequired, decrypts: decrypts) else {
+            return ([:], [:])
+        }
         let outside = stack.environment(at: path.place)
         guard isRaw else {
-            return try DotEnvironment.read(
+            let found = try DotEnvironment.read(
                 file.text, file: file.name, environment: outside.merging(known) { own, _ in own },
                 diagnostics: &stack.diagnostics)
+            stack.loader.clearText.note(found.values, of: file.opened)
+            return found
         }
         try stack.diagnostics.budget.spend(envFile: file.text, at: path.place)
         var found: [String: String] = [:]
@@ -64,6 +70,7 @@ extension ServiceReader {
             try stack.diagnostics.budget.spend(values: 1, bytes: bytes, at: path.place)
             if let value { found[variable.key] = value }
         }
+        stack.loader.clearText.note(found, of: file.opened)
         return (found, [:])
     }
 
@@ -71,7 +78,9 @@ extension ServiceReader {
     mutating func containerLabels() throws(ComposeError) -> [String: String] {
         var labels: [String: String] = [:]
         for item in try service["label_file"]?.itemsOrSelf() ?? [] {
-            guard let file = try text(ofFile: item, in: "label_file", isRequired: true) else { continue }
+            guard let file = try text(ofFile: item, in: "label_file", isRequired: true, decrypts: false) else {
+                continue
+            }
             let found = try DotEnvironment.parse(
                 file.text, file: file.name, environment: stack.environment(at: item.place),
                 diagnostics: &stack.diagnostics)
@@ -101,8 +110,8 @@ extension ServiceReader {
 
     /// - Returns: nil if the file cannot be read, and either is not required or the stack is only printed.
     private mutating func text(
-        ofFile path: Field, in key: String, isRequired: Bool
-    ) throws(ComposeError) -> (name: String, text: String)? {
+        ofFile path: Field, in key: String, isRequired: Bool, decrypts: Bool?
+    ) throws(ComposeError) -> (name: String, text: String, opened: DecryptedFile?)? {
         let file: (name: String, bytes: [UInt8])
         do throws(ComposeError) {
             file = try stack.contents(of: try path.nonEmptyText(), namedBy: path)
@@ -116,9 +125,12 @@ extension ServiceReader {
         guard file.bytes.count <= ComposeLimits.fileBytes else {
             throw path.error("names \(file.name), which has more than \(ComposeLimits.fileBytes) bytes")
         }
-        guard let text = FileText.decoded(file.bytes) else {
+        let outcome = try stack.open(file, isVariables: true, choice: decrypts, at: path.place)
+        // `stack config` keeps the setting, so that a deployment of its output decrypts the file.
+        if case .kept = outcome { stack.diagnostics.unreadFiles.insert("\(service.path).\(key)") }
+        guard let text = FileText.decoded(outcome.file?.bytes ?? file.bytes) else {
             throw path.error("names \(file.name), which is not UTF-8 text")
         }
-        return (file.name, text)
+        return (file.name, text, outcome.file)
     }
 }

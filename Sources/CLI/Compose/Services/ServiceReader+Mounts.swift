@@ -10,8 +10,19 @@ extension ServiceReader {
             if let other = found.updateValue(mount, forKey: mount.target), other != mount {
                 throw item.error("uses \(mount.target), where another mount already is")
             }
+            try noteIfRelative(mount, item)
         }
         return found.values.sorted { $0.target < $1.target }
+    }
+
+    private mutating func noteIfRelative(_ mount: Mount, _ item: Field) throws(ComposeError) {
+        guard case .bind(let path, _, _) = mount.source, (item["source"] ?? item).element.isRelativePath else { return }
+        try stack.checkInside(path, item)
+        let options = item.element.text?.split(separator: ":").dropFirst(2).first?.split(separator: ",") ?? []
+        relativeBinds[mount.target] = RelativeBind(
+            target: mount.target, path: path, shownPath: stack.project.folder.shown(path),
+            asksToWrite: !mount.readOnly && (options.contains("rw") || item.written("read_only") != nil),
+            place: item.place)
     }
 
     /// `[SOURCE:]PATH[:OPTION,…]`.

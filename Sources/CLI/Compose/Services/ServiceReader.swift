@@ -16,6 +16,8 @@ struct ServiceReader {
     /// GPUs per task.
     var gpus: Int64 = 0
     private var build: BuildDefinition?
+    /// By target.
+    var relativeBinds: [String: RelativeBind] = [:]
 
     init(stack: StackReader, service: Field) {
         self.stack = stack
@@ -59,7 +61,8 @@ struct ServiceReader {
         return ServicePlan(
             key: service.key, spec: spec, networks: uses, secrets: secrets, configs: configs,
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
-            choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor)
+            choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor,
+            relativeBinds: relativeBinds.values.sorted { $0.target < $1.target })
     }
 
     private func checkName() throws(ComposeError) {

@@ -16,6 +16,8 @@ struct Element: Hashable, Sendable {
         var unset: [String] = []
         /// The text before interpolation, if that changed it. The values of variables may be secrets.
         var written: String?
+        /// Whether the text begins with a path that the file has as a relative one.
+        var wasRelative = false
     }
 
     struct Entry: Hashable, Sendable {
@@ -61,6 +63,11 @@ struct Element: Hashable, Sendable {
     }
 
     var isNull: Bool { content == .null }
+
+    /// Whether the file has a relative path here, or a mount that begins with one.
+    var isRelativePath: Bool {
+        if case .scalar(let scalar) = content { scalar.wasRelative || scalar.text.hasPrefix(".") } else { false }
+    }
 
     var isMap: Bool {
         if case .map = content { true } else { false }

@@ -19,7 +19,7 @@ struct YAMLReader {
         var result: Element?
         var documents = 0
         do {
-            let parser = try Self.parser(of: try text(bytes), file: file)
+            let parser = try Parser(surveyed: try text(bytes), file: file)
             while let root = try parser.nextRoot() {
                 documents += 1
                 guard documents <= ComposeLimits.files else {
@@ -36,12 +36,6 @@ struct YAMLReader {
             throw ComposeError("not YAML: \(error)", at: Place(file: file))
         }
         return result ?? Element(content: .null, place: Place(file: file, line: 1, column: 1))
-    }
-
-    private static func parser(of text: String, file: String) throws -> Parser {
-        try YAMLSurvey.check(text, file: file)
-        // The encoding is explicit, because Yams otherwise reads it from an environment variable.
-        return try Parser(yaml: text, encoding: .utf8)
     }
 
     private mutating func document(_ root: Node) throws(ComposeError) -> Element {
@@ -245,7 +239,7 @@ extension YAMLReader {
     /// reports them.
     static func name(of file: ComposeFile, variables: [String: String]) -> String? {
         guard file.bytes.count <= ComposeLimits.fileBytes, let text = FileText.decoded(file.bytes),
-            case .mapping(let mapping)? = try? parser(of: text, file: file.name).nextRoot()
+            case .mapping(let mapping)? = try? Parser(surveyed: text, file: file.name).nextRoot()
         else { return nil }
         for case (.scalar(let key), .scalar(let value)) in mapping where key.string == "name" {
             return try? Interpolation(variables: variables).apply(to: value.string).text

@@ -1,4 +1,5 @@
 import CYaml
+package import Yams
 
 /// Measures a YAML text from the parser's events, in constant memory per anchor, before Yams builds its tree.
 ///
@@ -91,5 +92,14 @@ struct YAMLSurvey {
         parent.extent.values = min(parent.extent.values + extent.values, ComposeLimits.expandedValues + 1)
         parent.extent.levels = max(parent.extent.levels, extent.levels + 1)
         open.append(parent)
+    }
+}
+
+extension Parser {
+    /// Creates a parser for a text within the limits of ``YAMLSurvey``.
+    package convenience init(surveyed text: String, file: String = "") throws {
+        try YAMLSurvey.check(text, file: file)
+        // The encoding is explicit, because Yams otherwise reads it from an environment variable.
+        try self.init(yaml: text, encoding: .utf8)
     }
 }

@@ -37,6 +37,8 @@ struct BuildJob {
     var accounts: [String: RegistryAccount] = [:]
     /// The bytes already read from standard input.
     var readInput: [UInt8] = []
+    /// Confines the folders and files that the build reads.
+    var checkout: Checkout?
 
     /// Builds the image on the daemon's node.
     ///
@@ -115,7 +117,7 @@ struct BuildJob {
         switch context {
         case .folder(let path):
             preface.HasNames = true
-            archive.add(path, as: ContextArchive.mainName, try ignoreRules(file?.path, in: path))
+            archive.add(try resolved(path), as: ContextArchive.mainName, try ignoreRules(file?.path, in: path))
         case .nothing: preface.HasNames = true
         case .input: archive.input = readInput
         case .remote: break
@@ -130,11 +132,19 @@ struct BuildJob {
                     "--build-context \(name): a folder can only be added if the main context is a folder too")
             }
             let place = "\(ContextArchive.othersName)/\(archive.contexts.count)"
-            archive.add(address, as: place, try ignoreRules(nil, in: address))
+            archive.add(try resolved(address), as: place, try ignoreRules(nil, in: address))
             archive.contexts[name] = Docker.BuildPreface.uploadScheme + place
         }
         return (preface, archive)
     }
+
+    private func resolved(_ folder: String) throws -> String {
+        do { return try checkout.resolve(folder) } catch {
+            throw CommandFailure("cannot read the build context \(shown(folder)): \(error)")
+        }
+    }
+
+    private func shown(_ path: String) -> String { checkout?.shown(path) ?? path }
 
     static func isFolder(_ address: String) -> Bool {
         !address.contains("://") && GitAddress(address, allowsShort: true) == nil
@@ -146,11 +156,9 @@ struct BuildJob {
         guard case .folder(let folder) = context else { return nil }
         let path = dockerfile ?? BuildJob.dockerfile(in: folder)
         do {
-            return (
-                String(decoding: try InputFile.bytes(path, limit: DockerfileLimits.fileBytes), as: UTF8.self), path,
-                path
-            )
-        } catch { throw CommandFailure("cannot read \(path): \(error)") }
+            let bytes = try checkout.bytes(path, limit: DockerfileLimits.fileBytes)
+            return (String(decoding: bytes, as: UTF8.self), shown(path), path)
+        } catch { throw CommandFailure("cannot read \(shown(path)): \(error)") }
     }
 
     private static func dockerfile(in folder: String) -> String {
@@ -164,9 +172,10 @@ struct BuildJob {
     private func ignoreRules(_ dockerfile: String?, in folder: String) throws -> IgnoreRules {
         for path in [dockerfile.map { $0 + ".dockerignore" }, "\(folder)/.dockerignore"].compactMap(\.self) {
             let bytes: [UInt8]
-            do { bytes = try InputFile.bytes(path, limit: DockerfileLimits.fileBytes) } catch {
-                guard case .isLarger = error else { continue }
-                throw CommandFailure("cannot read \(path): \(error)")
+            do { bytes = try checkout.bytes(path, limit: DockerfileLimits.fileBytes) } catch {
+                if case .other = error, checkout == nil { continue }
+                if error == .isMissing || error == .isFolder { continue }
+                throw CommandFailure("cannot read \(shown(path)): \(error)")
             }
             do {
                 return try IgnoreRules(String(decoding: bytes, as: UTF8.self), file: path)

@@ -269,7 +269,12 @@ extension CommandFailure {
     /// Wraps an error response of the daemon.
     static func refusal(_ httpStatus: Int, _ body: [UInt8]) -> CommandFailure {
         // A response that is not the daemon's, such as a proxy's error page, has no message; report the status instead.
-        let message = try? DockerJSON.decode(Docker.ErrorBody.self, from: body).message
+        struct RegistryErrors: Decodable {
+            var errors: [Docker.ErrorBody]
+        }
+        let message =
+            (try? DockerJSON.decode(RegistryErrors.self, from: body))?.errors.first?.message
+            ?? (try? DockerJSON.decode(Docker.ErrorBody.self, from: body).message)
         var failure = CommandFailure(message ?? "the daemon answered with HTTP status \(httpStatus)")
         failure.httpStatus = httpStatus
         return failure

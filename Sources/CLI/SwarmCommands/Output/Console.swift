@@ -1,5 +1,7 @@
 import ClusterModel
+import Compose
 import Foundation
+import Synchronization
 
 /// The process's terminal. All text passes through ``TerminalText``, except for `data` and `write(bytes:)`.
 enum Console {
@@ -10,6 +12,13 @@ enum Console {
 
     /// Receives the current task's output and errors in place of the terminal.
     @TaskLocal static var sink: Sink?
+
+    private static let hidden = Mutex<[String]>([])
+
+    /// Masks the values in all further lines, errors and states. The daemon's refusals and the last lines of failed
+    /// tasks may quote any setting.
+    static func hide(_ values: [String]) { hidden.withLock { $0 += values } }
+    static func masked(_ text: String) -> String { ClearText.masking(hidden.withLock { $0 }, in: text) }
 
     static var isTerminal: Bool { sink == nil && isatty(STDOUT_FILENO) == 1 }
     static var isErrorTerminal: Bool { sink == nil && isatty(STDERR_FILENO) == 1 }
@@ -22,10 +31,10 @@ enum Console {
         return Int(size.ws_col)
     }
 
-    static func line(_ text: String) { data(TerminalText.lines(text)) }
+    static func line(_ text: String) { data(TerminalText.lines(masked(text))) }
     /// Prints text that must stay on one line.
-    static func row(_ text: String) { data(TerminalText.line(text)) }
-    static func error(_ text: String) { write(TerminalText.lines(text) + "\n", to: .standardError) }
+    static func row(_ text: String) { data(TerminalText.line(masked(text))) }
+    static func error(_ text: String) { write(TerminalText.lines(masked(text)) + "\n", to: .standardError) }
     /// Prints a line unchanged: JSON, or the result of a ``Template``.
     static func data(_ text: String) { write(text + "\n", to: .standardOutput) }
     static func write(bytes: some Sequence<UInt8>, toError: Bool = false) {
@@ -34,7 +43,7 @@ enum Console {
 
     /// Replaces the terminal's current line.
     static func status(_ text: String, toError: Bool = false) {
-        write("\r\u{1b}[K" + TerminalText.line(text), to: toError ? .standardError : .standardOutput)
+        write("\r\u{1b}[K" + TerminalText.line(masked(text)), to: toError ? .standardError : .standardOutput)
     }
 
     /// Redraws the terminal with new lines. Lines that do not fit are replaced by their count.
@@ -45,7 +54,7 @@ enum Console {
             lines = lines.prefix(rows - 1) + ["… \(lines.count - rows + 1) more"]
         }
         let (home, endOfLine, rest) = ("\u{1b}[H", "\u{1b}[K\n", "\u{1b}[J")
-        write(home + lines.map { TerminalText.lines($0) + endOfLine }.joined() + rest, to: .standardOutput)
+        write(home + lines.map { TerminalText.lines(masked($0)) + endOfLine }.joined() + rest, to: .standardOutput)
     }
 
     /// Reads a line of standard input. On a terminal, prompts for it and disables echo.

@@ -26,28 +26,44 @@ struct ComposeOptions: ParsableArguments {
     @Flag(help: "Fail if there are warnings about the files, except for hints, and change nothing") var strict = false
 
     /// - Throws: ``CommandFailure`` with file, line and column.
-    func plan(stack: String?) throws -> StackPlan {
-        try reporting { loader, files throws(ComposeError) in
-            loader.stack = stack
-            loader.namingFolder = Self.namingFolder(of: files.first?.name)
-            return try loader.load(files)
+    func plan(stack: String?, shipsFiles: Bool, _ engine: EngineClient) async throws -> StackPlan {
+        let input = try input { loader, first in
+            loader.namingFolder = Self.namingFolder(of: first)
+            loader.shipsFiles = shipsFiles
         }
+        return try await input.plan(stack: stack, Self.keyring, engine)
     }
 
+    /// Leaves encrypted files as they are.
+    ///
     /// - Throws: ``CommandFailure`` with file, line and column.
     func merged(keepsVariables: Bool = false) throws -> MergedFiles {
-        try reporting { loader, files throws(ComposeError) in
+        try input().read(Keyring(.none)) { loader, files throws(ComposeError) in
             keepsVariables ? try loader.mergeKeepingVariables(files) : try loader.merge(files)
         }
     }
+
+    /// - Parameter stack: whose key decrypts the files; nil for the stack that they name.
+    func decrypted(stack: String?, _ engine: EngineClient) async throws -> MergedFiles {
+        let input = try input { loader, first in loader.namingFolder = Self.namingFolder(of: first) }
+        var (merged, clearText) = try await input.read(Self.keyring, engine, stack: stack) {
+            loader, files throws(ComposeError) in try loader.merge(files)
+        }
+        merged.warnings = merged.warnings.map { clearText.masked($0) }
+        return merged
+    }
+
+    private static var keyring: Keyring { Keyring(.optional, environment: ProcessInfo.processInfo.environment) }
 
     /// The name that `stack deploy` without arguments would use; without a compose file, that for any file in the working
     /// directory. The rest of the file need not be valid.
     static func stackOfWorkingDirectory() throws -> (name: String, source: StackNameSource)? {
         let options = try parse([])
-        return try options.reporting(from: (try? options.names) ?? []) { loader, files throws(ComposeError) in
+        let input = try options.input(from: (try? options.names) ?? []) { loader, _ in
             loader.namingFolder = namingFolder(of: "compose.yml")
-            return try? loader.defaultName(for: files)
+        }
+        return try input.read(Keyring(.none)) { loader, files throws(ComposeError) in
+            try? loader.defaultName(for: files)
         }
     }
 
@@ -78,26 +94,22 @@ struct ComposeOptions: ParsableArguments {
         }
     }
 
-    private func reporting<Result>(
-        from given: [String]? = nil, _ body: (inout ComposeLoader, [ComposeFile]) throws(ComposeError) -> Result
-    ) throws -> Result {
+    /// - Parameter prepare: gets each loader, and the name of the first file.
+    private func input(
+        from given: [String]? = nil, _ prepare: @escaping (inout ComposeLoader, String?) -> Void = { _, _ in }
+    ) throws -> ComposeInput {
         let composeFile = try given ?? names
-        let files = try composeFile.map { ComposeFile(name: $0, bytes: try Self.bytes(of: $0)) }
-        let dotEnv = try envFile.map { ComposeFile(name: $0, bytes: try Self.bytes(of: $0)) }
-        do throws(ComposeError) {
+        return ComposeInput(
+            files: try composeFile.map { ComposeFile(name: $0, bytes: try Self.bytes(of: $0)) },
+            envFiles: try envFile.map { ComposeFile(name: $0, bytes: try Self.bytes(of: $0)) }
+        ) {
             var loader = ComposeLoader(
                 stack: nil, environment: ProcessInfo.processInfo.environment,
                 folder: Self.folder(of: composeFile.first),
                 readFile: { try InputFile.bytes($0, limit: ComposeLoader.fileBytes) })
             loader.profiles = profile
-            if dotEnv.isEmpty {
-                try loader.addEnvironment(beside: composeFile.first ?? "")
-            } else {
-                try loader.addEnvironment(dotEnv: dotEnv)
-            }
-            return try body(&loader, files)
-        } catch {
-            throw CommandFailure(error.description)
+            prepare(&loader, composeFile.first)
+            return loader
         }
     }
 

@@ -18,7 +18,9 @@ extension StackDeployment {
                 let isOfCluster = !StackDeployment.namesRegistry(image)
                 if try await isDue(build, image) {
                     say("Building \(image)")
-                    _ = try await BuildJob(build, image: image).run(engine, BuildView(wait.quiet ? .quiet : .auto))
+                    var job = try BuildJob(build, image: image)
+                    job.checkout = try plan.checkout.map { try Checkout($0) }
+                    _ = try await job.run(engine, BuildView(wait.quiet ? .quiet : .auto))
                 } else {
                     // No build is due, but push a local image that names no registry: other nodes may lack it.
                     guard isOfCluster, await has("images", image, []) else { continue }

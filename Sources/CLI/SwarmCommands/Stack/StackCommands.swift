@@ -1,6 +1,7 @@
 import ArgumentParser
 import Compose
 import DockerSchema
+import Foundation
 
 struct StackCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -8,6 +9,7 @@ struct StackCommand: AsyncParsableCommand {
         subcommands: [
             StackDeploy.self, StackDiff.self, StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,
+            StackKey.self,
         ])
 }
 
@@ -25,6 +27,8 @@ struct StackDeploy: EngineCommand {
 
             Services wait for those in `depends_on`. Images with a `build` section are built on this manager if they do not \
             exist, and pushed to the registry in their name.
+
+            Files that SOPS has encrypted for the key of `stack key` are decrypted.
 
             Warnings name the volumes, host names and ports that services lose, and the services that are not in the files.
 
@@ -79,7 +83,7 @@ struct StackDeploy: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        let plan = try target.plan(files, strictly: "nothing was deployed", isQuiet: wait.quiet)
+        let plan = try await target.plan(files, engine, strictly: "nothing was deployed", isQuiet: wait.quiet)
         var deployment = StackDeployment(
             engine: engine, plan: plan, resolution: target.resolveImage, registry: registry, wait: wait,
             undoes: onFailure == .rollback)
@@ -107,25 +111,45 @@ enum ImageResolution: String, CaseIterable, ExpressibleByArgument {
     case never
 }
 
-struct StackConfig: ParsableCommand {
+struct StackConfig: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "config", abstract: "Output the final compose file, after merges and variables",
         discussion: """
-            Prints the same warnings as a deployment, to standard error. It does not need the daemon.
+            Prints the same warnings as a deployment, to standard error. It does not need the daemon, except to decrypt \
+            files with the stack's key.
 
             EXAMPLES
               swarmctl stack config -c compose.yml -c production.yml
               swarmctl stack config -c compose.yml --strict > /dev/null   # check a file
             """)
 
-    /// Accepted so that scripts can pass the same options to every command.
+    /// Used only to decrypt. Scripts can pass the same options to every command.
     @OptionGroup(visibility: .hidden) var connection: ConnectionOptions
     @OptionGroup var files: ComposeOptions
     @Flag(help: "Only merge the files: keep their variables, and do not check their settings")
     var skipInterpolation = false
 
-    func run() throws {
-        let merged = try files.merged(keepsVariables: skipInterpolation)
+    @Flag(help: "Decrypt the files of SOPS, and print their variables in clear text") var decrypt = false
+    @Option(
+        help: ArgumentHelp(
+            "With --decrypt: the stack whose key opens them (default: as for `stack deploy`)", valueName: "name"))
+    var stack: String?
+
+    func validate() throws {
+        if stack != nil, !decrypt { throw ValidationError("--stack needs --decrypt") }
+        if decrypt, skipInterpolation {
+            throw ValidationError("--decrypt and --skip-interpolation cannot be used together")
+        }
+    }
+
+    func run() async throws {
+        let merged: MergedFiles
+        if decrypt {
+            let engine = try connection.engine(ProcessInfo.processInfo.environment, usesCurrentContext: true)
+            merged = try await files.decrypted(stack: stack, engine)
+        } else {
+            merged = try files.merged(keepsVariables: skipInterpolation)
+        }
         try files.report(merged.warnings, strictly: "nothing was printed")
         Console.write(bytes: merged.text.utf8)
     }

@@ -36,6 +36,8 @@ struct StackDeployment {
     /// The resolved tags, by image name as written in the files.
     var pinnedImages: [String: PinnedImage] = [:]
     var serviceWarnings = ServiceWarnings()
+    /// Set once the plan's relative binds are mounts of images.
+    var shipment: Shipment?
 
     init(
         engine: EngineClient, plan: StackPlan, resolution: ImageResolution, registry: RegistryAuthOptions,
@@ -84,6 +86,7 @@ struct StackDeployment {
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
         try await buildImages()
+        try await shipFiles()
         try await resolveImages()
         try await addRepositories()
         let isNew = objects.services(of: plan.name).isEmpty
@@ -115,6 +118,7 @@ struct StackDeployment {
 
     /// Fetches the cluster's objects, and checks the plan against them before anything is created.
     mutating func look() async throws {
+        try await packFiles()
         try await objects.look(engine)
         objects.services = try await engine.get(["services"], as: [Docker.Service].self)
         try checkFolder()

@@ -29,7 +29,7 @@ struct StackDiff: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         var deployment = StackDeployment(
-            engine: engine, plan: try target.plan(files, strictly: "nothing was compared"),
+            engine: engine, plan: try await target.plan(files, engine, strictly: "nothing was compared"),
             resolution: target.resolveImage, registry: registry,
             wait: try WaitOptions.parse([]))
         deployment.isStrict = files.strict
@@ -47,6 +47,8 @@ struct StackTarget: ParsableArguments {
             Remove services of the stack that are not in the files, and networks, secrets and configs that nothing uses any more
             """)
     var prune = false
+    @Flag(help: "Copy the sources of relative binds, such as ./nginx.conf, to the nodes, and mount them read-only")
+    var shipFiles = false
     @OptionGroup var review: ReviewOptions
     @Option(
         help: ArgumentHelp(
@@ -60,8 +62,10 @@ struct StackTarget: ParsableArguments {
     /// Loads the plan from the files, and prints their warnings and the source of the stack's name.
     ///
     /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
-    func plan(_ files: ComposeOptions, strictly refusal: String, isQuiet: Bool = false) throws -> StackPlan {
-        let plan = try files.plan(stack: name)
+    func plan(
+        _ files: ComposeOptions, _ engine: EngineClient, strictly refusal: String, isQuiet: Bool = false
+    ) async throws -> StackPlan {
+        let plan = try await files.plan(stack: name, shipsFiles: shipFiles, engine)
         if !isQuiet, let note = plan.noteOnName { Console.error(note) }
         try files.report(plan.warnings, strictly: refusal)
         guard !plan.isBlank else {

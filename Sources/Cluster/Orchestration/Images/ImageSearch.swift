@@ -53,7 +53,7 @@ extension ContainerSpec {
 extension ClusterTables {
     /// The images that managers keep copies of, as sorted `REPOSITORY@DIGEST`. For each repository pushed to the
     /// cluster: the last push, all signatures and similar artifacts, and the images in services' current and previous
-    /// specs.
+    /// specs. Also the images that revisions mount: a stack's shipped files cannot be pulled or built again.
     public var imagesToKeep: [String] {
         guard let images = cluster?.images, !images.isEmpty else { return [] }
         var kept: [String: Set<String>] = [:]
@@ -68,6 +68,12 @@ extension ClusterTables {
                     guard let name = HostlessImageName(image), let digest = name.digest else { continue }
                     kept[name.repository]?.insert(digest)
                 }
+            }
+        }
+        revisions.forEachUnordered { revision in
+            for image in revision.services.flatMap({ $0.task.container.imageNames.dropFirst() }) {
+                guard let name = HostlessImageName(image), let digest = name.digest else { continue }
+                kept[name.repository]?.insert(digest)
             }
         }
         return kept.flatMap { repository, digests in digests.map { "\(repository)@\($0)" } }.sorted()

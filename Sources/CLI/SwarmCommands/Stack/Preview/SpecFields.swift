@@ -29,10 +29,13 @@ struct FieldChange: Hashable, Encodable {
 /// A service's spec flattened to named strings, so that two specs can be compared field by field.
 struct SpecFields {
     private var texts: [String: String] = [:]
+    /// The value of ``StackLabels/encrypted``.
+    private let encrypted: String
 
     /// - Parameter network: returns a network's name for its ID.
     init(_ spec: Docker.ServiceSpec, network: (String) -> String) {
         var spec = spec
+        encrypted = spec.Labels?.removeValue(forKey: StackLabels.encrypted) ?? ""
         var container = spec.TaskTemplate?.ContainerSpec ?? Docker.ContainerSpec()
         for line in container.Env ?? [] {
             let parts = line.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
@@ -143,6 +146,11 @@ struct SpecFields {
         return text
     }
 
+    /// The sorted names of the fields whose name and text satisfy the condition.
+    func names(where condition: (String, String) -> Bool) -> [String] {
+        texts.filter { condition($0.key, $0.value) }.keys.sorted()
+    }
+
     // MARK: Comparing
 
     /// Ordered by field, the image first.
@@ -157,6 +165,11 @@ struct SpecFields {
         }
         for index in found.indices where found[index].field == "image" { found[index].shortenDigests() }
         for index in found.indices where found[index].field.hasPrefix("environment.") { found[index].hideSecret() }
+        for (index, change) in found.enumerated()
+        where ",\(encrypted),\(other.encrypted),".contains(",\(change.field),") {
+            found[index].old = change.old.map { _ in ClearText.mask }
+            found[index].new = change.new.map { _ in ClearText.mask }
+        }
         return found.sorted { ($0.field == "image" ? 0 : 1, $0.field) < ($1.field == "image" ? 0 : 1, $1.field) }
     }
 

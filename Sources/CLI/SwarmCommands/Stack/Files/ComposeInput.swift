@@ -1,0 +1,69 @@
+import Compose
+
+/// Compose files that have been read, and all that a loader needs for them.
+struct ComposeInput {
+    var files: [ComposeFile]
+    /// If empty, the `.env` next to the first file applies.
+    var envFiles: [ComposeFile]
+    /// Returns a new loader for each attempt.
+    var loader: () -> ComposeLoader
+
+    /// Runs `body` without asking the managers for keys.
+    ///
+    /// - Throws: ``CommandFailure`` with file, line and column.
+    func read<Value>(
+        _ keyring: Keyring, _ body: (ComposeLoader, [ComposeFile]) throws(ComposeError) -> Value
+    ) throws -> Value {
+        try attempt(keyring, body).result.get()
+    }
+
+    /// Runs `body` until the managers have been asked for the key of each encrypted file that it meets.
+    ///
+    /// - Parameter stack: whose key applies; nil for the stack that the files name.
+    func read<Value>(
+        _ keyring: Keyring, _ engine: EngineClient, stack: String?,
+        _ body: (ComposeLoader, [ComposeFile]) throws(ComposeError) -> Value
+    ) async throws -> (value: Value, clearText: ClearText) {
+        while true {
+            let (result, loader) = attempt(keyring, body)
+            guard keyring.hasQuestions else { return (try result.get(), loader.clearText) }
+            try await keyring.ask(engine, stack: stack ?? (try? loader.defaultName(for: files))?.name)
+        }
+    }
+
+    /// Loads the plan, and from then on keeps its decrypted values out of all messages and diffs.
+    func plan(stack: String?, _ keyring: Keyring, _ engine: EngineClient) async throws -> StackPlan {
+        var (plan, clearText) = try await read(keyring, engine, stack: stack) { loader, files throws(ComposeError) in
+            var loader = loader
+            loader.stack = stack
+            return try loader.load(files)
+        }
+        plan.warnings = plan.warnings.map { clearText.masked($0) }
+        // A value that the compose files spell out, such as a service's name, is no secret.
+        let texts = files.map { String(decoding: $0.bytes, as: UTF8.self) } + [plan.name]
+        let values = clearText.values
+        let secrets = values.filter { value in !texts.contains { $0.contains(value) } }
+        plan.labelEncryptedSettings(values: values, secrets: secrets)
+        Console.hide(secrets.filter { $0.utf8.count >= CommandLimits.hiddenValueBytes })
+        return plan
+    }
+
+    private func attempt<Value>(
+        _ keyring: Keyring, _ body: (ComposeLoader, [ComposeFile]) throws(ComposeError) -> Value
+    ) -> (result: Result<Value, CommandFailure>, loader: ComposeLoader) {
+        var loader = self.loader()
+        loader.decrypt = { try keyring.decrypt($0) }
+        do throws(ComposeError) {
+            if envFiles.isEmpty {
+                try loader.addEnvironment(beside: files.first?.name ?? "")
+            } else {
+                try loader.addEnvironment(dotEnv: envFiles)
+            }
+            return (.success(try body(loader, files)), loader)
+        } catch {
+            let text = loader.clearText.masked(error).description
+            let shown = loader.checkout.map { text.replacing($0 + "/", with: "") } ?? text
+            return (.failure(CommandFailure(shown)), loader)
+        }
+    }
+}

@@ -1,0 +1,129 @@
+import Archives
+import Compose
+import Crypto
+import Foundation
+
+/// A file or folder as an image of one layer. Its digest depends only on names, contents, links, and which files are
+/// executable.
+struct ShippedImage {
+    /// The path of the file or folder in the image.
+    static let subpath = "content"
+    static let manifestType = "application/vnd.oci.image.manifest.v1+json"
+
+    struct Blob {
+        let bytes: [UInt8]
+        let digest: String
+
+        init(_ bytes: [UInt8]) {
+            self.bytes = bytes
+            digest = "sha256:" + SHA256.hash(data: bytes).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        }
+
+        fileprivate func descriptor(_ type: String) -> String {
+            #"{"mediaType":"application/vnd.oci.image.\#(type)","digest":"\#(digest)","size":\#(bytes.count)}"#
+        }
+    }
+
+    let layer: Blob
+    let config: Blob
+    let manifest: Blob
+
+    init(_ archive: ShippedArchive) {
+        layer = Blob(archive.bytes + TarEntry.end)
+        // Without an architecture, the image fits every node.
+        config = Blob(Array(#"{"os":"linux","rootfs":{"type":"layers","diff_ids":["\#(layer.digest)"]}}"#.utf8))
+        let parts = #""config":\#(config.descriptor("config.v1+json")),"layers":[\#(layer.descriptor("layer.v1.tar"))]"#
+        manifest = Blob(Array(#"{"schemaVersion":2,"mediaType":"\#(Self.manifestType)",\#(parts)}"#.utf8))
+    }
+}
+
+/// The tar archive of a ``ShippedImage``, without its end.
+struct ShippedArchive {
+    /// Files that only make git keep their folder.
+    private static let placeholders: Set<String> = [".gitkeep", ".keep", ".gitignore"]
+
+    private(set) var bytes: [UInt8] = []
+    /// Whether it has more than folders and placeholders.
+    private(set) var hasContent = false
+    private var kinds: [String: TarEntry.Kind] = [:]
+
+    var isFolder: Bool { kinds[ShippedImage.subpath] == .folder }
+
+    /// Follows a link at `path`, as a bind does. Links inside stay links, and only the container resolves them.
+    init(of path: String) throws {
+        var pending = [(path: path, name: ShippedImage.subpath)]
+        while let (path, name) = pending.popLast() {
+            var status = stat()
+            guard (kinds.isEmpty ? stat(path, &status) : lstat(path, &status)) == 0 else {
+                throw LocalArchive.failure("read", path)
+            }
+            switch status.st_mode & S_IFMT {
+            case S_IFDIR:
+                try add(name, .folder)
+                pending += try Self.names(in: path).map { (path + "/" + $0, name + "/" + $0) }
+            case S_IFLNK:
+                try add(name, .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: path)))
+                hasContent = true
+            case S_IFREG:
+                try add(name, .file, try content(of: path), isExecutable: status.st_mode & S_IXUSR != 0)
+                if !Self.placeholders.contains(URL(fileURLWithPath: name).lastPathComponent) { hasContent = true }
+            default: throw CommandFailure("\(path) is a socket, a pipe or a device")
+            }
+        }
+    }
+
+    /// Adds the place for another mount, which a node cannot create in a read-only folder.
+    ///
+    /// - Parameter names: the path below the shipped folder.
+    mutating func addMountPoint(_ names: [Substring], isFolder: Bool) throws {
+        var path = ShippedImage.subpath
+        for (index, name) in names.enumerated() {
+            guard kinds[path] == .folder else { return }
+            path += "/" + name
+            if kinds[path] == nil { try add(path, isFolder || index < names.count - 1 ? .folder : .file) }
+        }
+    }
+
+    /// In descending order, for a stack.
+    private static func names(in path: String) throws -> [String] {
+        guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
+            throw CommandFailure("cannot list the folder \(path)")
+        }
+        if let name = names.first(where: { $0.hasPrefix(".wh.") }) {
+            throw CommandFailure("\(path)/\(name) has a name that images reserve for deleted files")
+        }
+        return names.filter { $0 != ".git" }.sorted { $1.utf8.lexicographicallyPrecedes($0.utf8) }
+    }
+
+    static var tooLarge: CommandFailure {
+        CommandFailure(
+            "a stack ships at most \(CommandLimits.shippedBytes >> 20) MiB: put large files into an image or a volume")
+    }
+
+    private func content(of path: String) throws -> [UInt8] {
+        do { return try InputFile.bytes(path, limit: max(0, CommandLimits.shippedBytes - bytes.count)) } catch {
+            if case .isLarger = error { throw Self.tooLarge }
+            throw CommandFailure("cannot read \(path): \(error)")
+        }
+    }
+
+    /// A time between 2004 and 2013 that follows from the content. Web servers build their ETag from a file's time and
+    /// size, so with one fixed time, a change that keeps the size would never reach a browser.
+    private static func time(of content: [UInt8]) -> Int64 {
+        let number = Array(SHA256.hash(data: content)).prefix(4).reduce(Int64(0)) { $0 << 8 | Int64($1) }
+        return (1 << 30) + (number >> 4)
+    }
+
+    private mutating func add(
+        _ name: String, _ kind: TarEntry.Kind, _ content: [UInt8] = [], isExecutable: Bool = true
+    ) throws {
+        kinds[name] = kind
+        let entry = TarEntry(
+            path: kind == .folder ? name + "/" : name, kind: kind, mode: isExecutable ? 0o755 : 0o644,
+            sizeBytes: Int64(content.count), modified: Self.time(of: content))
+        bytes += entry.header
+        bytes += content
+        bytes += [UInt8](repeating: 0, count: TarEntry.padding(entry.sizeBytes))
+        if bytes.count > CommandLimits.shippedBytes { throw Self.tooLarge }
+    }
+}
