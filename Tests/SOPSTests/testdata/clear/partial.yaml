@@ -1,0 +1,2 @@
+user: shop
+password: correct-horse

@@ -1,0 +1,3 @@
+PASSWORD: |
+    a$b "c" \n #d
+PORT: 8080
