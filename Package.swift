@@ -136,7 +136,6 @@ let hashTrees = product("HashTreeCollections", of: "swift-collections")
 let heaps = product("HeapModule", of: "swift-collections")
 let httpTypes = product("HTTPTypes", of: "swift-http-types")
 let hummingbird = product("HummingbirdCore", of: "hummingbird")
-let hummingbirdTLS = product("HummingbirdTLS", of: "hummingbird")
 let logging = product("Logging", of: "swift-log")
 let nioCore = product("NIOCore", of: "swift-nio")
 let nioEmbedded = product("NIOEmbedded", of: "swift-nio")
@@ -307,7 +306,7 @@ let drivers: [Target] = [
             "Age",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
-            "DockerSchema", crypto, hummingbird, hummingbirdTLS, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
+            "DockerSchema", crypto, hummingbird, nioTLS, x509, asn1, httpTypes, nioCore, nioHTTP1, nioPosix, nioSSL,
             logging,
         ]),
     module(
@@ -383,7 +382,7 @@ let shells: [Target] = [
             "DashboardPage", "ByteStreams", "Age", "SOPS", crypto,
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
-            nioWebSocket,
+            nioWebSocket, crypto,
         ], for: .none),
     program("swarmctl", ["SwarmCommands"], linking: .staticSwift),
     tests(

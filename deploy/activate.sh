@@ -12,6 +12,7 @@ units=("${units[@]##*/}")
 case $1 in
 install)
     systemd-sysusers swarmd.conf
+    "$3/lib/swarm/sshd-setup" on || true
     systemctl daemon-reload
     raise_limits
     unit=$(unit_file)
@@ -27,6 +28,7 @@ install)
     esac
     ;;
 uninstall)
+    [ ! -x "$3/lib/swarm/sshd-setup" ] || "$3/lib/swarm/sshd-setup" off || true
     # Leave the services of another installation running.
     [ -z "$(other_unit "$program")" ] || exit 0
     systemctl disable "${units[@]}" 2>/dev/null || true

@@ -8,7 +8,7 @@ import Synchronization
 /// cancelled. A dropped connection crashes the process: "Deinited NIOAsyncWriter without calling finish()".
 public struct ConnectionListener: Sendable {
     private let listener: any Channel
-    private let connections: ConnectionTasks
+    private let connections = ConnectionTasks()
 
     /// - Parameters:
     ///   - socket: a bound socket; the listener takes ownership.
@@ -20,9 +20,28 @@ public struct ConnectionListener: Sendable {
         prepare: @escaping @Sendable (any Channel) -> EventLoopFuture<Connection>,
         handle: @escaping @Sendable (Connection) async -> Void
     ) async throws {
-        let connections = ConnectionTasks()
-        self.connections = connections
-        listener = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+        let bootstrap = ConnectionListener.bootstrap(connections, allowsHalfClosure, prepare, handle)
+        listener = try await bootstrap.withBoundSocket(socket).get()
+    }
+
+    /// Listens at a TCP port. Clients may close their write side early.
+    init<Connection: Sendable>(
+        host: String, port: Int, prepare: @escaping @Sendable (any Channel) -> EventLoopFuture<Connection>,
+        handle: @escaping @Sendable (Connection) async -> Void
+    ) async throws {
+        listener = try await ConnectionListener.bootstrap(connections, true, prepare, handle)
+            .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
+            .serverChannelOption(ChannelOptions.backlog, value: EngineLimits.waitingConnections)
+            .childChannelOption(ChannelOptions.socketOption(.so_keepalive), value: 1)
+            .bind(host: host, port: port).get()
+    }
+
+    private static func bootstrap<Connection: Sendable>(
+        _ connections: ConnectionTasks, _ allowsHalfClosure: Bool,
+        _ prepare: @escaping @Sendable (any Channel) -> EventLoopFuture<Connection>,
+        _ handle: @escaping @Sendable (Connection) async -> Void
+    ) -> ServerBootstrap {
+        ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelOption(ChannelOptions.allowRemoteHalfClosure, value: allowsHalfClosure)
             .childChannelInitializer { channel in
                 prepare(channel).flatMapThrowing { connection in
@@ -30,7 +49,6 @@ public struct ConnectionListener: Sendable {
                     try channel.pipeline.syncOperations.addHandler(handler)
                 }
             }
-            .withBoundSocket(socket).get()
     }
 
     /// Runs until the task is cancelled, then cancels the connections and waits for them.

@@ -46,6 +46,10 @@ public struct EngineAPI: Sendable {
     let endContainers: MachineEnd
     /// Whom this copy of the API serves.
     public private(set) var caller = Caller.root
+    /// Set if the caller is a stored user.
+    var grant: Grant?
+    /// Admits nobody until the daemon has called `admitUsers`.
+    var users = UserGate(applied: { nil }, now: { .zero })
 
     /// - Parameters:
     ///   - remote: lets managers reach containers on other nodes. If nil, those containers are not found.
@@ -88,7 +92,9 @@ public struct EngineAPI: Sendable {
     /// - Throws: ``Failure`` with code `unavailable` and Docker's message unless this node is an active manager.
     func managerTables() async throws -> ClusterTables {
         if let refusal = DockerTexts.refusal(of: await cluster.membership()) { throw refusal }
-        return try await cluster.tables()
+        let tables = try await cluster.tables()
+        if let grant { try grant.check(tables.users[grant.user], at: cluster.now()) }
+        return tables
     }
 
     /// Proposes the changes that `change` derives from the newest state, and retries on a conflict with the cluster's

@@ -1,12 +1,13 @@
+import Access
+import ClusterModel
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
-import HummingbirdTLS
 public import LinuxSystem
 public import Logging
 import NIOCore
 import NIOHTTP1
-import NIOPosix
+import NIOSSL
 import Primitives
 
 /// Serves ``EngineAPI`` on a unix socket, and optionally over TLS.
@@ -17,6 +18,8 @@ public struct EngineServer: Sendable {
     private let scope: Scope
     private let logger: Logger
     private let onListening: @Sendable () async -> Void
+    /// Whether the socket's clients are administrators under the names of their accounts, instead of the API's caller.
+    public var namesAccounts = false
 
     /// The requests that a server accepts.
     public enum Scope: Sendable {
@@ -45,27 +48,48 @@ public struct EngineServer: Sendable {
 
     /// Serves until the task is cancelled, or a listener fails.
     public func run() async throws {
-        let responder = EngineResponder(api: api, scope: scope, logger: logger)
-        let connections = EngineChannel(
-            base: HTTP1Channel(responder: api.writing(responder.respond)), api: api, scope: scope)
-        let local = LocalListener(socket: socket, connections: connections, logger: logger, onListening: onListening)
-        guard let secure else { return try await local.run() }
-        let remote = Server(
-            childChannelSetup: try TLSChannel(connections, tlsConfiguration: secure.configuration),
-            configuration: ServerConfiguration(address: .hostname(secure.host, port: secure.port)),
-            onServerRunning: { [logger] _ in logger.info("the API answers at tcp://\(secure.host):\(secure.port)") },
-            eventLoopGroup: MultiThreadedEventLoopGroup.singleton, logger: logger)
+        guard let secure else { return try await serveSocket() }
         try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { try await local.run() }
-            group.addTask {
-                try await remote.run()
-                // The server only logs an error of its listener.
-                if Task.isCancelled { return }
-                throw Failure(.unavailable, "the API no longer accepts connections at \(secure.host):\(secure.port)")
-            }
+            group.addTask { try await serveSocket() }
+            group.addTask { try await serve(secure) }
             try await group.next()
             group.cancelAll()
         }
+    }
+
+    private func serveSocket() async throws {
+        // NIO closes the descriptor that it is given, so pass a duplicate.
+        let number = try socket.descriptor.duplicate().release()
+        let listener = try await ConnectionListener(number, allowsHalfClosure: true) { channel in
+            channel.eventLoop.makeCompletedFuture {
+                namesAccounts ? api.acting(as: try LocalPeer(of: channel).caller) : api
+            }.flatMap { $0.serve(channel, scope: scope, logger) }
+        } handle: {
+            await $0.run()
+        }
+        // NIO's backlog option has no effect on an existing socket.
+        try socket.listen(waiting: EngineLimits.waitingConnections)
+        try await withThrowingDiscardingTaskGroup { group in
+            group.addTask { await onListening() }
+            try await listener.run()
+            group.cancelAll()
+        }
+    }
+
+    /// Every certificate of the listener's own authority is an administrator's.
+    private func serve(_ secure: SecureListener) async throws {
+        let context = try NIOSSLContext(configuration: secure.configuration)
+        let connections = TLSConnections {
+            context
+        } identify: { certificate, origin in
+            let author = Author(name: certificate?.subjectText ?? "a certificate")
+            let api = api.acting(as: Caller(author: author, rights: .administrator, origin: origin))
+            return TLSConnections.Client(isIdentified: true) { api.serve($0, scope: scope, logger) }
+        }
+        let listener = try await connections.listen(host: secure.host, port: secure.port)
+        logger.info("the API answers at tcp://\(secure.host):\(secure.port)")
+        try await listener.run()
+        throw Failure(.unavailable, "the API no longer accepts connections at \(secure.host):\(secure.port)")
     }
 }
 
@@ -105,23 +129,6 @@ struct EngineResponder: Sendable {
         if scope == .containers { response.headers[.connection] = "close" }
         return response
     }
-}
-
-/// HTTP/1.1 connections with the ``BriefRequests`` fast path in front of Hummingbird.
-private struct EngineChannel: ServerChildChannel {
-    let base: HTTP1Channel
-    let api: EngineAPI
-    let scope: EngineServer.Scope
-
-    func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<HTTP1Channel.Value> {
-        base.setup(channel: channel, logger: logger).flatMapThrowing { value in
-            try BriefRequests.add(to: channel.pipeline.syncOperations, api, scope, logger)
-            if scope == .all { try RemoteRequests.add(to: channel.pipeline.syncOperations, api, logger) }
-            return value
-        }
-    }
-
-    func handle(value: HTTP1Channel.Value, logger: Logger) async { await base.handle(value: value, logger: logger) }
 }
 
 extension EngineAPI {

@@ -1,4 +1,3 @@
-import HummingbirdTLS
 import LinuxSystem
 import NIOSSL
 public import Primitives

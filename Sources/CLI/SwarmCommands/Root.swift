@@ -49,7 +49,7 @@ public struct Swarmctl: AsyncParsableCommand {
                 InitCommand.self, JoinCommand.self, LeaveCommand.self, TokenCommand.self, NodeCommand.self,
                 UpdateCommand.self, DashboardCommand.self, EventsCommand.self, AuthorityCommand.self,
                 UnlockCommand.self, UnlockKeyCommand.self, BackupCommand.self, RestoreCommand.self,
-                RecoverCommand.self, UpgradeCommand.self, MigrateCommand.self,
+                RecoverCommand.self, UpgradeCommand.self, MigrateCommand.self, UserCommand.self, WhoAmICommand.self,
             ]),
         CommandGroup(
             name: "Application",

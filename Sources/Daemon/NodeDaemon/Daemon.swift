@@ -97,16 +97,19 @@ public actor Daemon {
         api.buildKit = buildKit
         api.clusterVolumes = ClusterVolumeAdapter(daemon: self)
         api.backups = BackupAdapter(daemon: self)
-        let server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
+        let users = admitUsers(to: &api)
+        var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
             await machine.renewSockets()
             ServiceNotice.ready()
         }
+        server.namesAccounts = true
         let forManagers = EngineServer(
             api: api, socket: managersSocket, scope: .containers, logger: log)
         log.info("swarmd is ready on \(socket.path)")
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
-                group.addTask { try await server.run() }
+                group.addTask { [server] in try await server.run() }
+                group.addTask { try await users.run() }
                 group.addTask { try await forManagers.run() }
                 group.addTask { try await buildKit.run() }
                 group.addTask { [self] in await followAddress() }

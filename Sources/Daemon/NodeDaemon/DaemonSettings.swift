@@ -1,3 +1,4 @@
+import AccessSchema
 import ClusterModel
 import ContainerRuntime
 public import EngineAPI
@@ -34,6 +35,11 @@ public struct DaemonSettings: Sendable {
     /// The IPv6 subnet of the predefined network `bridge`; nil means IPv4 only.
     private(set) var bridgeIPv6: IPv6Network?
 
+    /// The port for users' certificates; nil means none.
+    private(set) var usersPort: UInt16? = UserAddress.usualPort
+    /// Nil means the host of the cluster's listen address.
+    private(set) var usersHost: String?
+
     /// The socket that receives managers' requests for this node's containers.
     var containersSocket: String { "\(run)/containers.sock" }
 
@@ -66,6 +72,14 @@ public struct DaemonSettings: Sendable {
         self.advertiseAddress = advertiseAddress
         self.namedManagers = namedManagers
         self.genericResources = try GenericResource.parse(genericResources)
+    }
+
+    /// - Parameter text: `HOST:PORT` or `off`.
+    public mutating func setUsersAddress(_ text: String) throws(Failure) {
+        do throws(Failure) {
+            let address = text == "off" ? nil : try UserAddress(text, defaultPort: nil)
+            (usersHost, usersPort) = (address?.host, address?.port)
+        } catch { throw Failure(.invalidArgument, "--users-address: \(error), or off") }
     }
 
     /// Sets the engine labels.

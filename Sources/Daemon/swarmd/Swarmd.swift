@@ -54,6 +54,11 @@ struct Swarmd: AsyncParsableCommand {
     @Option(help: "Certificate of the API over TCP (PEM)") var tlscert: String?
     @Option(help: "Key of that certificate (PEM)") var tlskey: String?
     @Option(
+        help:
+            "HOST:PORT at which a manager listens while users have invitations or certificates, or off (default: port 2374 of the cluster's listen address)"
+    )
+    var usersAddress: String?
+    @Option(
         name: [.long, .customLong("metrics-addr")],
         help: "Serve Prometheus metrics at this HOST:PORT, without TLS, under /metrics")
     var metricsAddress: String?
@@ -131,6 +136,7 @@ struct Swarmd: AsyncParsableCommand {
                     return name
                 }, genericResources: genericResource)
             try settings.setLabels(labels)
+            if let usersAddress { try settings.setUsersAddress(usersAddress) }
             try settings.setLogs(driver: logDriver, options: logOpt)
             settings.imageLimitBytes = imageLimit?.bytes
             settings.webhooks = try webhookAddress.map { address throws(Failure) in try WebhookListener(address) }

@@ -121,7 +121,7 @@ final class RequestFigures: Sendable {
         "placement", "promote",
         "prune", "push", "rebalance", "recover", "remove", "rename", "renew", "http", "repositories", "resize",
         "restart", "restore",
-        "resume", "revisions", "slots", "source", "sync", "tokens", "use",
+        "resume", "revisions", "slots", "source", "sync", "ticket", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
         "wait", "ws", "key", "unwrap",
     ]

@@ -34,9 +34,11 @@ enum Route: Sendable {
         "swarm": [SwarmRoute.self, ClusterVolumeRoute.self, BackupRoute.self, FrontDoorRoute.self],
         "system": [SystemRoute.self, MachineEndRoute.self],
         "tasks": [TaskRoute.self],
+        "users": [UserRoute.self],
         "v2": [RegistryCallRoute.self],
         "version": [SystemRoute.self],
         "volumes": [ObjectRoute<VolumeRecord>.self, VolumeRoute.self],
+        "whoami": [CallerRoute.self],
     ]
 
     /// - Parameter path: decoded segments, without the version.

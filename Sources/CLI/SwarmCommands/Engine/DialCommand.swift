@@ -7,7 +7,7 @@ struct SystemCommand: AsyncParsableCommand {
         commandName: "system", abstract: "Manage this node's disk usage and shutdown",
         subcommands: [
             DiskUsageCommand.self, SystemPrune.self, InfoCommand.self, EventsCommand.self, DialCommand.self,
-            SystemStop.self, ProbeCommand.self,
+            SystemStop.self, ProbeCommand.self, SSHKeysCommand.self, SSHForcedCommand.self,
         ])
 }
 

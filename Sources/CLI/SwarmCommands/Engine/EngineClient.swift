@@ -207,6 +207,11 @@ struct EngineClient: Sendable {
         var failure = CommandFailure(
             "cannot reach the daemon at \(address): \(EngineClient.reason(error)). Is swarmd running (`systemctl status "
                 + "swarmd` shows why not), and are you allowed to use its socket?", status: .unreachable)
+        if case .host = endpoint {
+            failure.message =
+                "cannot reach the daemon at \(address): \(EngineClient.reason(error)). Is swarmd running there, and does "
+                + "the cluster still have your user or certificate?"
+        }
         if case .ssh(let tunnel) = endpoint {
             failure.message = "cannot reach the daemon at \(address): \(tunnel.fault ?? EngineClient.reason(error))"
         }

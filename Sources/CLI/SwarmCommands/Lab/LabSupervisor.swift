@@ -79,7 +79,8 @@ struct LabSupervisor {
         let script = """
             set -e
             mount --make-rprivate /
-            mkdir -p /run/swarm /var/lib/swarm
+            mkdir -p /run/swarm /run/swarm-users /var/lib/swarm
+            mount -t tmpfs -o mode=711 tmpfs /run/swarm-users
             mount --bind "$1/run" /run/swarm
             mount --bind "$1/lib" /var/lib/swarm
             for file in resolv.conf hosts hostname; do mount --bind "$1/etc/$file" "/etc/$file"; done

@@ -11,7 +11,8 @@ struct ContextCommand: AsyncParsableCommand {
             --host, SWARM_HOST and DOCKER_HOST override a context.
             """,
         subcommands: [
-            ContextCreate.self, ContextList.self, ContextInspect.self, ContextUse.self, ContextShow.self,
+            ContextAdd.self, ContextCreate.self, ContextList.self, ContextInspect.self, ContextUse.self,
+            ContextShow.self,
             ContextRemove.self,
         ])
 

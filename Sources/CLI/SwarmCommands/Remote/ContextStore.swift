@@ -142,20 +142,37 @@ struct ContextStore {
 
     /// Stores the context with copies of the TLS files.
     func add(_ context: StoredContext, _ certificates: ClientCertificates) throws {
-        guard StoredContext.isValid(name: context.Name) else { throw ContextStore.invalid(context.Name) }
-        guard try find(context.Name) == nil else { throw CommandFailure("context \"\(context.Name)\" already exists") }
-        let (meta, tls) = try folders(of: context.Name)
+        try prepare(context.Name)
+        let tls = try folders(of: context.Name).tls
         let sources = [
             ("ca.pem", certificates.authority), ("cert.pem", certificates.certificate), ("key.pem", certificates.key),
         ]
-        // Files of an interrupted command must not become this context's.
-        try removeTree(tls)
         for case (let name, let source?) in sources {
             guard let content = try bytes(source) else { throw CommandFailure("cannot read \(source): it is missing") }
             try write(content, to: "\(tls)/docker/\(name)")
         }
-        // The context exists from this write on, so it never lacks its files.
-        try write(try DockerJSON.encode(context), to: meta + "/meta.json", mode: 0o644)
+        try complete(context)
+    }
+
+    /// Checks that a context of this name can be created.
+    func prepare(_ name: String) throws {
+        guard StoredContext.isValid(name: name) else { throw ContextStore.invalid(name) }
+        guard try find(name) == nil else { throw CommandFailure("context \"\(name)\" already exists") }
+        // Files of an interrupted command must not become this context's.
+        try removeTree(try folders(of: name).tls)
+    }
+
+    /// Writes a TLS file of a prepared context, and returns its path.
+    @discardableResult
+    func write(_ pem: String, as file: String, of name: String) throws -> String {
+        let path = try folders(of: name).tls + "/docker/" + file
+        try write(Array(pem.utf8), to: path)
+        return path
+    }
+
+    /// The context exists from this write on, so it never lacks its files.
+    func complete(_ context: StoredContext) throws {
+        try write(try DockerJSON.encode(context), to: try folders(of: context.Name).meta + "/meta.json", mode: 0o644)
     }
 
     func remove(_ name: String) throws {

@@ -72,6 +72,10 @@ struct SSHDestination: Hashable, Sendable {
     func fault(status: Int32, errors: String) -> String {
         let login = "`ssh " + (port.map { "-p \($0) " } ?? "") + (user.map { $0 + "@" } ?? "") + host + "`"
         switch status {
+        case 255 where user == "swarm-git" && errors.contains("Permission denied ("):
+            return
+                "the SSH login was refused. The host must be a running manager, and the key that of a user who has not "
+                + "expired (`swarmctl user add NAME --ssh-key FILE`)"
         case 255 where errors.contains("Permission denied (") || errors.contains("Too many authentication failures"):
             return "the SSH login was refused. Check the user's name, and load a key that the node accepts (`ssh-add`) "
                 + "or install yours there (`ssh-copy-id`)"

@@ -65,7 +65,7 @@ enum BackupMoment: Hashable {
     ]
 
     /// Go's notation, or counts with units, such as `1 day 3 hours`.
-    private static func duration(_ text: String) -> Duration? {
+    static func duration(_ text: String) -> Duration? {
         var rest = text.replacing(/^an?\s/, with: "1").filter { $0 != " " }[...]
         if let age = Duration(goNotation: String(rest)) { return age < .zero ? nil : age }
         var age = Duration.zero

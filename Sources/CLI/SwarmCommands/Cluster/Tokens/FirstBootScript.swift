@@ -82,6 +82,7 @@ enum FirstBootScript {
         copy "$work/etc" /etc
         cd /
         systemd-sysusers swarmd.conf
+        [ ! -x "$prefix/lib/swarm/sshd-setup" ] || "$prefix/lib/swarm/sshd-setup" on || :
         systemctl daemon-reload
         systemctl restart systemd-sysctl
         """#

@@ -1,0 +1,161 @@
+import Access
+import AccessSchema
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Glibc
+import LinuxSystem
+import Logging
+import NIOCore
+import Primitives
+import Synchronization
+
+/// Opens sessions for programs on this machine that act for a user: the forced command of sshd, and the dashboard.
+///
+/// A session is a socket of its own, for the requesting account alone, so these programs need no other protocol than
+/// the API's. Every account may connect and redeem a ticket. Only the SSH account and root may vouch for an SSH key.
+final class LoginSocket: Sendable {
+    private typealias Connection = NIOAsyncChannel<ByteBuffer, ByteBuffer>
+
+    static let sshAccount = "swarm-git"
+
+    private let api: EngineAPI
+    private let path: String
+    private let folder: String
+    private let logger: Logger
+    private let unidentified = UnidentifiedConnections()
+    private let sessions = Mutex<[UserID: Int]>([:])
+
+    init(api: EngineAPI, path: String, logger: Logger) {
+        self.api = api
+        self.path = path
+        folder = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
+        self.logger = logger
+    }
+
+    func listen() async throws -> ConnectionListener {
+        try File.createFolders(folder, mode: 0o711)
+        // Another account may have created the folder, or a link in its place, and could then replace the sockets.
+        let opened = try File.open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
+        guard fchown(opened.number, geteuid(), .max) == 0, fchmod(opened.number, 0o711) == 0 else {
+            throw Failure(.permissionDenied, "cannot take over \(folder): \(Errno.current)")
+        }
+        removeSockets()
+        let socket = try LocalSocket(at: path, mode: 0o666)
+        return try await ConnectionListener(try socket.descriptor.duplicate().release()) { channel in
+            channel.eventLoop.makeCompletedFuture {
+                try self.unidentified.add(channel)
+                let peer = try LocalPeer(of: channel)
+                return (peer, try Connection(wrappingChannelSynchronously: channel))
+            }
+        } handle: { (peer: LocalPeer, connection: Connection) in
+            // An error means that the client has left.
+            try? await connection.executeThenClose { inbound, outbound in
+                var input = inbound.makeAsyncIterator()
+                do {
+                    try await self.serve(peer, connection.channel, &input, outbound)
+                } catch let failure as Failure {
+                    try await LoginSocket.send(AccessJSON.LoginAnswer(Refusal: "\(failure)"), to: outbound)
+                }
+            }
+        }
+    }
+
+    /// Also removes the sockets of a daemon that was killed.
+    func removeSockets() {
+        for name in (try? File.names(in: folder)) ?? [] where name.hasSuffix(".sock") { unlink("\(folder)/\(name)") }
+    }
+
+    private static func send(
+        _ answer: AccessJSON.LoginAnswer, to output: NIOAsyncChannelOutboundWriter<ByteBuffer>
+    ) async throws {
+        try await output.write(ByteBuffer(bytes: try Reply.line(answer)))
+    }
+
+    private func serve(
+        _ peer: LocalPeer, _ channel: any Channel,
+        _ input: inout NIOAsyncChannelInboundStream<ByteBuffer>.AsyncIterator,
+        _ output: NIOAsyncChannelOutboundWriter<ByteBuffer>
+    ) async throws {
+        var line: [UInt8] = []
+        while line.last != UInt8(ascii: "\n") {
+            guard let piece = try await input.next(isolation: #isolation) else { return }
+            line += piece.readableBytesView
+            guard line.count <= UserLimits.loginRequestBytes else {
+                throw Failure(.invalidArgument, "the request is larger than \(UserLimits.loginRequestBytes) bytes")
+            }
+        }
+        let request = try DockerJSON.decode(AccessJSON.LoginRequest.self, from: line)
+        let address = request.Origin.flatMap { IPAddress($0) }?.description ?? "local, uid \(peer.uid)"
+        let origin = address + (request.Ticket == nil ? " (ssh)" : " (dashboard)")
+        let grant = try await identify(request, peer, origin)
+        if request.IsQuery == true { return try await LoginSocket.send(.init(User: grant.name), to: output) }
+        try count(grant, by: 1)
+        defer { try? count(grant, by: -1) }
+        try await channel.eventLoop.submit { try self.api.users.bind(channel, to: grant) }.get()
+        unidentified.remove(channel)
+
+        let socket = try LocalSocket(at: "\(folder)/\(UserSecret.fresh(bytes: 8)).sock", mode: 0o600)
+        defer { unlink(socket.path) }
+        guard chown(socket.path, peer.uid, .max) == 0 else {
+            throw Failure(.internal, "cannot hand \(socket.path) to uid \(peer.uid): \(Errno.current)")
+        }
+        let server = EngineServer(api: api.acting(under: grant, from: origin), socket: socket, logger: logger) {
+            try? await LoginSocket.send(.init(User: grant.name, Socket: socket.path), to: output)
+        }
+        let serving = Task {
+            defer { ConnectionEnd.cut(channel) }
+            try await server.run()
+        }
+        while (try? await input.next(isolation: #isolation)) != nil {}
+        serving.cancel()
+        _ = await serving.result
+    }
+
+    private func count(_ grant: Grant, by step: Int) throws {
+        try sessions.withLock { sessions in
+            let count = sessions[grant.user, default: 0] + step
+            guard count <= UserLimits.sessionsPerUser else {
+                throw Failure(
+                    .resourceExhausted,
+                    "the user \(grant.name) has \(UserLimits.sessionsPerUser) sessions at this manager, which is the limit"
+                )
+            }
+            sessions[grant.user] = count == 0 ? nil : count
+        }
+    }
+
+    private func identify(_ request: AccessJSON.LoginRequest, _ peer: LocalPeer, _ origin: String) async throws -> Grant
+    {
+        switch (request.SSHKey.flatMap(KeyFingerprint.digest), request.Ticket) {
+        case (let key?, nil):
+            guard peer.uid == geteuid() || peer.account == LoginSocket.sshAccount else {
+                throw Failure(.permissionDenied, "only the account \(LoginSocket.sshAccount) logs in with SSH keys")
+            }
+            return try Grant(key: key, isSSH: true, in: try await api.managerTables(), at: api.cluster.now())
+        case (nil, let ticket?) where request.IsQuery != true: return try await redeem(ticket, origin)
+        default: throw Failure(.invalidArgument, "a login needs either the fingerprint of an SSH key, or a ticket")
+        }
+    }
+
+    private func redeem(_ secret: String, _ origin: String) async throws -> Grant {
+        let (digest, now) = (UserSecret.digest(of: secret.utf8), api.cluster.now())
+        func holder(in tables: ClusterTables) throws -> (User, Grant) {
+            for user in tables.users(where: { !$0.tickets.isEmpty }) {
+                guard let ticket = user.tickets.first(where: { $0.digest == digest && now < $0.expiresAt }) else {
+                    continue
+                }
+                return (user, try Grant(user, key: ticket.key, at: now))
+            }
+            throw Failure(
+                .unauthenticated, "the ticket was used or has expired: `swarmctl user ticket` prints a new one")
+        }
+        let (_, grant) = try holder(in: try await api.managerTables())
+        try await api.keepingRecord(of: grant.caller(from: origin)).write { tables in
+            var (user, _) = try holder(in: tables)
+            user.tickets.removeAll { $0.digest == digest || $0.expiresAt <= now }
+            return [.update(.user(user), bySpec: false)]
+        }
+        return grant
+    }
+}

@@ -1,0 +1,35 @@
+/// Limits of users, their keys and their connections.
+enum UserLimits {
+    static let users = 1000
+    static let nameBytes = 64
+    static let patternsPerUser = 100
+    static let patternBytes = 100
+    static let keysPerUser = 32
+    static let commentScalars = 100
+    /// Names and addresses in the managers' certificates, besides their own.
+    static let hosts = 32
+    static let invitationAddresses = 5
+    static let longestValidity = Duration.seconds(100 * 365 * 86_400)
+
+    /// Unused tickets; a further one replaces the oldest.
+    static let ticketsPerUser = 8
+    static let ticketValidity = Duration.seconds(300)
+    /// SSH logins and dashboard sessions at one manager.
+    static let sessionsPerUser = 128
+    /// Open connections at one manager, so that no user takes all of its file descriptors.
+    static let connectionsPerUser = 2048
+
+    /// The TLS handshake, the whole of an enrolment, or the request at the login socket.
+    static let identificationTimeout = Duration.seconds(30)
+    static let unidentifiedConnections = 512
+    static let loginRequestBytes = 4 << 10
+
+    /// Interval at which silent connections are compared with the state and the clock.
+    static let revocationInterval = Duration.milliseconds(100)
+    /// Interval at which a manager opens and closes its listeners, as changes through other managers require.
+    static let listenerInterval = Duration.seconds(1)
+
+    static let authorityValidity = Duration.seconds(20 * 365 * 86_400)
+    /// Tolerates clients whose clocks are behind.
+    static let backdating = Duration.seconds(86_400)
+}

@@ -1,0 +1,168 @@
+import Access
+import AccessSchema
+import ClusterModel
+public import ClusterState
+import Glibc
+public import Logging
+import NIOCore
+import NIOSSL
+import Primitives
+import Synchronization
+
+/// A manager's two ways in for users: TLS, and the ``LoginSocket``. Each is open only while a user needs it.
+public actor UserListeners {
+    /// Where the node is now.
+    public struct Place: Hashable, Sendable {
+        /// The address to listen at.
+        var listenHost: String
+        /// The address that invitations name.
+        var advertisedHost: String
+
+        public init(listenHost: String, advertisedHost: String) {
+            self.listenHost = listenHost
+            self.advertisedHost = advertisedHost
+        }
+    }
+
+    private struct Certified: Hashable {
+        var authority: UserAuthority
+        var hosts: [String]
+    }
+
+    /// Nil if TLS is turned off.
+    nonisolated let port: UInt16?
+    /// Why a listener that users need is not open.
+    private(set) var problem: String?
+
+    private let api: EngineAPI
+    nonisolated let place: @Sendable () -> Place?
+    private let logger: Logger
+    private let logins: LoginSocket
+    private nonisolated let context = Mutex<NIOSSLContext?>(nil)
+    private var certified: Certified?
+    private var tls: (host: String, task: Task<Void, any Error>)?
+    private var local: Task<Void, any Error>?
+    /// The latest pass. Each waits for its predecessor.
+    private var pass: Task<Void, Never>?
+    private var hasEnded = false
+
+    fileprivate init(
+        api: EngineAPI, port: UInt16?, loginSocket: String, logger: Logger, place: @escaping @Sendable () -> Place?
+    ) {
+        self.api = api
+        self.port = port
+        self.place = place
+        self.logger = logger
+        logins = LoginSocket(api: api, path: loginSocket, logger: logger)
+    }
+
+    /// Runs until the task is cancelled.
+    public func run() async throws {
+        repeat { await follow() } while (try? await Task.sleep(for: UserLimits.listenerInterval)) != nil
+        hasEnded = true
+        await follow()
+        throw CancellationError()
+    }
+
+    /// Opens and closes the listeners as the applied state requires.
+    func follow() async {
+        let next = Task { [previous = pass] in
+            await previous?.value
+            await adjust()
+        }
+        pass = next
+        await next.value
+    }
+
+    private func adjust() async {
+        let (hasUsers, authority) = needs()
+        var problems: [String] = []
+        do { try await adjustLogins(isNeeded: hasUsers) } catch {
+            problems.append("users cannot log in by SSH or at the dashboard of this manager: \(error)")
+        }
+        do { try await adjustTLS(authority) } catch {
+            let reason = (error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(error)"
+            problems.append(
+                "this manager cannot listen for users at port \(port ?? 0): \(reason). Free the port, or choose another "
+                    + "with swarmd --users-address")
+        }
+        let found = problems.isEmpty ? nil : problems.joined(separator: "; ")
+        if let found, found != problem { logger.error("\(found)") }
+        problem = found
+    }
+
+    /// - Returns: the authority only if a user needs TLS.
+    private func needs() -> (hasUsers: Bool, authority: UserAuthority?) {
+        guard !hasEnded, let tables = api.users.applied(), tables.users.count > 0 else { return (false, nil) }
+        var usesTLS = false
+        let now = api.cluster.now()
+        tables.users.forEachUnordered { usesTLS = usesTLS || $0.usesTLS(at: now) }
+        return (true, usesTLS ? tables.cluster?.userAuthority : nil)
+    }
+
+    private func adjustLogins(isNeeded: Bool) async throws {
+        if isNeeded, local == nil {
+            let listener = try await logins.listen()
+            local = Task { try await listener.run() }
+        } else if !isNeeded, let task = local {
+            task.cancel()
+            local = nil
+            logins.removeSockets()
+        }
+    }
+
+    private func adjustTLS(_ authority: UserAuthority?) async throws {
+        let place = authority == nil ? nil : place()
+        if let open = tls, open.host != place?.listenHost {
+            // A request that is under way may wait for this pass, so this pass does not wait for the connections.
+            open.task.cancel()
+            tls = nil
+            logger.info("the API no longer listens for users")
+        }
+        guard let authority, let place, let port else { return }
+        let wanted = Certified(
+            authority: authority,
+            hosts: Set(authority.hosts + [place.advertisedHost, "localhost", "127.0.0.1", "::1"]).sorted())
+        if wanted != certified {
+            let made = try authority.serverContext(hosts: wanted.hosts)
+            context.withLock { $0 = made }
+            certified = wanted
+        }
+        guard tls == nil else { return }
+        let connections = TLSConnections {
+            guard let context = self.context.withLock({ $0 }) else { throw ChannelError.inappropriateOperationForState }
+            return context
+        } identify: { [api, logger] certificate, origin in
+            await api.client(with: certificate, from: origin, logger)
+        }
+        let listener = try await connections.listen(host: place.listenHost, port: Int(port))
+        tls = (place.listenHost, Task { try await listener.run() })
+        logger.info("the API listens for users at port \(port) of \(place.listenHost)")
+    }
+}
+
+extension EngineAPI {
+    /// Lets users call this API and its later copies. Call it after all other settings, and run the result.
+    ///
+    /// - Parameters:
+    ///   - port: for TLS; nil turns it off.
+    ///   - applied: the state that this node has applied, without waiting; nil unless it is a manager.
+    public mutating func admitUsers(
+        port: UInt16?, loginSocket: String, logger: Logger, applied: @escaping @Sendable () -> ClusterTables?,
+        place: @escaping @Sendable () -> UserListeners.Place?
+    ) -> UserListeners {
+        users = UserGate(applied: applied) { [cluster] in cluster.now() }
+        let listeners = UserListeners(api: self, port: port, loginSocket: loginSocket, logger: logger, place: place)
+        users.listeners = listeners
+        return listeners
+    }
+
+    var userListeners: UserListeners? { users.listeners }
+
+    /// A copy for a user's connections, which end with the grant.
+    func acting(under grant: Grant, from origin: String) -> EngineAPI {
+        var copy = acting(as: grant.caller(from: origin))
+        copy.grant = grant
+        return copy
+    }
+}

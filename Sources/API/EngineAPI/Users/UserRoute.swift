@@ -1,0 +1,212 @@
+import Access
+import AccessSchema
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HTTPTypes
+import HummingbirdCore
+import Orchestration
+import Primitives
+
+/// Routes for the cluster's users, an extension of Docker's API.
+enum UserRoute: SubjectRoute {
+    case list
+    case inspect(String), create(String), update(String), remove(String), ticket(String)
+
+    init?(_ method: HTTPRequest.Method, _ path: [String]) {
+        switch (method, path.count, path.last) {
+        case (.get, 1, _): self = .list
+        case (.get, 2, _): self = .inspect(path[1])
+        case (.delete, 2, _): self = .remove(path[1])
+        case (.post, 3, "create"): self = .create(path[1])
+        case (.post, 3, "update"): self = .update(path[1])
+        case (.post, 3, "ticket"): self = .ticket(path[1])
+        default: return nil
+        }
+    }
+
+    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        let now = api.cluster.now()
+        switch self {
+        case .list:
+            return try Reply.json(
+                try await api.managerTables().users { _ in true }.map { AccessJSON.User($0, at: now) })
+        case .inspect(let name):
+            return try Reply.json(AccessJSON.User(try await api.managerTables().existingUser(name), at: now))
+        case .create(let name):
+            return try Reply.json(try await api.changeUser(name, isNew: true, exchange), status: .created)
+        case .update(let name): return try Reply.json(try await api.changeUser(name, isNew: false, exchange))
+        case .remove(let name):
+            try await api.write { tables in
+                let user = try tables.existingUser(name)
+                try api.checkOwnGrant(ifUser: user.id, becomes: nil)
+                return [.delete(.user(user.id), version: user.meta.version)]
+            }
+            await api.followUsers()
+            return Reply.empty(.noContent)
+        case .ticket(let name): return try Reply.json(try await api.issueTicket(for: name, key: []))
+        }
+    }
+}
+
+/// Routes about the caller itself.
+enum CallerRoute: SubjectRoute {
+    case identity, ticket
+
+    init?(_ method: HTTPRequest.Method, _ path: [String]) {
+        switch (method, path) {
+        case (.get, ["whoami"]): self = .identity
+        case (.post, ["whoami", "ticket"]): self = .ticket
+        default: return nil
+        }
+    }
+
+    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        switch self {
+        case .identity:
+            var identity = AccessJSON.Identity()
+            (identity.Name, identity.Origin) = (api.caller.author.name, api.caller.origin)
+            (identity.IsUser, identity.Admin) = (api.grant != nil, api.caller.isAdministrator)
+            if case .limited(let deploy, let view) = api.caller.rights {
+                (identity.Deploy, identity.View) = (deploy, view)
+            }
+            if let grant = api.grant {
+                identity.ExpiresAt = try await api.managerTables().users[grant.user]?.expiresAt?.rfc3339
+            }
+            return try Reply.json(identity)
+        case .ticket:
+            guard let grant = api.grant else {
+                throw Failure(
+                    .failedPrecondition,
+                    "\(api.caller.author.name) is not a user of the cluster: an administrator gets a user's ticket with "
+                        + "`swarmctl user ticket NAME`")
+            }
+            return try Reply.json(
+                try await api.keepingRecord(of: api.caller).issueTicket(for: grant.name, key: grant.key))
+        }
+    }
+}
+
+extension ClusterTables {
+    fileprivate func existingUser(_ name: String) throws(Failure) -> User {
+        guard let user = user(named: name) else {
+            throw Failure(.notFound, "user \(name) not found: `swarmctl user ls` lists the users")
+        }
+        return user
+    }
+}
+
+extension EngineAPI {
+    /// A copy that may write a user's invitation, keys and tickets in that user's name.
+    func keepingRecord(of caller: Caller) -> EngineAPI {
+        var keeper = caller
+        keeper.rights = .administrator
+        return acting(as: keeper)
+    }
+
+    /// Ends connections and opens or closes listeners at once, instead of at their next interval.
+    fileprivate func followUsers() async {
+        users.revoke()
+        await userListeners?.follow()
+    }
+
+    /// Refuses a change that would end the connection that requests it.
+    fileprivate func checkOwnGrant(ifUser id: UserID, becomes user: User?) throws(Failure) {
+        guard let grant, grant.user == id, (try? grant.check(user, at: cluster.now())) == nil else { return }
+        throw Failure(
+            .failedPrecondition,
+            "this change would lock you out: another administrator can make it, or root on a manager")
+    }
+
+    fileprivate func changeUser(_ name: String, isNew: Bool, _ exchange: Exchange) async throws -> AccessJSON.UserAnswer
+    {
+        let body = try await exchange.body(AccessJSON.UserChange.self)
+        if let field = try body.unsupported().first { throw Failure(.invalidArgument, "\(field): unknown field") }
+        if isNew { try User.checkName(name) }
+        let change = body.value
+        let isInviting = change.InviteForSeconds ?? 0 != 0
+        let named = try (change.Addresses ?? []).map {
+            try UserAddress($0, defaultPort: userListeners?.port ?? UserAddress.usualPort)
+        }
+        guard named.count <= (isInviting ? UserLimits.invitationAddresses : 0) else {
+            throw Failure(
+                .invalidArgument, "addresses need an invitation, which holds up to \(UserLimits.invitationAddresses)")
+        }
+        let secret = UserSecret.fresh(bytes: Invitation.secretBytes)
+        var invitation: Invitation?
+        try await write { tables in
+            var user = isNew ? try newUser(name, in: tables) : try tables.existingUser(name)
+            try user.apply(change, invitation: UserSecret.digest(of: secret.utf8), in: tables, at: cluster.now())
+            try checkOwnGrant(ifUser: user.id, becomes: user)
+            let own: Change = isNew ? .create(.user(user)) : .update(.user(user), bySpec: true)
+            guard isInviting else { return [own] }
+            guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
+            let authority = try userAuthority(of: stored, adding: named.map(\.host))
+            invitation = Invitation(
+                authorityDigest: UserSecret.digest(of: authority.certificate.utf8), secret: secret,
+                addresses: named.isEmpty ? try await managerAddresses() : named)
+            if stored.userAuthority == authority { return [own] }
+            stored.userAuthority = authority
+            return [own, .update(.cluster(stored), bySpec: false)]
+        }
+        await followUsers()
+        var answer = AccessJSON.UserAnswer(
+            User: AccessJSON.User(try await managerTables().existingUser(name), at: cluster.now()))
+        answer.Invitation = invitation?.description
+        if isInviting, let problem = await userListeners?.problem { answer.Warnings.append(problem) }
+        return answer
+    }
+
+    private func newUser(_ name: String, in tables: ClusterTables) throws(Failure) -> User {
+        if let refusal = StoredFeature.refusal(of: [.access], in: tables) { throw refusal }
+        guard tables.user(named: name) == nil else {
+            throw Failure(
+                .alreadyExists,
+                "user \(name) already exists: `swarmctl user update` changes it, `swarmctl user invite` adds a machine")
+        }
+        guard tables.users.count < UserLimits.users else {
+            throw Failure(.failedPrecondition, "the cluster has \(UserLimits.users) users, which is the limit")
+        }
+        return User(id: UserID(value: cluster.freshID()), name: name)
+    }
+
+    private func userAuthority(of stored: Cluster, adding hosts: [String]) throws -> UserAuthority {
+        var authority = try stored.userAuthority ?? UserAuthority(generatingFor: stored.id, at: cluster.now())
+        authority.hosts = Set(authority.hosts + hosts).sorted()
+        guard authority.hosts.count <= UserLimits.hosts else {
+            throw Failure(
+                .failedPrecondition,
+                "invitations have named \(UserLimits.hosts) hosts, which is the limit: use one of "
+                    + (stored.userAuthority?.hosts ?? []).joined(separator: ", "))
+        }
+        return authority
+    }
+
+    /// This manager first. The others are assumed to use the same port.
+    private func managerAddresses() async throws -> [UserAddress] {
+        guard let port = userListeners?.port, let host = userListeners?.place()?.advertisedHost else {
+            throw Failure(
+                .failedPrecondition,
+                "this manager does not listen for users (swarmd --users-address off): name another with --address, or "
+                    + "use an SSH key")
+        }
+        let own = try UserAddress(host, defaultPort: port)
+        let others = await cluster.knownManagers().compactMap { manager in
+            try? UserAddress(UserAddress(manager.address, defaultPort: port).host, defaultPort: port)
+        }
+        return Array(([own] + others.filter { $0 != own }).prefix(UserLimits.invitationAddresses))
+    }
+
+    fileprivate func issueTicket(for name: String, key: [UInt8]) async throws -> AccessJSON.Ticket {
+        let (secret, now) = (UserSecret.fresh(bytes: Invitation.secretBytes), cluster.now())
+        let ticket = OneTimeSecret(
+            digest: UserSecret.digest(of: secret.utf8), expiresAt: now + UserLimits.ticketValidity, key: key)
+        try await write { tables in
+            var user = try tables.existingUser(name)
+            _ = try Grant(user, key: key, at: now)
+            user.tickets = (user.tickets.filter { now < $0.expiresAt } + [ticket]).suffix(UserLimits.ticketsPerUser)
+            return [.update(.user(user), bySpec: false)]
+        }
+        return AccessJSON.Ticket(Ticket: secret, ExpiresAt: ticket.expiresAt.rfc3339)
+    }
+}

@@ -1,0 +1,149 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
+
+extension AccessJSON {
+    /// An element of `GET /users`.
+    public struct User: Codable, Hashable, Sendable {
+        public var ID = ""
+        public var Name = ""
+        public var CreatedAt = ""
+        public var Admin = false
+        public var Deploy: [String] = []
+        public var View: [String] = []
+        public var ExpiresAt: String?
+        public var Keys: [UserKey] = []
+        /// Set while an invitation is unused and valid.
+        public var InvitedUntil: String?
+
+        public init() {}
+    }
+
+    public struct UserKey: Codable, Hashable, Sendable {
+        /// `SHA256:…`, as `ssh-keygen -l` prints it.
+        public var Fingerprint: String
+        /// `certificate`, or the type of an SSH key.
+        public var Kind: String
+        public var Comment: String
+        public var AddedAt: String
+
+        public init(Fingerprint: String, Kind: String, Comment: String, AddedAt: String) {
+            self.Fingerprint = Fingerprint
+            self.Kind = Kind
+            self.Comment = Comment
+            self.AddedAt = AddedAt
+        }
+    }
+
+    /// The body of `POST /users/{name}/create` and `…/update`. Absent fields change nothing.
+    public struct UserChange: Codable, Hashable, Sendable {
+        public var Admin: Bool?
+        public var AddDeploy: [String]?
+        public var RemoveDeploy: [String]?
+        public var AddView: [String]?
+        public var RemoveView: [String]?
+        /// Counted from now; 0 means never.
+        public var ExpiresInSeconds: Int64?
+        /// Lines of `.pub` files.
+        public var AddSSHKeys: [String]?
+        /// Fingerprints.
+        public var RemoveKeys: [String]?
+        /// Replaces an unused invitation with a new one that is valid this long; 0 only withdraws it.
+        public var InviteForSeconds: Int64?
+        /// `HOST[:PORT]` for the invitation, instead of the managers' own addresses.
+        public var Addresses: [String]?
+
+        public init() {}
+    }
+
+    public struct UserAnswer: Codable, Hashable, Sendable {
+        public var User: AccessJSON.User
+        /// The cluster stores only its digest.
+        public var Invitation: String?
+        public var Warnings: [String] = []
+
+        public init(User: AccessJSON.User) { self.User = User }
+    }
+
+    /// The answer to `GET /whoami`.
+    public struct Identity: Codable, Hashable, Sendable {
+        public var Name = ""
+        /// False for accounts of the machine and for the certificates of `swarmd --tcp`.
+        public var IsUser = false
+        public var Admin = false
+        public var Deploy: [String] = []
+        public var View: [String] = []
+        public var Origin = ""
+        public var ExpiresAt: String?
+
+        public init() {}
+    }
+
+    /// Opens one session at a manager's dashboard.
+    public struct Ticket: Codable, Hashable, Sendable {
+        public var Ticket: String
+        public var ExpiresAt: String
+
+        public init(Ticket: String, ExpiresAt: String) {
+            self.Ticket = Ticket
+            self.ExpiresAt = ExpiresAt
+        }
+    }
+
+    /// The body of `POST /enrolment`.
+    public struct EnrolmentRequest: Codable, Hashable, Sendable {
+        public var Secret: String
+        /// A P-256 key in PEM.
+        public var PublicKey: String
+        public var Comment: String
+
+        public init(Secret: String, PublicKey: String, Comment: String) {
+            self.Secret = Secret
+            self.PublicKey = PublicKey
+            self.Comment = Comment
+        }
+    }
+
+    /// The answer at `/enrolment`: the authority's certificate for `GET`, the user's for `POST`.
+    public struct Enrolment: Codable, Hashable, Sendable {
+        /// PEM.
+        public var Certificate: String
+        public var User: String?
+
+        public init(Certificate: String, User: String? = nil) {
+            self.Certificate = Certificate
+            self.User = User
+        }
+    }
+
+    /// The one line that a client sends to the login socket.
+    public struct LoginRequest: Codable, Hashable, Sendable {
+        /// The fingerprint of a key that sshd has verified, or asks about.
+        public var SSHKey: String?
+        public var Ticket: String?
+        /// The address of the person's machine.
+        public var Origin: String?
+        /// Only asks for the key's user, and opens no session.
+        public var IsQuery: Bool?
+
+        public init() {}
+
+        /// The path of the login socket of the daemon with this `--run` folder. Only root and the group `swarm` can
+        /// enter that folder itself.
+        public static func socket(besideRunFolder run: String) -> String {
+            String(run.reversed().drop { $0 == "/" }.reversed()) + "-users/login.sock"
+        }
+    }
+
+    /// The one line that the login socket answers. The session lasts until either side closes the connection.
+    public struct LoginAnswer: Codable, Hashable, Sendable {
+        public var User: String?
+        /// The path of a socket that serves the API as the user.
+        public var Socket: String?
+        public var Refusal: String?
+
+        public init(User: String? = nil, Socket: String? = nil, Refusal: String? = nil) {
+            self.User = User
+            self.Socket = Socket
+            self.Refusal = Refusal
+        }
+    }
+}
