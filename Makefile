@@ -25,7 +25,7 @@ DEPS += libicu-dev libyaml-0-2
 # The pkg-config names of the libraries that the programs link.
 LIBRARIES := libsodium libseccomp libarchive libisal libnftables libzstd liblzma zlib
 # Servers and tools that the tests use.
-TEST_DEPS := docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
+TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
 TEST_DEPS += systemd openssh-server sudo
 TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest

@@ -299,6 +299,7 @@ let drivers: [Target] = [
     tests("Compose", ["Primitives", "ClusterModel", "ByteStreams"]),
     module("Age", [crypto], for: .size),
     module("SOPS", ["Primitives", "Compose", crypto, yams], for: .size),
+    tests("SOPS", ["Primitives", "Age", "Compose"], resources: [.copy("testdata")]),
     module(
         "EngineAPI",
         [

@@ -73,6 +73,17 @@ import Testing
         #expect(world.tables.imagesToKeep == ["web@\(old)", "web@\(new)"])
     }
 
+    @Test mutating func managersKeepTheImagesThatRevisionsMount() throws {
+        try push("shop/shipped.files", "latest", new)
+        var container = ContainerSpec(image: "nginx")
+        container.mounts = [Mount(source: .image("shop/shipped.files@\(old)"), target: "/w")]
+        let revision = Revision(
+            id: RevisionID(value: 1), subject: .stack("shop"), number: 1, since: Timestamp(nanoseconds: 0),
+            services: [ServiceSpec(name: "shop_web", task: TaskSpec(container: container))])
+        try world.apply([.create(.revision(revision))])
+        #expect(world.tables.imagesToKeep == ["shop/shipped.files@\(old)", "shop/shipped.files@\(new)"])
+    }
+
     @Test mutating func signaturesAreKeptWithTheirImage() throws {
         let signature = "sha256:" + String(repeating: "3", count: 64)
         try push("web", "1", new)

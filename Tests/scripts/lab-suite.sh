@@ -15,6 +15,7 @@ command=("$bundle" --testing-library swift-testing --no-parallel --xunit-output 
 [ "$suite" != Matrix ] || command=(nice Tests/matrix/matrix.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Guards ] || command=(Tests/guards/guards.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Machines ] || command=(Tests/machines/machines.py "${bundle%/*}" quick --xunit "$work/$suite.xml")
+[ "$suite" != Files ] || command=(Tests/files/files.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Follow ] || command=(Tests/follow/follow.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Users ] || command=(Tests/users/users.py "${bundle%/*}" --xunit "$work/$suite.xml")
 timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "${command[@]}" >"$work/$suite.log" 2>&1

@@ -53,7 +53,7 @@ extension EngineAPI {
         else { throw Failure(.invalidArgument, "\"\(name)\" is not a stack's name: letters, digits, - and _ inside") }
         var key = AgeKey.random()
         // Admission lets no deployer write a stack's record, which also holds its policy.
-        try await acting(as: .root).write(picksName: true) { tables in
+        try await keepingRecord(of: caller).write(picksName: true) { tables in
             let place = KeyPlace(stack: name, isForPreviews: isForPreviews, in: tables)
             if let stored = place.key(in: tables) {
                 key = stored
