@@ -337,8 +337,8 @@ let drivers: [Target] = [
         [
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes",
-            asyncHTTPClient,
-            nioCore, nioEmbedded, nioHTTP1,
+            "LinuxSystem", asyncHTTPClient, logging,
+            nioCore, nioEmbedded, nioHTTP1, nioPosix,
         ]),
 ]
 

@@ -25,6 +25,8 @@ public final class FakeBuildKit: BuildKitPort {
         return nil
     }
 
+    public func serving(_ api: EngineAPI) -> any BuildKitPort { self }
+
     public func cancel(_ id: String) { state.withLock { $0.cancelled.append(id) } }
 }
 

@@ -20,9 +20,12 @@ public final class BuildKitServer: BuildKitPort {
     let push: Push
     let passing: TemporaryImages
     /// The directory for the server's sockets, accessible only to root.
-    private let folder: String
+    let folder: String
     private let sessions = Mutex<[String: Announcement<ClientSession>]>([:])
     let table = Mutex(BuildTable())
+    let deployers = DeployerBuilders()
+    /// Announced once clients can connect.
+    let listening = Announcement<Void>()
     /// The running builds that were requested with `POST /build` instead of gRPC, by build id.
     let cancellable = Mutex<[String: Task<String?, any Error>]>([:])
 
@@ -31,22 +34,30 @@ public final class BuildKitServer: BuildKitPort {
         @Sendable (ImageTransfer, @escaping @Sendable (APIImageProgress) -> Void) async throws -> Void
 
     /// - Parameter folder: a directory that only this server writes to and only root can enter.
-    public init(
+    public convenience init(
         builds: any BuildPort, images: any ImagePort, networks: any NetworkPort, folder: String,
         push: @escaping Push
     ) {
-        self.builds = builds
-        self.images = images
-        self.networks = networks
-        self.folder = folder
-        self.push = push
-        passing = TemporaryImages {
+        let passing = TemporaryImages {
             Set(try await images.list().map(\.id))
         } remove: { id in
             guard let image = try? await images.inspect(id), image.tags.isEmpty, image.digests.isEmpty else { return }
             // Fails, and keeps the image, if a container uses it.
             _ = try? await images.remove(id, platform: nil, force: false)
         }
+        self.init(builds: builds, images: images, networks: networks, folder: folder, passing: passing, push: push)
+    }
+
+    init(
+        builds: any BuildPort, images: any ImagePort, networks: any NetworkPort, folder: String,
+        passing: TemporaryImages, push: @escaping Push
+    ) {
+        self.builds = builds
+        self.images = images
+        self.networks = networks
+        self.folder = folder
+        self.passing = passing
+        self.push = push
     }
 
     private var path: String { "\(folder)/builder.sock" }
@@ -58,19 +69,27 @@ public final class BuildKitServer: BuildKitPort {
             return try LocalSocket(at: path, mode: 0o600)
         }
         let number = try socket.descriptor.duplicate().release()
+        let transport = HTTP2ServerTransport.Posix(
+            listeningSocketDescriptor: Int(number), transportSecurity: .plaintext,
+            config: .defaults {
+                $0.http2.maxConcurrentStreams = BuildKitLimits.calls
+                $0.connection.keepalive.time = BuildKitLimits.keepaliveTime
+                $0.connection.keepalive.timeout = BuildKitLimits.keepaliveTimeout
+                // The callback is meant for debugging, but nothing else gives access to a connection's bytes before the HTTP/2
+                // library reads them.
+                $0.channelDebuggingCallbacks.onAcceptTCPConnection = { PingResponder.add(to: $0, isServer: true) }
+            })
         let server = GRPCServer(
-            transport: HTTP2ServerTransport.Posix(
-                listeningSocketDescriptor: Int(number), transportSecurity: .plaintext,
-                config: .defaults {
-                    $0.http2.maxConcurrentStreams = BuildKitLimits.calls
-                    $0.connection.keepalive.time = BuildKitLimits.keepaliveTime
-                    $0.connection.keepalive.timeout = BuildKitLimits.keepaliveTimeout
-                    // The callback is meant for debugging, but nothing else gives access to a connection's bytes before the HTTP/2
-                    // library reads them.
-                    $0.channelDebuggingCallbacks.onAcceptTCPConnection = { PingResponder.add(to: $0, isServer: true) }
-                }),
-            services: [BuildControlService(server: self), FrontendService(server: self)])
-        try await server.serve()
+            transport: transport, services: [BuildControlService(server: self), FrontendService(server: self)])
+        defer { deployers.stop() }
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { [listening] in
+                _ = try await transport.listeningAddress
+                listening.announce(())
+            }
+            try await server.serve()
+            group.cancelAll()
+        }
     }
 
     private static func reporting<Value: ~Copyable>(

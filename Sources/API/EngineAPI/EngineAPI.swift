@@ -39,6 +39,9 @@ public struct EngineAPI: Sendable {
     let requests = RequestFigures()
     let scrapes = Scrapes()
     let remoteExecs = RemoteExecs()
+    let receipts = ContentReceipts()
+    /// Whether a manager has checked the request, and forwarded it to this node.
+    var isForwarded = false
     let encoded = EncodedObjects()
     let nodeEvents: NodeEventLog
     let usageFeed: UsageFeed

@@ -111,7 +111,8 @@ struct EngineResponder: Sendable {
             }
             let route = try Route(method: request.method, path: target.path)
             path = target.path
-            response = try await api.answer(
+            let forwarded = HTTPField.Name(ForwardedCaller.header).flatMap { request.headers[$0] }
+            response = try await api.acting(asForwarded: forwarded, in: scope).answer(
                 route, Exchange(request: request, target: target, eventLoop: eventLoop))
             for warning in response.warnings {
                 logger.warning("\(request.method) \(request.head.path ?? ""): \(warning)")
@@ -157,7 +158,18 @@ extension EngineAPI {
                 .invalidArgument,
                 "a stream can only be requested after earlier requests on the connection are answered, and `attach/ws` only as a WebSocket"
             )
-        case .subject(let route): try await route.answer(exchange, by: self)
+        case .subject: try await answer(subject: route, exchange)
         }
+    }
+
+    private func answer(subject route: Route, _ exchange: Exchange) async throws -> Response {
+        let checked: Route
+        do {
+            checked = try await authorize(route, exchange.request.method, exchange.target.path)
+        } catch let failure as Failure where exchange.target.path.first == "v2" {
+            throw RegistryErrorResponse(failure)
+        }
+        guard case .subject(let subject) = checked else { throw Failure(.notFound, "page not found") }
+        return try await subject.answer(exchange, by: self)
     }
 }

@@ -1,3 +1,4 @@
+import Access
 import BuildKitAPI
 import ClusterModel
 import ClusterState
@@ -58,9 +59,10 @@ public actor Daemon {
     public func run() async throws {
         // Create the socket first: containers that start before the API is serving may mount it.
         let socket = try RunFolder.openSocket(settings)
+        let viewSocket = try RunFolder.openViewSocket(settings)
         try await machine.open()
         do {
-            try await serve(socket)
+            try await serve(socket, viewSocket)
         } catch {
             await machine.close()
             throw error
@@ -68,7 +70,7 @@ public actor Daemon {
         await machine.close()
     }
 
-    private func serve(_ socket: LocalSocket) async throws {
+    private func serve(_ socket: LocalSocket, _ viewSocket: LocalSocket) async throws {
         let managersSocket = try RunFolder.socket(at: settings.containersSocket, mode: 0o600)
         try await resume()
         // Must come after `resume()`, when the tasks that run here are known.
@@ -99,10 +101,13 @@ public actor Daemon {
         api.backups = BackupAdapter(daemon: self)
         let users = admitUsers(to: &api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
-            await machine.renewSockets()
+            await machine.renewMounts(ofSocket: socket.path)
             ServiceNotice.ready()
         }
         server.namesAccounts = true
+        let forViewers = EngineServer(api: api.acting(as: .viewSocket), socket: viewSocket, logger: log) { [machine] in
+            await machine.renewMounts(ofSocket: viewSocket.path)
+        }
         let forManagers = EngineServer(
             api: api, socket: managersSocket, scope: .containers, logger: log)
         log.info("swarmd is ready on \(socket.path)")
@@ -111,6 +116,7 @@ public actor Daemon {
                 group.addTask { [server] in try await server.run() }
                 group.addTask { try await users.run() }
                 group.addTask { try await forManagers.run() }
+                group.addTask { try await forViewers.run() }
                 group.addTask { try await buildKit.run() }
                 group.addTask { [self] in await followAddress() }
                 group.addTask { [api] in try await api.curves.run() }
@@ -287,6 +293,17 @@ enum RunFolder {
             admit(group, to: settings.run)
         }
         return try socket(at: settings.socket, mode: 0o660, group: settings.socketGroup)
+    }
+
+    /// Creates the socket that can only view. Any user of a container may open it once it is mounted, whereas on the node
+    /// its directory admits only those who may open the API's socket.
+    static func openViewSocket(_ settings: DaemonSettings) throws(Failure) -> LocalSocket {
+        let folder = settings.viewFolder
+        guard mkdir(folder, 0o700) == 0 || errno == EEXIST,
+            chown(folder, UInt32.max, settings.socketGroup ?? getegid()) == 0,
+            chmod(folder, 0o710) == 0
+        else { throw Failure(.unavailable, "cannot make \(folder): \(String(cString: strerror(errno)))") }
+        return try socket(at: settings.viewSocket, mode: 0o666)
     }
 
     /// Lets the socket's group pass through the directory, which the container runtime creates for root alone. A

@@ -5,6 +5,7 @@ public import EngineAPI
 import Glibc
 import LinuxSystem
 public import Primitives
+import WorkerNode
 
 /// The daemon's command-line settings.
 public struct DaemonSettings: Sendable {
@@ -42,6 +43,10 @@ public struct DaemonSettings: Sendable {
 
     /// The socket that receives managers' requests for this node's containers.
     var containersSocket: String { "\(run)/containers.sock" }
+    /// The directory of the socket that can only view. Its mode decides who on the node gets there.
+    var viewFolder: String { "\(run)/view" }
+    var viewSocket: String { "\(viewFolder)/swarm.sock" }
+    var sockets: APISockets { APISockets(full: socket, view: viewSocket) }
 
     /// - Parameters:
     ///   - state: directory for data that survives a reboot.

@@ -180,6 +180,8 @@ final class Build: Sendable {
 
     // MARK: Steps
 
+    var scope: String? { request.confinement?.cacheScope }
+
     /// Looks up a key in the local cache, then in remote caches. Nil if the build ignores the cache.
     func find(_ key: ContentDigest) async -> CacheIndex.Record? {
         if request.options.ignoresCache { return nil }
@@ -282,6 +284,7 @@ extension Build {
     }
 
     private func fetched(_ address: String, _ name: String) async throws -> String {
+        if let confinement = request.confinement { throw confinement.refusal(ofFetching: address) }
         guard let git = GitAddress(address, allowsShort: true) else {
             throw Failure(
                 .invalidArgument, "the context \(name): \"\(address)\" is not a folder, image or Git repository")
@@ -321,6 +324,7 @@ extension Build {
     }
 
     private func lookUp(_ name: String, _ step: Int?) async throws -> BaseImage {
+        try await request.confinement?.checkImage(name)
         let store = builder.images
         func local(_ image: ImageSummary, isNew: Bool) async throws -> BaseImage {
             BaseImage(config: image.config, layers: try await store.layers(of: image.id), isNew: isNew)
@@ -412,7 +416,7 @@ extension Build {
         recipe.add("until", "\(epoch.nanoseconds)")
         for index in result.layers.indices.dropFirst(result.inherited) {
             let layer = result.layers[index]
-            let key = recipe.digest().key(onto: [layer])
+            let key = recipe.digest().key(onto: [layer], in: scope)
             if let known = await find(key)?.layer {
                 try await fetch([known])
                 result.layers[index] = known

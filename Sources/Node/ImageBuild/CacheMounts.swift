@@ -35,8 +35,10 @@ actor CacheMounts {
     }
 
     /// Acquires the cache, waiting while it is locked by another command.
-    func take(_ mount: CacheMount) async throws -> Held {
-        let base = ContentDigest(hashing: Array(mount.id.utf8)).hex
+    func take(_ mount: CacheMount, in scope: String? = nil) async throws -> Held {
+        // No id of an unconfined build begins with a byte that is not UTF-8.
+        let mark: [UInt8] = scope.map { [0xff] + Array($0.utf8) + [0xff] } ?? []
+        let base = ContentDigest(hashing: mark + Array(mount.id.utf8)).hex
         var name = base
         switch mount.sharing {
         case .shared: while locked.contains(name) { try await Task.sleep(for: ImageBuildLimits.lockPollInterval) }

@@ -13,6 +13,7 @@ public struct PreparedBuild: Sendable {
     public let plan: BuildPlan
     /// The directory of the main context.
     let context: String
+    var warnings: [String] = []
 
     /// - Parameter runner: runs the Dockerfile's commands.
     /// - Throws: ``Failure``, ``DockerfileError`` or ``CommandFailed``. Only cached steps remain after an error.
@@ -21,6 +22,7 @@ public struct PreparedBuild: Sendable {
     ) async throws -> BuiltImage {
         let progress = StepProgress(report)
         for warning in plan.warnings { progress.warn("\(warning)") }
+        for warning in warnings { progress.warn(warning) }
         let unused = plan.unusedArguments
         if !unused.isEmpty {
             progress.warn("One or more build-args [\(unused.joined(separator: " "))] were not consumed")
@@ -52,6 +54,13 @@ extension ImageBuilder {
     ) async throws -> PreparedBuild {
         var request = request
         request.options.contextNames = Set(request.contexts.keys)
+        var warnings: [String] = []
+        let caches = (request.options.cacheSources + request.options.cacheTargets).compactMap(\.reference)
+        if request.confinement != nil, let cache = caches.first {
+            // A cache in a registry chooses its own keys, so it could plant steps in any stack's scope.
+            warnings.append("the cache \(cache) is left out: only administrators' builds use caches in registries")
+            (request.options.cacheSources, request.options.cacheTargets) = ([], [])
+        }
         let options = request.options
         guard options.platform.isEmpty || ImageBuilder.platform.isMeant(by: options.platform) else {
             throw Failure(
@@ -90,7 +99,8 @@ extension ImageBuilder {
             request.options.arguments["SOURCE_DATE_EPOCH"] = source.seconds.map(String.init) ?? ""
             plan = try BuildPlan(file, request.options, platform: ImageBuilder.platform)
         }
-        return PreparedBuild(builder: self, request: request, source: source, plan: plan, context: context)
+        return PreparedBuild(
+            builder: self, request: request, source: source, plan: plan, context: context, warnings: warnings)
     }
 
     /// Removes the given files from the context if `.dockerignore` excludes them.

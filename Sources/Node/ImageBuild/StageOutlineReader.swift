@@ -143,6 +143,9 @@ struct StageOutlineReader {
     // MARK: Recipes
 
     private func describe(_ run: RunStep, _ part: inout StageOutline.Part) async throws {
+        if run.network == .host, let confinement = build.request.confinement {
+            throw confinement.refusal("only administrators run commands in the node's network")
+        }
         var recipe = StepRecipe("run")
         // The platform is part of the key, because machines of different platforms may share a cache.
         recipe.add("platform", ImageBuilder.platform.description)
@@ -178,12 +181,14 @@ struct StageOutlineReader {
             case .path: break
             case .text(let name, let content): recipe.add("text", [name, content])
             case .url(let address):
+                try checkFetch(of: address)
                 guard let checksum = copy.checksum else {
                     isOpen = true
                     continue
                 }
                 recipe.add("download", [RemoteFiles.fileName(of: address) ?? "", checksum])
             case .git(let address):
+                try checkFetch(of: address)
                 guard let git = GitAddress(address), let commit = copy.commit ?? git.commit else {
                     isOpen = true
                     continue
@@ -205,6 +210,10 @@ struct StageOutlineReader {
             }
         }
         part.recipe = isOpen ? nil : recipe
+    }
+
+    private func checkFetch(of address: String) throws(Failure) {
+        if let confinement = build.request.confinement { throw confinement.refusal(ofFetching: address) }
     }
 
     /// - Parameter name: the value of `--from` or `from=`.

@@ -96,11 +96,11 @@ struct StageRun {
             }
         }
         if unseen.isEmpty {
-            let record = await build.find(recipe.digest(taking: taken).key(onto: layers))
+            let record = await build.find(recipe.digest(taking: taken).key(onto: layers, in: build.scope))
             return record.map { Outcome(record: $0, recipe: part.definition) }
         }
         guard unseen.isDisjoint(with: stages), let definition = part.definition,
-            let record = await build.find(definition.key(onto: layers))
+            let record = await build.find(definition.key(onto: layers, in: build.scope))
         else { return nil }
         return Outcome(record: record, recipe: definition, unseen: unseen)
     }
@@ -181,7 +181,7 @@ struct StageRun {
             for number in part.stages { stages.append(ContentDigest(of: try await build.stage(number).layers)) }
             let recipe = part.recipe?.digest(taking: stages)
             // The more precise key comes first.
-            let keys = [recipe, part.definition].compactMap { $0?.key(onto: layers) }
+            let keys = [recipe, part.definition].compactMap { $0?.key(onto: layers, in: build.scope) }
             var outcome: Outcome
             if let key = keys.first, recipe != nil, let known = await build.find(key) {
                 outcome = Outcome(record: known)
@@ -247,7 +247,7 @@ extension StageRun {
         do {
             // Acquire each cache once and in sorted order, to avoid deadlocks.
             for cache in caches.sorted(by: { $0.id < $1.id }) where held[cache.id] == nil {
-                let folder = try await builder.mounts.take(cache)
+                let folder = try await builder.mounts.take(cache, in: build.scope)
                 held[cache.id] = folder
                 if folder.isNew, let origin = origins[cache.id] { try await fill(folder, cache, origin) }
             }
@@ -395,7 +395,7 @@ extension StageRun {
             for part in chosen { recipe.add("content", try await builder.files.digest(of: part.files).hex) }
             let digest = recipe.digest()
             content = digest
-            let key = digest.key(onto: layers)
+            let key = digest.key(onto: layers, in: build.scope)
             if let known = await build.find(key) {
                 await builder.cache.link(keys, to: known.key)
                 return Outcome(record: known, recipe: content)

@@ -28,11 +28,14 @@ extension ContentDigest {
     private static let version = "2"
 
     /// The cache key of a step with this recipe on the given layers.
-    func key(onto layers: [StoredLayer]) -> ContentDigest {
+    ///
+    /// - Parameter scope: see `BuildConfinement.cacheScope`.
+    func key(onto layers: [StoredLayer], in scope: String? = nil) -> ContentDigest {
         var key = StepRecipe("step")
         key.add("version", ContentDigest.version)
         key.add("layers", layers.map(\.diffID.hex))
         key.add("recipe", hex)
+        if let scope { key.add("scope", scope) }
         return key.digest()
     }
 

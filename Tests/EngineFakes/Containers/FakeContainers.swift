@@ -1,3 +1,4 @@
+public import ClusterModel
 public import DockerSchema
 public import EngineAPI
 import Foundation
@@ -80,6 +81,18 @@ public actor FakeContainers: ContainerPort {
         entries.insert(Entry(details: details, streams: try Self.streams(of: config)), at: 0)
         tell("create", details)
         return (id, [])
+    }
+
+    /// Adds a running container of the task, with the task's labels and environment.
+    public func add(_ task: ClusterTask, as name: String) throws {
+        let labels = task.spec.container.labels.merging(["com.docker.swarm.task.id": task.id.description]) { $1 }
+        let definition = Docker.ContainerCreate(task, labels: labels)
+        var details = ContainerDetails(
+            id: freshID(), name: name, created: clock, definition: definition, state: ContainerState(phase: .running))
+        (details.isTask, details.task) = (true, task)
+        details.command = task.spec.container.command + task.spec.container.arguments
+        entries.insert(Entry(details: details, streams: try Self.streams(of: definition.config)), at: 0)
+        tell("start", details)
     }
 
     private static func streams(of config: Docker.ContainerConfig) throws -> FakeStreams {

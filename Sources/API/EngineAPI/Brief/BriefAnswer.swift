@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import DockerSchema
 import HTTPTypes
@@ -17,6 +18,14 @@ enum BriefRoute: Hashable, Sendable, CaseIterable {
         case (.post, ["secrets", "create"]): self = .secretCreate
         case (.post, ["configs", "create"]): self = .configCreate
         default: return nil
+        }
+    }
+
+    var text: String {
+        switch self {
+        case .ping: "GET /_ping"
+        case .secretCreate: "POST /secrets/create"
+        case .configCreate: "POST /configs/create"
         }
     }
 }
@@ -66,7 +75,8 @@ extension BriefAnswer {
 
 extension EngineAPI {
     func answer(_ route: BriefRoute, _ body: ByteBuffer) async throws -> BriefAnswer {
-        switch route {
+        if !caller.isAdministrator { _ = try await authorize(route.access, route.text) }
+        return switch route {
         case .ping: await ping()
         case .secretCreate: try await Secret.create(body, by: self)
         case .configCreate: try await ClusterModel.Config.create(body, by: self)

@@ -46,6 +46,7 @@ final class BriefRequests: ChannelDuplexHandler {
     private var held = CircularBuffer<Held>()
     private var isResuming = false
     private var holdsRead = false
+    private var hasHadRequest = false
     /// Caches the route of the last request, because clients tend to repeat it.
     private var last: (method: HTTPMethod, uri: String, route: BriefRoute?)?
 
@@ -81,7 +82,12 @@ final class BriefRequests: ChannelDuplexHandler {
     private func take(_ part: HTTPServerRequestPart, _ context: ChannelHandlerContext) {
         switch (part, state) {
         case (_, .gone): break
+        case (.head, _) where scope == .containers && hasHadRequest:
+            // The manager names the caller in the first request, and passes on its client's further bytes unread.
+            state = .gone
+            context.close(promise: nil)
         case (.head(let head), _):
+            hasHadRequest = true
             if others == 0, let route = route(of: head) {
                 state = .reading(route, ByteBuffer())
             } else if others == 0, let request = StreamRequest(head), scope.allows(request.target) {
@@ -131,7 +137,7 @@ final class BriefRequests: ChannelDuplexHandler {
         state = .gone
         guard let socket else { return }
         do {
-            try request.open(api, before: socket, logger)
+            try request.open(try api.acting(asForwarded: request.forwardedCaller, in: scope), before: socket, logger)
         } catch {
             context.close(promise: nil)
         }

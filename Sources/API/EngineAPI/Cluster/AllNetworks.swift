@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -23,9 +24,10 @@ extension ClusterModel.Network: ObjectKind {
                 && filters.allowsExact("type", entry.isPredefined ? "builtin" : "custom")
                 && (isDangling == nil || isDangling == !entry.isUsed)
         }
+        let tables = api.caller.isAdministrator ? nil : try await api.clusterTables()
         return try Reply.json(
-            try found.map { entry in
-                var network = entry.network
+            try found.compactMap { entry -> JSONValue? in
+                guard var network = api.shown(entry.network, in: tables) else { return nil }
                 // Only `inspect` lists the containers.
                 network.Containers = [:]
                 return try JSONValue(encoding: network).completed(with: defaults)
@@ -33,18 +35,24 @@ extension ClusterModel.Network: ObjectKind {
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        let network = try await find(name, exchange, by: api)
+        let tables = api.caller.isAdministrator ? nil : try await api.clusterTables()
+        if let shown = api.shown(network, in: tables) { return try Reply.json(shown, defaults: defaults) }
+        throw api.refuse(.outline, of: network.Labels[ClusterTask.stackLabel], "GET /networks/\(name)")
+    }
+
+    private static func find(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Docker.Network {
         let scope = exchange.query["scope"].flatMap { $0.isEmpty ? nil : $0 }
         if scope == nil || scope == "local", let local = try await api.localNetwork(name) {
-            return try Reply.json(try await api.withTasks(local), defaults: defaults)
+            return try await api.withTasks(local)
         }
         guard scope == nil || scope == "swarm" else { throw Failure(.notFound, "network \(name) not found") }
-        return try Reply.json(
-            try await api.overlay(name, isAsked: scope == "swarm", isVerbose: exchange.query.flag("verbose")),
-            defaults: defaults)
+        return try await api.overlay(name, isAsked: scope == "swarm", isVerbose: exchange.query.flag("verbose"))
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         if let local = try await api.localNetwork(name) {
+            try api.requireAdministrator("the removal of a node's network")
             guard local.Scope == "local" else {
                 throw Failure(
                     .permissionDenied, "network \(local.Name) belongs to the cluster: remove it on a manager")
@@ -123,6 +131,7 @@ extension EngineAPI {
         let driver = request.Driver.flatMap { $0.isEmpty ? nil : $0 } ?? (isForCluster ? "overlay" : "bridge")
         let isLocal = request.ConfigOnly == true || driver == "bridge" || driver == "macvlan" && !isForCluster
         guard isLocal else { return try await clusterCreate(request, warnings: warnings) }
+        try requireAdministrator("the creation of a node's network")
         let tables = try await clusterTables()
         if let name = request.Name, tables?.network(named: name) != nil {
             throw Failure(.alreadyExists, "network with name \(name) already exists in the cluster")

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -13,6 +14,10 @@ extension BackupRequests {
                 var entry = Docker.Repository(
                     Name: $0.name, AddedAt: $0.addedAt.rfc3339, Services: Self.users(of: $0.name, in: tables))
                 (entry.CheckedAt, entry.Problem) = ($0.check?.time.rfc3339, $0.problem?.text)
+                if !api.caller.isAdministrator {
+                    entry.Services = entry.Services.filter { api.mayView(service: $0, in: tables) }
+                    entry.Problem = nil
+                }
                 return entry
             })
     }

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import Orchestration
@@ -11,6 +12,7 @@ extension EngineAPI {
     public func push(
         _ transfer: ImageTransfer, isForCluster: Bool = false, progress: @escaping @Sendable (APIImageProgress) -> Void
     ) async throws {
+        try await require(imageName: transfer.reference, "the push")
         if await staysInCluster(transfer, isForCluster) {
             try await pushToCluster(transfer, progress: progress)
         } else {
@@ -78,7 +80,10 @@ extension EngineAPI {
         var warnings: [String] = []
         for image in spec.task.container.imageNames {
             guard let name = HostlessImageName(image) else { continue }
-            do { if let record = try await unpushed(name) { _ = try await share(record, as: name) } } catch {
+            do {
+                guard let record = try await unpushed(name), try await refusal(ofImage: image) == nil else { continue }
+                _ = try await share(record, as: name)
+            } catch {
                 warnings.append("other nodes may not get \(name.text) from this one: \(error)")
             }
         }
@@ -112,7 +117,8 @@ extension EngineAPI {
     /// - Parameter before: the entry that the name is expected to have, or `.some(nil)` for none. A mismatch throws
     ///   `conflict`. nil skips the check.
     func list(_ image: ClusterImage, inPlaceOf before: ClusterImage?? = nil) async throws {
-        try await write { tables in
+        // The callers of this method have checked the name, which is all that a deployer changes of the cluster's object.
+        try await keepingRecord(of: caller).write { tables in
             if let refusal = StoredFeature.refusal(of: [.clusterImage], in: tables) { throw refusal }
             guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
             let present = stored.images.first { $0.repository == image.repository && $0.tag == image.tag }

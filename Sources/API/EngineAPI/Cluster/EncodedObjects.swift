@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -14,6 +15,7 @@ final class EncodedObjects: Sendable {
         /// Service lists are requested both with and without the status.
         var hasServiceStatus = false
         var hasSpelling = false
+        var isOutline = false
     }
 
     /// All inputs of an object's JSON. The cached text is valid while they are unchanged.
@@ -73,30 +75,38 @@ final class EncodedObjects: Sendable {
 extension EngineAPI {
     /// - Parameter asSent: restore the ``SpecSpelling``. `swarmctl` compares specs in their standard form instead.
     func json(
-        _ service: Service, _ tables: ClusterTables, status: Docker.ServiceStatus? = nil, asSent: Bool = false
+        _ service: Service, _ tables: ClusterTables, status: Docker.ServiceStatus? = nil, asSent: Bool = false,
+        sight: Sight = .whole
     ) throws -> [UInt8] {
-        let hasSpelling = asSent && (service.spec.hasSpelling || service.previousSpec?.hasSpelling == true)
+        let isOutline = sight != .whole
+        let hasSpelling =
+            asSent && !isOutline && (service.spec.hasSpelling || service.previousSpec?.hasSpelling == true)
         let update = Jobs.update(of: service, tables)
         let exhausted = tables.exhaustedTasks(of: service)
         return try encoded.text(
-            EncodedObjects.Key(object: .service(service.id), hasServiceStatus: status != nil, hasSpelling: hasSpelling),
+            EncodedObjects.Key(
+                object: .service(service.id), hasServiceStatus: status != nil, hasSpelling: hasSpelling,
+                isOutline: isOutline),
             EncodedObjects.Source(service.meta, in: tables, .service(status, update, exhausted: exhausted))
         ) {
-            var shown = Docker.Service(service, status: status, update: update) { tables.networks[$0] }
+            var shown = Docker.Service(isOutline ? service.outline : service, status: status, update: update) {
+                tables.networks[$0]
+            }
             shown.ExhaustedTasks = exhausted?.map(\.description)
             if hasSpelling { shown.restoreSpelling(of: service) }
             return shown
         }
     }
 
-    func json(_ task: ClusterTask, _ tables: ClusterTables) throws -> [UInt8] {
+    func json(_ task: ClusterTask, _ tables: ClusterTables, sight: Sight = .whole) throws -> [UInt8] {
+        let isOutline = sight != .whole
         var task = task
         if task.status.error.isEmpty, let wait = tables.leaseWait(of: task) { task.status.error = wait }
         let networkVersions = task.networks.map { tables.networks[$0.network]?.meta.version }
         return try encoded.text(
-            EncodedObjects.Key(object: .task(task.id)),
+            EncodedObjects.Key(object: .task(task.id), isOutline: isOutline),
             EncodedObjects.Source(task.meta, in: tables, .task(task.status, networkVersions: networkVersions))
-        ) { Docker.Task(task) { tables.networks[$0] } }
+        ) { Docker.Task(isOutline ? task.outline : task) { tables.networks[$0] } }
     }
 
     func json(

@@ -1,3 +1,4 @@
+import Access
 import ClusterState
 import DockerSchema
 import Primitives
@@ -5,12 +6,14 @@ import Primitives
 /// Docker's event filters.
 struct EventFilter: Sendable {
     private let filters: Filters
+    let rights: Rights
 
     /// The types of cluster events; `nodeSubjects` has the types of a node's local events.
     private static let clusterSubjects = Set(ClusterEvent.Kind.allCases.map(\.rawValue))
     private static let nodeSubjects: Set = ["container", "daemon", "image", "network", "plugin", "volume"]
 
-    init(_ query: Query) throws(Failure) {
+    init(_ query: Query, for rights: Rights = .administrator) throws(Failure) {
+        self.rights = rights
         let subjects = EventFilter.clusterSubjects.union(EventFilter.nodeSubjects)
         filters = try Filters(query, allowed: subjects.union(["event", "label", "scope", "type"]))
     }

@@ -1,3 +1,4 @@
+import Access
 import ClusterState
 import DockerSchema
 import HTTPTypes
@@ -13,7 +14,7 @@ extension EngineAPI {
         // As in Docker, `since=0`, or `until` without `since`, returns all retained events.
         let isFromStart = exchange.query["since"] != nil || until != nil
         let since = try exchange.query.time("since") ?? (isFromStart ? Timestamp.zero : nil)
-        let filter = try EventFilter(exchange.query)
+        let filter = try EventFilter(exchange.query, for: caller.rights)
         let refusal = DockerTexts.refusal(of: await cluster.membership())
         let ofNode = filter.wantsNode ? nodeEvents : nil
         if let refusal, ofNode == nil { throw refusal }
@@ -84,7 +85,7 @@ extension [Docker.Event] {
 extension EventFilter {
     /// nil if the filter excludes the event.
     fileprivate func chosen(_ event: Docker.Event, labels: [String: String]) -> Docker.Event? {
-        allows(event, labels: labels) ? event : nil
+        rights.shown(event, labels: labels).flatMap { allows($0, labels: labels) ? $0 : nil }
     }
 }
 
@@ -118,6 +119,7 @@ private enum EventSource: Sendable {
     private static func send(
         _ event: Docker.Event, labels: [String: String], _ filter: EventFilter, _ lines: Handover<ByteBuffer>
     ) async throws {
-        if filter.allows(event, labels: labels) { await lines.send(ByteBuffer(bytes: try Reply.line(event))) }
+        guard let event = filter.chosen(event, labels: labels) else { return }
+        await lines.send(ByteBuffer(bytes: try Reply.line(event)))
     }
 }

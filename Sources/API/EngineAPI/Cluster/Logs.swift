@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -19,11 +20,13 @@ extension EngineAPI {
     func clusterLogs(_ exchange: Exchange) async throws -> Response {
         let tables = try await managerTables()
         let stack = exchange.query["stack"]
+        if let stack { try require(.whole, of: stack, "GET /swarm/logs") }
         if let stack, LogScope.services(of: stack, in: tables).isEmpty {
             throw Failure(.notFound, "stack \(stack) not found")
         }
         let scope = LogScope.cluster(
-            stack: stack, node: try exchange.query["node"].map { try Lookup.node($0, in: tables).id })
+            stack: stack, node: try exchange.query["node"].map { try Lookup.node($0, in: tables).id },
+            rights: caller.rights)
         return try logs(of: scope.tasks(in: tables), in: scope, isTerminal: false, exchange)
     }
 

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -101,6 +102,7 @@ extension EngineAPI {
     func overlayRemove(_ name: String) async throws {
         try await write { tables in
             let network = try Lookup.network(name, in: tables)
+            try require(.whole, of: network.spec.labels[ClusterTask.stackLabel], "DELETE /networks/\(name)")
             if let user = Self.users(of: tables)[network.id] {
                 throw Failure(.failedPrecondition, "network \(network.spec.name) is in use by \(user)")
             }

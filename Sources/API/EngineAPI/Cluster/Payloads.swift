@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -60,18 +61,35 @@ extension ClusterModel.Config: StoredPayload {
 
 extension StoredPayload {
     static func list(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
-        let payloads = all(in: try await api.managerTables())
+        let tables = try await api.managerTables()
+        let payloads = all(in: tables)
         let filters = try Filters(exchange.query, allowed: ["id", "label", "name", "names"])
         return try Reply.json(
             payloads.filter { payload in
                 filters.allowsID(payload.id.description)
                     && filters.allowsPrefix("name", of: payload.name) && filters.allowsExact("names", payload.name)
                     && filters.allowsLabels("label", payload.labels)
-            }.map(\.json))
+            }.compactMap { $0.json(by: api, tables) })
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
-        try Reply.json(try find(name, in: try await api.managerTables()).json)
+        let tables = try await api.managerTables()
+        let payload = try find(name, in: tables)
+        if let json = payload.json(by: api, tables) { return try Reply.json(json) }
+        throw api.refuse(.outline, of: payload.labels[ClusterTask.stackLabel], "GET /\(kind)s/\(name)")
+    }
+
+    /// The object as the caller sees it; nil if it sees nothing of it.
+    private func json(by api: EngineAPI, _ tables: ClusterTables) -> Docker.Payload? {
+        if api.caller.isAdministrator { return json }
+        switch api.sight(ofShared: Self.kind, name, labels: labels, in: tables) {
+        case .nothing: return nil
+        case .whole: return json
+        case .outline:
+            var shown = json
+            (shown.Spec.Data, shown.Spec.Labels) = (nil, labels.outline)
+            return shown
+        }
     }
 
     static func create(_ buffer: ByteBuffer, by api: EngineAPI) async throws -> BriefAnswer {

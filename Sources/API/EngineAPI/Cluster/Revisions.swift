@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -35,7 +36,7 @@ extension EngineAPI {
         let tables = try await tablesWithRevisions()
         let service = try Lookup.service(name, in: tables)
         let outcome = VersionOutcome(of: service, in: tables, now: cluster.now())
-        return try Reply.json(RevisionHistory(of: service, in: tables, outcome: outcome).json)
+        return try Reply.json(RevisionHistory(of: service, in: tables, outcome: outcome).json(for: caller.rights))
     }
 
     /// Stores in the histories whether the service's version has failed, before a change erases the evidence.
@@ -60,7 +61,7 @@ extension EngineAPI {
         guard !history.entries.isEmpty else { throw Failure(.notFound, "stack \(name) not found") }
         let target = try? RevisionHistory(ofStack: name, in: tables, now: cluster.now(), isReplaced: true)
             .rollbackTarget(of: tables.services(ofStack: name), "stack \(name)")
-        var revisions = history.json
+        var revisions = history.json(for: caller.rights)
         for index in revisions.indices { revisions[index].RollbackTarget = revisions[index].Number == target?.number }
         return try Reply.json(revisions)
     }
@@ -198,10 +199,14 @@ extension RevisionHistory {
     }
 
     /// Newest first.
-    var json: [Docker.Revision] {
+    func json(for rights: Rights) -> [Docker.Revision] {
         entries.reversed().map { entry in
+            // A service may have been in another stack before.
+            let specs = entry.services.filter { rights.mayView($0.stack) }.map {
+                rights.mayDeploy($0.stack) ? $0 : $0.outline
+            }
             var revision = Docker.Revision(
-                Number: entry.number, Since: entry.since.rfc3339, Services: entry.services.map(Docker.ServiceSpec.init))
+                Number: entry.number, Since: entry.since.rfc3339, Services: specs.map(Docker.ServiceSpec.init))
             revision.Failed = entry.failed.isEmpty ? nil : entry.failed.sorted()
             return revision
         }

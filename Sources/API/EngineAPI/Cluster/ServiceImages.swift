@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -19,6 +20,8 @@ extension EngineAPI {
         guard exchange.query.flag("resolveImage") || exchange.target.isOlder(thanMinor: 30), !image.contains("@") else {
             return
         }
+        // Admission refuses the image later. Until then, its registry is not contacted.
+        guard try await refusal(ofImage: image) == nil else { return }
         do {
             let former = current?.task.container.logins(for: spec.task.container) ?? []
             let tables = try await cluster.tables()
@@ -65,7 +68,7 @@ extension EngineAPI {
         let isOfCluster = exchange.query["registry"] == "cluster"
         guard let name = exchange.query["service"], try exchange.credentials()?.isAnonymous ?? true,
             await cluster.membership().isManager, let tables = try? await tablesWithTimeout(),
-            let service = try? Lookup.service(name, in: tables)
+            let service = try? Lookup.service(name, in: tables), caller.rights.mayDeploy(service.spec.stack)
         else {
             let account = try await credentials(for: image, exchange)
             return try await describe(image, credentials: account, isOfCluster: isOfCluster)

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -11,7 +12,13 @@ extension EngineAPI {
     func servicePlacement(_ exchange: Exchange) async throws -> Response {
         let request = try await exchange.body(Docker.PlacementTrial.self).value
         let locals = try await localNetworks()
-        var trial = ServiceTrial(try await managerTables(), now: cluster.now(), id: { cluster.freshID() })
+        let tables = try await managerTables()
+        // A trial tells whether a spec differs from the stored one, which would let a caller guess at its environment.
+        let replaced = (request.Services ?? []).compactMap { $0.Name.flatMap(tables.service(named:)) }
+        for service in replaced + (request.Removed ?? []).compactMap({ try? Lookup.service($0, in: tables) }) {
+            try require(.whole, of: service.spec.stack, "a trial with the service \(service.spec.name)")
+        }
+        var trial = ServiceTrial(tables, now: cluster.now(), id: { cluster.freshID() })
         let isCheck = exchange.query.flag("refusals")
         for name in request.Removed ?? [] {
             // A concurrent deployment may have removed the service already.

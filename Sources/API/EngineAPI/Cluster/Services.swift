@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -42,8 +43,9 @@ extension Service: UpdatableKind {
         let tables = try await api.managerTables()
         let filters = try Filters(exchange.query, allowed: ["id", "label", "mode", "name", "runtime"])
         try filters.check("mode", among: Set(ServiceMode.Kind.allCases.map(\.rawValue)))
+        var sights = Sights(api.caller)
         let services = tables.services.sorted.filter { service in
-            return filters.allowsID(service.id.description)
+            return sights.of(service) != .nothing && filters.allowsID(service.id.description)
                 && filters.allowsPrefix("name", of: service.spec.name)
                 && filters.allowsLabels("label", service.spec.labels)
                 && filters.allowsExact("mode", service.spec.mode.kind.rawValue)
@@ -53,14 +55,15 @@ extension Service: UpdatableKind {
         let asSent = exchange.wantsSpecsAsSent
         return Reply.list(
             texts: try services.map {
-                try api.json($0, tables, status: statuses?.status(of: $0), asSent: asSent)
+                try api.json($0, tables, status: statuses?.status(of: $0), asSent: asSent, sight: sights.of($0))
             })
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let tables = try await api.managerTables()
         let service = try Lookup.service(name, in: tables)
-        return Reply.json(text: try api.json(service, tables, asSent: exchange.wantsSpecsAsSent))
+        let sight = api.caller.rights.sight(of: service.spec.stack)
+        return Reply.json(text: try api.json(service, tables, asSent: exchange.wantsSpecsAsSent, sight: sight))
     }
 
     static func update(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
@@ -114,6 +117,7 @@ extension Service: UpdatableKind {
         wanted.spec = spec
         let delays = ServiceChanges.delayOfVirtualIPs(of: wanted, in: tables)
         spec.task.container.registryAuth = try api.registryAuth(for: current, exchange)
+        try await api.checkLocalImages(of: spec, replacing: current.spec)
         ServiceChanges.dropPlatforms(ofFormer: current.spec, from: &spec)
         if spec.task.container.image != current.spec.task.container.image || exchange.resolvesAgain(current.spec) {
             try await api.pinImage(of: &spec, replacing: current.spec, exchange, warnings: &warnings)
@@ -195,6 +199,7 @@ extension EngineAPI {
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec)
         spec.task.container.registryAuth = try exchange.credentials()?.stored
+        try await checkLocalImages(of: spec)
         try await pinImage(of: &spec, exchange, warnings: &warnings)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
         spec.spelling = exchange.isFromSwarmctl ? nil : SpecSpelling(body.value)

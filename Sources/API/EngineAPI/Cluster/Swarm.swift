@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -53,11 +54,11 @@ extension EngineAPI {
         guard let stored = try await managerTables().cluster else {
             throw Failure(.unavailable, "the cluster's settings are not available yet; try again in a moment")
         }
-        let tokens = try await cluster.joinTokens(until: nil)
+        let tokens = caller.isAdministrator ? try await cluster.joinTokens(until: nil) : nil
         return try Reply.json(
             Docker.Swarm(
                 stored, issuer: try cluster.issuer(of: stored),
-                tokens: Docker.JoinTokens(Worker: tokens.worker, Manager: tokens.manager)))
+                tokens: tokens.map { Docker.JoinTokens(Worker: $0.worker, Manager: $0.manager) }))
     }
 
     fileprivate func expiringTokens(_ exchange: Exchange) async throws -> Response {

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -36,12 +37,18 @@ extension EngineAPI {
             exchange.query,
             allowed: ["id", "label", "name", "node", "service", "desired-state", "_up-to-date", "runtime"])
         let selection = try TaskSelection(filters, tables)
-        return Reply.list(texts: try selection.tasks(in: tables).map { try json($0, tables) })
+        var sights = Sights(caller)
+        return Reply.list(
+            texts: try selection.tasks(in: tables).compactMap { task in
+                let sight = sights.of(task, in: tables)
+                return sight == .nothing ? nil : try json(task, tables, sight: sight)
+            })
     }
 
     func taskInspect(_ name: String) async throws -> Response {
         let tables = try await managerTables()
-        return Reply.json(text: try json(try Lookup.task(name, in: tables), tables))
+        let task = try Lookup.task(name, in: tables)
+        return Reply.json(text: try json(task, tables, sight: caller.rights.sight(of: tables.stack(of: task))))
     }
 }
 

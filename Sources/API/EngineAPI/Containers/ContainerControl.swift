@@ -52,6 +52,8 @@ extension EngineAPI {
     }
 
     func containerTop(_ name: String, _ exchange: Exchange) async throws -> Response {
+        // The node's own ps gets the arguments, and runs as root.
+        if ![nil, "-ef", "aux"].contains(exchange.query["ps_args"]) { try requireAdministrator("`top` with options") }
         let rows = try await containers.processes(of: name, arguments: exchange.query["ps_args"] ?? "-ef")
         return try Reply.json(Docker.ContainerTop(Titles: rows.first ?? [], Processes: Array(rows.dropFirst())))
     }

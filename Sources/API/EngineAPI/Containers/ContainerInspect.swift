@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -6,7 +7,10 @@ import Primitives
 
 extension EngineAPI {
     func containerInspect(_ name: String, _ exchange: Exchange) async throws -> Response {
-        let details = try await containers.container(name)
+        let found = try await containers.container(name)
+        guard let details = shown(found) else {
+            throw refuse(.outline, of: found.task?.stack, "GET /containers/\(name)/json")
+        }
         var container = Docker.Container(details)
         if !exchange.target.isOlder(thanMinor: 45) { container.removeIDFromAliases() }
         if exchange.query.flag("size") {
@@ -26,7 +30,9 @@ extension EngineAPI {
     private func taskJSON(_ task: ClusterTask) async throws -> JSONValue {
         let membership = await cluster.membership()
         let tables = membership.isManager ? try? await tablesWithTimeout() : nil
-        return try JSONValue(encoding: Docker.Task(tables?.tasks[task.id] ?? task) { tables?.networks[$0] })
+        var task = tables?.tasks[task.id] ?? task
+        if !caller.rights.mayDeploy(task.stack) { task = task.outline }
+        return try JSONValue(encoding: Docker.Task(task) { tables?.networks[$0] })
     }
 }
 

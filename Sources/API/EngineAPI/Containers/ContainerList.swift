@@ -5,7 +5,7 @@ import Primitives
 extension EngineAPI {
     func containerList(_ exchange: Exchange) async throws -> Response {
         let filter = try ContainerFilter(exchange.query)
-        let all = try await containers.containers()
+        let all = try await containers.containers().compactMap { shown($0) }
         let limits = ContainerFilter.Limits(
             ancestors: try await imagesFrom(filter.ancestors), ids: filter.ids(in: all),
             older: try await position(of: filter.before, in: all),

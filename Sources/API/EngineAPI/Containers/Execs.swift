@@ -1,3 +1,5 @@
+import Access
+import ClusterModel
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
@@ -32,6 +34,7 @@ extension EngineAPI {
     func execCreate(in container: String, _ exchange: Exchange) async throws -> Response {
         let body = try await exchange.body(Docker.ExecCreate.self)
         try body.checkZeroBytes()
+        if !caller.isAdministrator { try check(body.value, in: try await containers.container(container).task?.stack) }
         let id = try await containers.createExec(in: container, try APIExecRequest(body.value))
         let warnings = try body.warnings()
         return try Reply.json(

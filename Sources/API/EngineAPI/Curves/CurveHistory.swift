@@ -1,3 +1,4 @@
+import Access
 import DockerSchema
 import Primitives
 
@@ -57,7 +58,7 @@ struct CurveHistory: Sendable {
             let isNew = task.startedAt.map { $0 >= former.time - elapsed } ?? false
             let before = former.tasks[id]?.counters ?? (isNew ? CurveSample.Counters() : task.counters)
             let point = task.counters.point(since: before, seconds: seconds)
-            taskPoints[Key(name: id)] = point
+            taskPoints[Key(name: id, owner: task.stack)] = point
             servicePoints.add(point, to: Key(name: task.service, owner: task.stack))
         }
         tasks.record(taskPoints, at: step, samples: samples)
@@ -87,7 +88,9 @@ struct CurveHistory: Sendable {
 
     // MARK: Reading
 
-    func curves(of subject: Subject, over span: Span, now: Timestamp) -> Docker.Curves {
+    func curves(of subject: Subject, over span: Span, now: Timestamp, for rights: Rights = .administrator)
+        -> Docker.Curves
+    {
         var newest = CurveSample.step(endedAt: now)
         // The sample of the step that has just ended may still be under way.
         if machineCurve?.lastStep == newest - 1 { newest -= 1 }
@@ -102,14 +105,21 @@ struct CurveHistory: Sendable {
             served = hosts.curves
             answer.Warnings = hosts.warnings("host names")
         case .services(let names, let stack):
-            let found = services.curves.filter { names.contains($0.key.name) || $0.key.owner == stack }
+            let found = services.curves.filter {
+                (names.contains($0.key.name) || $0.key.owner == stack) && rights.mayView($0.key.owner)
+            }
             usage = sum(of: Array(found.values), in: services, span, steps, isAbsenceZero: true)
             served = hosts.curves.filter { names.contains($0.key.owner) }
             answer.Warnings = services.warnings("services") + hosts.warnings("host names")
         case .task(let id):
-            let found = tasks.curves[Key(name: id)]
+            let found = tasks.curves.first { $0.key.name == id && rights.mayView($0.key.owner) }?.value
             usage = sum(of: found.map { [$0] } ?? [], in: tasks, span, steps)
             if found == nil { answer.Warnings = tasks.warnings("tasks") }
+        }
+        if !rights.viewsAll {
+            // The stack of a host is known only from its service's tasks on this node.
+            let visible = Set(services.curves.keys.filter { rights.mayView($0.owner) }.map(\.name))
+            served = served.filter { visible.contains($0.key.owner) }
         }
         (answer.CPU, answer.Memory, answer.Received) = (usage[0], usage[1], usage[2])
         (answer.Sent, answer.Read, answer.Written) = (usage[3], usage[4], usage[5])

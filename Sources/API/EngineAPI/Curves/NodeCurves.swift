@@ -1,3 +1,4 @@
+import Access
 import DockerSchema
 import HummingbirdCore
 import Primitives
@@ -12,7 +13,7 @@ extension EngineAPI {
         }
         let subject = try CurveHistory.Subject(query)
         let history = await curves.history
-        return try Reply.json(history.curves(of: subject, over: span, now: cluster.now()))
+        return try Reply.json(history.curves(of: subject, over: span, now: cluster.now(), for: caller.rights))
     }
 }
 

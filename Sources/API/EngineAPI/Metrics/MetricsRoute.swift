@@ -1,3 +1,5 @@
+import Access
+import ClusterModel
 import HTTPTypes
 import HummingbirdCore
 import NIOCore
@@ -25,7 +27,12 @@ extension EngineAPI {
 
 /// Collects all metrics for a scrape. Concurrent scrapes share one result.
 actor Scrapes {
-    private var underWay: [Exposition.Format: Task<ByteBuffer, Never>] = [:]
+    private struct Scrape: Hashable {
+        var format: Exposition.Format
+        var rights: Rights
+    }
+
+    private var underWay: [Scrape: Task<ByteBuffer, Never>] = [:]
     /// Keeps the containers' stats files open until there has been no scrape for a while.
     private var meter: (any UsageMeter)?
     private var measured: Set<String> = []
@@ -35,11 +42,12 @@ actor Scrapes {
     private var facts: NodeFacts?
 
     func text(_ format: Exposition.Format, of api: EngineAPI) async -> ByteBuffer {
-        if let task = underWay[format] { return await task.value }
+        let scrape = Scrape(format: format, rights: api.caller.rights)
+        if let task = underWay[scrape] { return await task.value }
         // The task is never cancelled: everything it awaits is local and has a timeout.
         let task = Task { await look(format, api) }
-        underWay[format] = task
-        defer { underWay[format] = nil }
+        underWay[scrape] = task
+        defer { underWay[scrape] = nil }
         return await task.value
     }
 
@@ -60,7 +68,30 @@ actor Scrapes {
         exposition.add(EngineMetric.omitted) { omitted.write(to: &$0) }
         let text = exposition.finish()
         lastBytes = text.count
-        return ByteBuffer(bytes: text)
+        let rights = api.caller.rights
+        return ByteBuffer(bytes: rights.viewsAll ? text : Scrapes.lines(of: text, for: rights))
+    }
+
+    /// Keeps the comments, the samples of containers, which are chosen already, and those of the caller's stacks.
+    private static func lines(of text: [UInt8], for rights: Rights) -> [UInt8] {
+        let lines = String(decoding: text, as: UTF8.self).split(separator: "\n").filter { line in
+            if line.hasPrefix("#") || line.hasPrefix("container_") { return true }
+            // Quotes in values are escaped, so this is the label itself.
+            guard let label = line.firstRange(of: ",stack=\"") ?? line.firstRange(of: "{stack=\"") else { return false }
+            return rights.mayView(String(line[label.upperBound...].prefix { $0 != "\"" }))
+        }
+        return Array((lines.joined(separator: "\n") + "\n").utf8)
+    }
+
+    private static func shown(_ entries: [ContainerCensus.Entry], to rights: Rights) -> [ContainerCensus.Entry] {
+        if rights == .administrator { return entries }
+        return entries.compactMap { entry in
+            var entry = entry
+            let isTask = entry.labels["com.docker.swarm.task.id"] != nil
+            guard rights.mayView(isTask ? entry.labels[ClusterTask.stackLabel] : nil) else { return nil }
+            entry.labels = entry.labels.outline
+            return entry
+        }
     }
 
     private func addContainers(
@@ -70,7 +101,8 @@ actor Scrapes {
         var found: [ContainerFigures.Observed] = []
         let census = await api.containers.census()
         exposition.add(census)
-        let entries = omitted.first(TelemetryLimits.containers, "container", of: census.running) { $0.id < $1.id }
+        let running = Scrapes.shown(census.running, to: api.caller.rights)
+        let entries = omitted.first(TelemetryLimits.containers, "container", of: running) { $0.id < $1.id }
         for (entry, reading) in zip(entries, await read(entries.map(\.id), api.containers)) {
             if case .running(let usage) = reading { found.append(.init(entry, usage)) }
         }

@@ -25,10 +25,10 @@ enum BuildRoute: SubjectRoute {
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         switch self {
         case .build where BuildOrder.hasSession(exchange.query):
-            return try await BuildRoute.build(exchange, try api.buildKitPort())
-        case .build: return try await BuildRoute.build(exchange, api.builds)
+            return try await BuildRoute.build(exchange, try await api.buildKitPort())
+        case .build: return try await BuildRoute.build(exchange, api.callersBuilds)
         case .cancel:
-            try api.buildKitPort().cancel(exchange.query["id"] ?? "")
+            try await api.buildKitPort().cancel(exchange.query["id"] ?? "")
             return Reply.empty(.noContent)
         case .prune: return try await BuildRoute.prune(exchange, api.builds, now: api.cluster.now())
         }

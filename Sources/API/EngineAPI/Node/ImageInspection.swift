@@ -1,10 +1,16 @@
+import Access
 import DockerSchema
 import HummingbirdCore
 import Primitives
 
 extension EngineAPI {
     func imageInspect(_ name: String, _ exchange: Exchange) async throws -> Response {
-        let record = try await images.inspect(name, platform: try exchange.query.platform())
+        let found = try await images.inspect(name, platform: try exchange.query.platform())
+        let what = "GET /images/\(name)/json"
+        _ = try await authorize(.deploy(.images([name])), what)
+        guard let record = try await shown([found]).first else {
+            throw refuse(what, reason: "the image has no name that your stacks may use")
+        }
         var image = Docker.Image(record)
         if exchange.target.isOlder(thanMinor: 44) { image.VirtualSize = image.Size }
         if exchange.query.flag("manifests") { image.Manifests = try await ManifestSummaries(self).of(record) }
@@ -23,7 +29,7 @@ struct ManifestSummaries {
 
     init(_ api: EngineAPI) async throws {
         unpacked = try await api.images.unpackedBytes()
-        containers = try await api.containers.containers().map { ($0.id, $0.imageID) }
+        containers = try await api.containers.containers().compactMap { api.shown($0) }.map { ($0.id, $0.imageID) }
     }
 
     /// At most one entry, because a local image is for a single platform.

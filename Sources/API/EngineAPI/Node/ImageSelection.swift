@@ -16,7 +16,7 @@ extension EngineAPI {
         // Before API 1.41, clients may pass a single pattern in `filter`.
         let lone = exchange.target.isOlder(thanMinor: 41) ? exchange.query["filter"] : nil
         let patterns = filters["reference"] + [lone].compactMap { $0 }
-        let all = try await images.list()
+        let all = try await shown(try await images.list())
         let records = all.compactMap { image -> ImageRecord? in
             guard filters.allowsLabels("label", image.labels),
                 // As in Docker, an image with only a digest reference matches both `dangling=true` and

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import DockerSchema
 import HTTPTypes
@@ -54,12 +55,16 @@ extension EngineAPI {
                 })
         case .inspect(let name): return try await imageInspect(name, exchange)
         case .push(let name):
-            let transfer = try await transfer(Self.nameAsTyped(name, exchange), exchange)
+            var transfer = try await transfer(Self.nameAsTyped(name, exchange), exchange)
+            // Deployers pull with the cluster's logins, but push only with their own.
+            if !caller.isAdministrator { transfer.credentials = try exchange.credentials() }
             let isForCluster = exchange.query["registry"] == "cluster"
-            return streamProgress { try await push(transfer, isForCluster: isForCluster, progress: $0) }
+            return streamProgress { [transfer] in try await push(transfer, isForCluster: isForCluster, progress: $0) }
         case .tag(let name):
             guard let repository = exchange.query["repo"] else { throw Failure(.invalidArgument, "repo is missing") }
-            try await images.tag(name, as: Self.reference(repository, tag: exchange.query["tag"]))
+            let reference = Self.reference(repository, tag: exchange.query["tag"])
+            try await require(imageName: reference, "POST /images/\(name)/tag")
+            try await images.tag(name, as: reference)
             return Reply.empty(.created)
         case .remove(let name):
             let isForced = exchange.query.flag("force")
@@ -76,6 +81,7 @@ extension EngineAPI {
         case .save(let names):
             let names = names.isEmpty ? exchange.query.all("names").filter { !$0.isEmpty } : names
             guard !names.isEmpty else { throw Failure(.invalidArgument, "names is missing") }
+            for name in names { try await require(image: name, "GET /images/get") }
             return Reply.archive(try await images.save(names, platform: try exchange.query.platform()), to: exchange)
         case .distribution(let name):
             return try Reply.json(Docker.Distribution(try await distribution(of: name, exchange)))
@@ -89,6 +95,7 @@ extension EngineAPI {
             return response
         case .authenticate:
             let account = try await exchange.body(Docker.AuthConfig.self).value
+            try await require(registry: RegistryLogin.registry(ofServer: account.serveraddress ?? ""), "POST /auth")
             try await images.authenticate(
                 APICredentials(
                     username: account.username ?? "", password: account.password ?? "",
@@ -102,8 +109,11 @@ extension EngineAPI {
     private func imageCreate(_ exchange: Exchange) async throws -> Response {
         let query = exchange.query
         if let name = query["fromImage"] {
-            return try await imagePull(try await transfer(name, exchange))
+            let transfer = try await transfer(name, exchange)
+            try await require(image: transfer.reference, "the pull")
+            return try await imagePull(transfer)
         }
+        try requireAdministrator("the import of an image")
         guard let source = query["fromSrc"] else {
             throw Failure(.invalidArgument, "fromImage or fromSrc is required")
         }

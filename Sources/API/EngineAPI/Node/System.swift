@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -130,7 +131,7 @@ extension EngineAPI {
             info.Cluster = try tables.cluster.map {
                 Docker.Swarm($0, issuer: try cluster.issuer(of: $0), tokens: nil)
             }
-            return (info, VolumeEntry.warnings(in: tables, now: cluster.now()))
+            return (info, caller.isAdministrator ? VolumeEntry.warnings(in: tables, now: cluster.now()) : [])
         } catch {
             info.Error = "\(error)"
             return (info, [])

@@ -1,3 +1,4 @@
+import Access
 public import ClusterModel
 import DockerSchema
 import HTTPTypes
@@ -10,16 +11,20 @@ extension VolumeRecord: ObjectKind {
         let isNamed = filters.pattern("name")
         let isDangling = try filters.boolean("dangling")
         let found = try await api.volumes.list()
-        let list = found.volumes.filter { volume in
+        let list = found.volumes.compactMap { api.shown($0) }.filter { volume in
             isNamed(volume.name) && filters.allowsLabels("label", volume.definition.labels)
                 && filters.allowsExact("driver", volume.definition.driverName)
                 && (isDangling == nil || isDangling == (volume.users == 0))
         }
-        return try Reply.json(Docker.VolumeList(Volumes: list.map { Docker.Volume($0) }, Warnings: found.warnings))
+        return try Reply.json(
+            Docker.VolumeList(
+                Volumes: list.map { Docker.Volume($0) }, Warnings: api.caller.isAdministrator ? found.warnings : []))
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
-        try Reply.json(Docker.Volume(try await api.volumes.inspect(name)))
+        let volume = try await api.volumes.inspect(name)
+        if let shown = api.shown(volume) { return try Reply.json(Docker.Volume(shown)) }
+        throw api.refuse(.outline, of: volume.definition.labels[ClusterTask.stackLabel], "GET /volumes/\(name)")
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {

@@ -78,6 +78,9 @@ public protocol BuildKitPort: Sendable {
     func build(_ order: SessionBuild, tell: @escaping @Sendable ([UInt8]) async throws -> Void) async throws -> String?
     /// Cancels a build that was started by `build`.
     func cancel(_ id: String)
+    /// The builder of a caller who is no administrator. It builds and pushes through `api`, and shares no session or
+    /// build with other callers.
+    func serving(_ api: EngineAPI) async throws -> any BuildKitPort
 }
 
 /// A build whose files come from the client's session.
@@ -104,6 +107,8 @@ public struct BuildOrder: Sendable {
     public var hasPreface = false
     /// If set, supplies the credentials instead of `accounts` and the preface.
     public var client: (any BuildClient)?
+    /// Set for a deployer.
+    public var confinement: BuildConfinement?
 
     public init(options: BuildOptions) { self.options = options }
 }

@@ -1,3 +1,4 @@
+public import Access
 public import ClusterModel
 public import ClusterState
 public import Primitives
@@ -6,7 +7,7 @@ public import Primitives
 public enum LogScope: Hashable, Sendable {
     case service(ServiceID)
     /// The tasks of several services. Nil stands for any stack, and for any node.
-    case cluster(stack: String?, node: NodeID?)
+    case cluster(stack: String?, node: NodeID?, rights: Rights = .administrator)
 
     /// Maximum number of logs that are read at once; nil for no limit.
     public var limit: Int? {
@@ -18,8 +19,9 @@ public enum LogScope: Hashable, Sendable {
     public func tasks(in tables: ClusterTables) -> [ClusterTask] {
         switch self {
         case .service(let id): return tables.tasks(of: id).filter { $0.nodeID != nil }
-        case .cluster(let stack, let node):
-            let services = Set(LogScope.services(of: stack, in: tables))
+        case .cluster(let stack, let node, let rights):
+            let all = LogScope.services(of: stack, in: tables)
+            let services = Set(all.filter { rights.mayDeploy(tables.services[$0]?.spec.stack) })
             let tasks =
                 node.map { tables.tasks(on: $0).filter { services.contains($0.serviceID) } }
                 ?? services.flatMap { tables.tasks(of: $0) }.filter { $0.nodeID != nil }

@@ -7,11 +7,10 @@ import Primitives
 
 /// The cluster as a registry: the OCI distribution API over the images that were pushed to the cluster.
 ///
-/// Any client of the Engine API may use the registry. The cluster state maps names to digests, and managers store the
-/// content.
+/// The cluster state maps names to digests, and managers store the content.
 struct RegistryCallRoute: SubjectRoute {
-    private let method: HTTPRequest.Method
-    private let path: [String]
+    let method: HTTPRequest.Method
+    let path: [String]
 
     /// Matches unknown paths too, because registry clients expect errors in the registry's format.
     init?(_ method: HTTPRequest.Method, _ path: [String]) {

@@ -56,6 +56,7 @@ struct RegistryErrorResponse: Error, Hashable {
     /// Converts a failure of the underlying ports.
     init(_ failure: Failure) {
         switch failure.code {
+        case .permissionDenied: self.init(.denied, failure.description)
         case .unavailable, .deadlineExceeded, .unknown: self.init(.unavailable, failure.description)
         case .resourceExhausted:
             self.init(.denied, failure.description)

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import HTTPTypes
@@ -47,7 +48,7 @@ extension EngineAPI {
     func registryBlob(
         _ digest: BlobDigest, in name: RepositoryName, _ exchange: Exchange, _ registry: any RegistryPort
     ) async throws -> Response {
-        guard let size = try await registry.size(ofBlob: digest.description) else {
+        guard let size = try await size(ofBlob: digest, in: name, registry) else {
             throw RegistryErrorResponse(.blobUnknown, "this manager has no blob \(digest)")
         }
         var headers: HTTPFields = [
@@ -103,7 +104,12 @@ extension EngineAPI {
 
     func registryCatalog(_ exchange: Exchange) async throws -> Response {
         struct Answer: Encodable { var repositories: [String] }
-        let names = Set(try await managerTables().cluster?.images.map(\.repository) ?? [])
+        let tables = try await managerTables()
+        var names = Set(tables.cluster?.images.map(\.repository) ?? [])
+        if !caller.isAdministrator {
+            let ownership = imageOwnership(in: tables)
+            names = names.filter { ownership.refusal(ofUsing: $0 + ":latest") == nil }
+        }
         let page = try RegistryPage(of: Array(names), exchange.query)
         var response = try Reply.json(Answer(repositories: page.items))
         response.headers[.link] = page.link(RegistryCall.catalog.path)

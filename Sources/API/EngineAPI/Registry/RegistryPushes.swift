@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import Crypto
 import DockerSchema
@@ -16,7 +17,7 @@ extension EngineAPI {
     ) async throws -> Response {
         let query = exchange.query
         if let text = query["mount"], let digest = try? BlobDigest(text),
-            try await registry.size(ofBlob: digest.description) != nil
+            try await size(ofBlob: digest, in: name, registry) != nil
         {
             return created(digest, in: name)
         }
@@ -35,6 +36,7 @@ extension EngineAPI {
         let digest = try BlobDigest(exchange.query["digest"] ?? "")
         _ = try await uploads.append(exchange.request.body, try UploadPart(exchange.request), to: id, in: name)
         try await uploads.finish(id, in: name, as: digest)
+        noteUpload(of: digest, to: name)
         return created(digest, in: name)
     }
 
@@ -79,7 +81,8 @@ extension EngineAPI {
         let manifest = try RegistryManifest(decoding: bytes, contentType: exchange.request.headers[.contentType])
         try await registry.addManifest(
             StoredManifest(bytes: bytes, mediaType: manifest.mediaType),
-            parts: try await parts(of: manifest, registry).map(\.description), to: name.description)
+            parts: try await parts(of: manifest, in: name, registry).map(\.description), to: name.description)
+        noteUpload(of: digest, to: name)
         var headers: HTTPFields = [
             .location: RegistryCall.manifest(name, reference).path, .contentDigest: digest.description,
         ]
@@ -118,17 +121,20 @@ extension EngineAPI {
     /// Returns the digests of the manifest's parts that this node has.
     ///
     /// - Throws: if required parts are missing, which the error lists, or if a part has another size than declared.
-    private func parts(of manifest: RegistryManifest, _ registry: any RegistryPort) async throws -> [BlobDigest] {
+    private func parts(of manifest: RegistryManifest, in name: RepositoryName, _ registry: any RegistryPort)
+        async throws -> [BlobDigest]
+    {
         var (found, missing): ([BlobDigest], [String]) = ([], [])
         for (part, isOptional) in manifest.parts {
             let digest = try BlobDigest(part.digest)
-            switch try await registry.size(ofBlob: digest.description) {
+            switch try await size(ofBlob: digest, in: name, registry) {
             case part.size?: found.append(digest)
             case let size?:
                 // Reject a wrong size: nodes that copy the blob would wait for bytes that never come.
                 throw RegistryErrorResponse(
                     .manifestInvalid, "the manifest says that \(digest) has \(part.size) bytes, but it has \(size)")
-            case nil: if !isOptional { missing.append(digest.description) }
+            // A node would take a deployer's optional part from whichever image has it.
+            case nil: if !isOptional || !caller.isAdministrator { missing.append(digest.description) }
             }
         }
         guard missing.isEmpty else {

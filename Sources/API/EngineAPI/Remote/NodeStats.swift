@@ -1,3 +1,5 @@
+import Access
+import ClusterModel
 import DockerSchema
 import HummingbirdCore
 import Primitives
@@ -9,7 +11,8 @@ extension EngineAPI {
     func nodeStats(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["service"])
         let running = try await node.containers().filter { container in
-            container.isRunning
+            let isTask = container.labels["com.docker.swarm.task.id"] != nil
+            return container.isRunning && caller.rights.mayView(isTask ? container.labels[ClusterTask.stackLabel] : nil)
                 && filters.allows("service") { service in
                     ["id", "name"].contains { container.labels["com.docker.swarm.service." + $0] == service }
                 }

@@ -1,3 +1,5 @@
+import Access
+import HTTPTypes
 import Logging
 import NIOCore
 import NIOHTTP1
@@ -16,6 +18,8 @@ final class RemoteRequests: ChannelDuplexHandler {
 
     private enum State {
         case idle
+        /// The body of a request for an exec is being read, because rights depend on it.
+        case reading(RemoteTarget, HTTPRequestHead, body: [UInt8])
         /// The container is being located. Holds the request parts received in the meantime.
         case looking([HTTPServerRequestPart])
         /// The request body is being forwarded to the other node.
@@ -54,15 +58,34 @@ final class RemoteRequests: ChannelDuplexHandler {
             guard case .head(let head) = part, let target = RemoteTarget(head) else {
                 return context.fireChannelRead(data)
             }
+            if target.createsExec, !api.caller.isAdministrator {
+                state = .reading(target, head, body: [])
+                return
+            }
             state = .looking([part])
-            look(for: target, head, context)
+            look(for: target, head, body: nil, context)
+        case .reading(let target, let head, var body):
+            guard case .body(let piece) = part else {
+                state = .looking([.head(head)] + (body.isEmpty ? [] : [.body(ByteBuffer(bytes: body))]) + [part])
+                return look(for: target, head, body: body, context)
+            }
+            state = .over
+            body += piece.readableBytesView
+            guard body.count <= EngineLimits.jsonBodyBytes else {
+                let limit = EngineLimits.jsonBodyBytes
+                return end(Failure(.invalidArgument, "the request body is larger than \(limit) bytes"), context)
+            }
+            state = .reading(target, head, body: body)
         case .looking(let parts): state = .looking(parts + [part])
         case .sending(let call): send(part, call)
         case .over: break
         }
     }
 
-    private func look(for target: RemoteTarget, _ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
+    /// - Parameter body: set for a request that creates an exec, unless the caller is an administrator.
+    private func look(
+        for target: RemoteTarget, _ head: HTTPRequestHead, body: [UInt8]?, _ context: ChannelHandlerContext
+    ) {
         let here = NIOLoopBound((self, context), eventLoop: context.eventLoop)
         let loop = context.eventLoop
         // The task is never cancelled: everything it awaits has a timeout.
@@ -77,8 +100,11 @@ final class RemoteRequests: ChannelDuplexHandler {
                     }
                 result = .success(
                     try await place.asyncMap { place in
-                        RemoteCall(
-                            channel: try await port.connect(to: place, on: loop), place: place,
+                        let method = HTTPRequest.Method(head.method.rawValue) ?? .options
+                        try await api.authorize(forwarding: method, head.uri, body: body, to: place)
+                        let caller = try ForwardedCaller.text(of: api.caller)
+                        return RemoteCall(
+                            channel: try await port.connect(to: place, on: loop), place: place, caller: caller,
                             isChunked: head.headers.contains(name: "Transfer-Encoding"), createsExec: target.createsExec
                         )
                     })
@@ -105,15 +131,19 @@ final class RemoteRequests: ChannelDuplexHandler {
             context.fireChannelReadComplete()
         case .success(let call?):
             state = .sending(call)
-            call.channel.write(ByteBuffer(string: target.head(of: head, at: call.place)), promise: nil)
+            let text = target.head(of: head, at: call.place, caller: call.caller)
+            call.channel.write(ByteBuffer(string: text), promise: nil)
             for part in parts.dropFirst() { send(part, call) }
             call.channel.flush()
-        case .failure(let error):
-            state = .over
-            let channel = context.channel
-            socket?.writeAndFlush(NIOAny(lastAnswer(error))).whenComplete { _ in channel.close(promise: nil) }
+        case .failure(let error): end(error, context)
         }
         context.read()
+    }
+
+    private func end(_ error: any Error, _ context: ChannelHandlerContext) {
+        state = .over
+        let channel = context.channel
+        socket?.writeAndFlush(NIOAny(lastAnswer(error))).whenComplete { _ in channel.close(promise: nil) }
     }
 
     private func lastAnswer(_ error: any Error) -> ByteBuffer {
@@ -165,13 +195,19 @@ final class RemoteRequests: ChannelDuplexHandler {
         call.channel.writeAndFlush(ByteBuffer()).whenComplete { _ in here.value.read() }
     }
 
-    func read(context: ChannelHandlerContext) { if case .idle = state { context.read() } }
+    func read(context: ChannelHandlerContext) {
+        switch state {
+        case .idle, .reading: context.read()
+        case .looking, .sending, .over: break
+        }
+    }
 }
 
 /// A request that is being forwarded to another node.
 private struct RemoteCall: Sendable {
     let channel: any Channel
     let place: ContainerPlace
+    let caller: String?
     let isChunked: Bool
     let createsExec: Bool
 

@@ -36,7 +36,9 @@ struct RemoteTarget: Sendable {
     }
 
     /// The request head for the other node, with the container's name replaced by its id.
-    func head(of head: HTTPRequestHead, at place: ContainerPlace) -> String {
+    ///
+    /// - Parameter caller: the text of a ``ForwardedCaller``.
+    func head(of head: HTTPRequestHead, at place: ContainerPlace, caller: String? = nil) -> String {
         var segments = segments
         if case .container = subject, let id = place.containerID { segments[index] = Substring(id) }
         // Cap the API version: the other node may run an older release.
@@ -44,7 +46,10 @@ struct RemoteTarget: Sendable {
         if let version, version > Docker.commonAPIVersion { segments[0] = "v\(Docker.commonAPIVersion)" }
         var text = "\(head.method.rawValue) /\(segments.joined(separator: "/"))\(query) HTTP/1.1\r\n"
         let isUpgrade = head.headers.contains(name: "Upgrade")
-        for (name, value) in head.headers where isUpgrade || name.lowercased() != "connection" {
+        var headers = head.headers
+        headers.remove(name: ForwardedCaller.header)
+        if let caller { text += "\(ForwardedCaller.header): \(caller)\r\n" }
+        for (name, value) in headers where isUpgrade || name.lowercased() != "connection" {
             text += "\(name): \(value)\r\n"
         }
         if !isUpgrade { text += "Connection: close\r\n" }

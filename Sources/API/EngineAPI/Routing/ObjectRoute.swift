@@ -3,6 +3,8 @@ import HummingbirdCore
 
 /// A kind of object that can be listed, inspected and removed. All kinds use the same path layout.
 protocol ObjectKind: Sendable {
+    static func access(reading name: String) -> RouteAccess
+    static func access(changing name: String) -> RouteAccess
     static func list(_ exchange: Exchange, by api: EngineAPI) async throws -> Response
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response
@@ -36,7 +38,7 @@ enum ObjectRoute<Kind: ObjectKind>: SubjectRoute {
 }
 
 struct UpdateRoute<Kind: UpdatableKind>: SubjectRoute {
-    private let name: String
+    let name: String
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         guard method == .post, path.count == 3, path[2] == "update" else { return nil }

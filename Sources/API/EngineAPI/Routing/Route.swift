@@ -89,5 +89,8 @@ protocol SubjectRoute: Sendable {
     /// - Parameter path: decoded segments, the subject's name first.
     init?(_ method: HTTPRequest.Method, _ path: [String])
 
+    /// The operation's row in the table of routes and roles.
+    var access: RouteAccess { get }
+
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response
 }

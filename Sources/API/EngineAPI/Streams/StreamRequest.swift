@@ -15,6 +15,7 @@ struct StreamRequest: Sendable {
     let isUpgrade: Bool
     /// The `Sec-WebSocket-Key` header; nil for other clients.
     private let webSocketKey: String?
+    let forwardedCaller: String?
     var body = ByteBuffer()
 
     /// nil unless the request is a well-formed ``StreamRoute``.
@@ -29,6 +30,7 @@ struct StreamRequest: Sendable {
         self.target = target
         isUpgrade = head.headers.contains(name: "Upgrade")
         webSocketKey = head.headers.first(name: "Sec-WebSocket-Key")
+        forwardedCaller = head.headers.first(name: ForwardedCaller.header)
         if case .attachWebSocket = route, webSocketKey == nil { return nil }
     }
 

@@ -1,3 +1,4 @@
+import Access
 import DockerSchema
 import HTTPTypes
 import LinuxSystem
@@ -89,26 +90,28 @@ struct StreamTerms: Sendable {
 
 extension EngineAPI {
     func open(_ route: StreamRoute, _ target: RequestTarget, _ body: ByteBuffer) async throws -> StreamAnswer {
+        let method: HTTPRequest.Method = if case .attachWebSocket = route { .get } else { .post }
+        let checked = try await authorize(route.access, Self.text(method, target.path))
         switch route {
         case .builder: return .bytes(of: try await buildKitPort().connect())
         case .buildSession(let id): return .bytes(of: try await buildKitPort().openSession(id))
         case .attach(let name):
-            return try await attach(name, target.query, canHaveFrames: true)
+            return try await attach(checked ?? name, target.query, canHaveFrames: true)
         case .attachWebSocket(let name):
             // Before API 1.42, clients could not select streams.
             return try await attach(
-                name, target.query, canHaveFrames: false, takesAll: target.isOlder(thanMinor: 42))
+                checked ?? name, target.query, canHaveFrames: false, takesAll: target.isOlder(thanMinor: 42))
         case .exec(let id): return try await startExec(id, body)
-        case .port(let name): return try await connect(name, target.query)
+        case .port(let name): return try await connect(checked ?? name, target.query)
         }
     }
 
-    func buildKitPort() throws(Failure) -> any BuildKitPort {
+    func buildKitPort() async throws -> any BuildKitPort {
         guard let buildKit else {
             throw Failure(
                 .unimplemented, "BuildKit is not supported by this engine: use `DOCKER_BUILDKIT=0 docker build`")
         }
-        return buildKit
+        return caller.isAdministrator ? buildKit : try await buildKit.serving(self)
     }
 
     private func connect(_ name: String, _ query: Query) async throws -> StreamAnswer {

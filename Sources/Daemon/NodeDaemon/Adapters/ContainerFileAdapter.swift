@@ -17,7 +17,7 @@ struct ContainerFileAdapter: ContainerFilePort {
     let images: ImageAdapter
     let plain: PlainContainers
     let tasks: ContainerRuntime
-    let apiSocket: String
+    let sockets: APISockets
 
     func status(of path: String, in container: String) async throws -> ContainerFileStatus {
         try await withTree(of: try await containers.container(container), container) { tree in
@@ -178,7 +178,7 @@ struct ContainerFileAdapter: ContainerFilePort {
         }
         guard mount.kind == "image" else {
             return mount.subpath.isEmpty
-                ? .path(ContainerPlan.source(ofBind: mount.source, apiSocket: apiSocket))
+                ? .path(sockets.source(ofBind: mount.source, isConfined: task?.isConfined ?? false))
                 : .part(of: mount.source, path: mount.subpath)
         }
         guard let store = try? images.store() else { return nil }

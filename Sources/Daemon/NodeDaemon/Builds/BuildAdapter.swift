@@ -38,6 +38,7 @@ final class BuildAdapter: BuildPort {
     func prepare(_ order: BuildOrder, _ body: UploadBody) async throws -> any ReadyBuild {
         let builder = try builder()
         var request = BuildRequest(options: order.options)
+        request.confinement = order.confinement
         let preface = UploadPreface()
         var source = try await builder.receive(order.hasPreface ? PrefacedBody(body: body, preface: preface) : body)
         var given = GivenCredentials()
@@ -46,6 +47,10 @@ final class BuildAdapter: BuildPort {
         if order.hasPreface {
             let preface = try preface.decoded()
             try given.take(preface)
+            // These are paths on this node, and a step would get whatever is there.
+            if let confinement = order.confinement, !given.agents.isEmpty {
+                throw confinement.refusal("only administrators pass a socket of the node as an ssh agent: use buildx")
+            }
             hasNames = request.take(preface)
         }
         request.leavesOutOwnFiles = !order.hasPreface && order.remote == nil

@@ -26,7 +26,7 @@ struct ContainerMaker: Sendable {
     let host: ContainerHost
     let images: ImageAdapter
     let networks: LocalNetworks
-    let apiSocket: String
+    let sockets: APISockets
 
     var runtime: ContainerRuntime { host.runtime }
     var volumes: NodeVolumes { host.volumes }
@@ -71,7 +71,7 @@ struct ContainerMaker: Sendable {
             task: task, image: ImageConfig(), containerID: kept.id, layers: layers,
             mountedImages: try await images.store().layersForMount(
                 imageIDs: (kept.mountedImages ?? [:]).compactMapValues { ContentDigest($0) }),
-            apiSocket: apiSocket, domainName: kept.definition.config.Domainname ?? "")
+            sockets: sockets, domainName: kept.definition.config.Domainname ?? "")
         return try await host.configuration(plan, isBuildStep: steps != nil) { configuration in
             try configuration.apply(kept.definition, neighbours)
             try applyNames(&configuration, task, kept.definition, neighbours)

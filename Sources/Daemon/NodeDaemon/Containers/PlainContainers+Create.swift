@@ -105,7 +105,7 @@ extension PlainContainers {
         var emptyBinds: [String] = []
         for mount in task.spec.container.mounts {
             guard case .bind(let path, _, let createsSource) = mount.source,
-                !File.exists(ContainerPlan.source(ofBind: path, apiSocket: maker.apiSocket))
+                !File.exists(maker.sockets.source(ofBind: path))
             else { continue }
             let advice = maker.volumes.advice(onMissingBind: path).map { ": \($0)" }
             guard createsSource else {

@@ -57,7 +57,7 @@ actor PlainContainers {
                 of: .container, runtime: try settings.runtime(for: "containers", appArmor: appArmor), volumes: volumes,
                 networks: networks,
                 hostname: ContainerConfiguration.hostnameOfNode, log: log),
-            images: images, networks: networks, apiSocket: settings.socket)
+            images: images, networks: networks, sockets: settings.sockets)
         records = try ContainerRecords(folder: "\(settings.state)/engine/containers")
         logs = settings.logs
         self.tasks = tasks

@@ -21,14 +21,18 @@ struct RemoteContainers: RemoteContainerPort {
         if (try? await own.container(name)) != nil { return nil }
         // A container that is inspected by its task's id also shows the task's fields.
         let called = task.id.description.hasPrefix(name) ? task.id.description : container
-        return ContainerPlace(containerID: called, address: address, node: id.description)
+        var place = ContainerPlace(containerID: called, address: address, node: id.description)
+        (place.standing, place.knowsCallers) = (ContainerStanding(task), node.knowsCallers)
+        return place
     }
 
     func place(ofNode id: String) -> ContainerPlace? {
-        guard let runtime = daemon.runtime, id != runtime.id.description, let node = NodeID(id),
-            let address = runtime.manager?.tables.nodes[node]?.agentAddress
+        guard let runtime = daemon.runtime, id != runtime.id.description,
+            let node = NodeID(id).flatMap({ runtime.manager?.tables.nodes[$0] }), let address = node.agentAddress
         else { return nil }
-        return ContainerPlace(containerID: nil, address: address, node: id)
+        var place = ContainerPlace(containerID: nil, address: address, node: id)
+        place.knowsCallers = node.knowsCallers
+        return place
     }
 
     func connect(to place: ContainerPlace, on loop: any EventLoop) async throws(Failure) -> any Channel {
@@ -42,6 +46,11 @@ struct RemoteContainers: RemoteContainerPort {
 
 extension Node {
     private static let tunnelsSince = EngineVersion(0, 2, 0)
+    private static let callersSince = EngineVersion(0, 5, 0)
+
+    fileprivate var knowsCallers: Bool {
+        description.flatMap { EngineVersion($0.engineVersion) }.map { $0 >= Node.callersSince } ?? false
+    }
 
     /// The error for a node too old for tunnels, whose responses no client could parse. Nil if it supports them or its
     /// version is unknown.

@@ -40,7 +40,7 @@ final class Machine: NodePort {
     var containerFiles: ContainerFileAdapter {
         ContainerFileAdapter(
             files: fileWork, containers: allContainers, images: images, plain: plain,
-            tasks: runtime, apiSocket: settings.socket)
+            tasks: runtime, sockets: settings.sockets)
     }
 
     static let engineVersion = EngineVersion.current.description
@@ -135,10 +135,10 @@ final class Machine: NodePort {
     }
 
     /// Remounts the API socket in containers that still have the socket of an earlier daemon run.
-    func renewSockets() async {
+    func renewMounts(ofSocket path: String) async {
         for runtime in [runtime, plain.maker.runtime] {
             do {
-                for (_, failure) in try await runtime.renewMounts(ofSocket: settings.socket) { log.error("\(failure)") }
+                for (_, failure) in try await runtime.renewMounts(ofSocket: path) { log.error("\(failure)") }
             } catch { log.error("containers may have lost the API's socket: \(error)") }
         }
     }
@@ -157,7 +157,7 @@ final class Machine: NodePort {
         let tasks = try ContainerTasks(
             runtime: runtime, images: try images.store(), volumes: nodeVolumes,
             recordsFolder: "\(settings.state)/records", network: network,
-            identity: names, apiSocket: settings.socket, logs: settings.logs, log: log,
+            identity: names, sockets: settings.sockets, logs: settings.logs, log: log,
             tell: { [events] task, notice in
                 for event in NodeEvent.all(notice, of: task) { events.publish(event) }
             },

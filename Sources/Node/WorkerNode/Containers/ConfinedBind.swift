@@ -11,7 +11,7 @@ public enum ConfinedBind {
     /// Whether links in a bind's source are followed. Time zone files are links on most hosts, and only root changes
     /// them. Docker's socket is replaced by a path of the daemon.
     public static func followsLinks(in source: String, isReadOnly: Bool, of spec: TaskSpec) -> Bool {
-        guard spec.isConfined, ContainerPlan.source(ofBind: source, apiSocket: "") == source else { return true }
+        guard spec.isConfined, !APISockets.isSocket(source) else { return true }
         let names = source.split(separator: "/")
         return isReadOnly && !names.contains("..") && (zoneFiles.contains(names) || names.starts(with: zoneFolder))
     }

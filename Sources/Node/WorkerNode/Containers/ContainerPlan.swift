@@ -14,7 +14,7 @@ public struct ContainerPlan: Sendable {
     private let layers: [String]
     private let mountedImages: [String: [String]]
     private let node: NodeNames?
-    private let apiSocket: String
+    private let sockets: APISockets
     private let domainName: String
     private let secrets: [Secret]
     private let configs: [Config]
@@ -24,13 +24,11 @@ public struct ContainerPlan: Sendable {
     /// - Parameters:
     ///   - layers: the image's layer directories, the uppermost first.
     ///   - mountedImages: the layers of each mounted image, by target path.
-    ///   - apiSocket: this node's API socket, mounted in place of Docker's regardless of what is at that path on the
-    ///     host.
     ///   - domainName: appended to the hostname in /etc/hosts; tasks have none.
     ///   - node: the node's values for templates; nil disables template expansion.
     public init(
         task: ClusterTask, image: ImageConfig, containerID: String, layers: [String],
-        mountedImages: [String: [String]] = [:], apiSocket: String, domainName: String = "",
+        mountedImages: [String: [String]] = [:], sockets: APISockets, domainName: String = "",
         node: NodeNames? = nil, secrets: [Secret] = [], configs: [Config] = []
     ) {
         self.task = task
@@ -38,7 +36,7 @@ public struct ContainerPlan: Sendable {
         self.containerID = containerID
         self.layers = layers
         self.mountedImages = mountedImages
-        self.apiSocket = apiSocket
+        self.sockets = sockets
         self.domainName = domainName
         self.node = node
         self.secrets = secrets
@@ -145,21 +143,12 @@ public struct ContainerPlan: Sendable {
 
     // MARK: Files
 
-    /// Where Docker's clients look for its API.
-    private static let dockerSockets = [["var", "run", "docker.sock"], ["run", "docker.sock"]]
-
-    /// The host path to bind: Docker's socket path always maps to this node's API socket, and other paths are
-    /// unchanged.
-    public static func source(ofBind path: String, apiSocket: String) -> String {
-        dockerSockets.contains(path.split(separator: "/").map(String.init)) ? apiSocket : path
-    }
-
     private func launchMount(
         _ mount: ClusterModel.Mount, _ volumes: NodeVolumes, _ folders: [String: String]
     ) throws -> LaunchMount {
         switch mount.source {
         case .bind(let wanted, let propagation, let createsSource):
-            let path = ContainerPlan.source(ofBind: wanted, apiSocket: apiSocket)
+            let path = sockets.source(ofBind: wanted, isConfined: task.spec.isConfined)
             let followsLinks = ConfinedBind.followsLinks(in: wanted, isReadOnly: mount.readOnly, of: task.spec)
             if !followsLinks {
                 try ConfinedBind.prepare(path, creates: createsSource)

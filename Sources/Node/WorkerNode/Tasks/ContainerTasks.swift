@@ -19,7 +19,7 @@ public final class ContainerTasks: Sendable {
     let network: ClusterNetwork
     private let machine: @Sendable () async throws -> NodeDescription
     public let identity: NodeNames
-    private let apiSocket: String
+    private let sockets: APISockets
     private let logs: LogDefaults
     private let tell: @Sendable (ClusterTask, Notice) -> Void
     private let plainContainer: @Sendable (String) async -> Container?
@@ -47,7 +47,7 @@ public final class ContainerTasks: Sendable {
     ///   - plainContainer: finds a running plain container by its id.
     public init(
         runtime: ContainerRuntime, images: LocalImages, volumes: NodeVolumes, recordsFolder: String,
-        network: ClusterNetwork, identity: NodeNames, apiSocket: String, logs: LogDefaults, log: Logger,
+        network: ClusterNetwork, identity: NodeNames, sockets: APISockets, logs: LogDefaults, log: Logger,
         tell: @escaping @Sendable (ClusterTask, Notice) -> Void = { _, _ in },
         plainContainer: @escaping @Sendable (String) async -> Container? = { _ in nil },
         machine: @escaping @Sendable () async throws -> NodeDescription
@@ -58,7 +58,7 @@ public final class ContainerTasks: Sendable {
         records = try TaskRecords(folder: recordsFolder)
         self.network = network
         self.identity = identity
-        self.apiSocket = apiSocket
+        self.sockets = sockets
         self.logs = logs
         self.log = log
         self.tell = tell
@@ -167,7 +167,7 @@ public final class ContainerTasks: Sendable {
         let plan = ContainerPlan(
             task: own, image: image.config, containerID: id,
             layers: try await images.layersForMount(imageID: image.id),
-            mountedImages: try await images.layersForMount(imageIDs: mounted), apiSocket: apiSocket, node: identity,
+            mountedImages: try await images.layersForMount(imageIDs: mounted), sockets: sockets, node: identity,
             secrets: secrets, configs: configs)
         try TaskFailure.checkingSpec(plan.checkCommand)
         // Remove leftovers of an interrupted attempt.

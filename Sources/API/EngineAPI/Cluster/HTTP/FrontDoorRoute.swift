@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -21,7 +22,10 @@ enum FrontDoorRoute: SubjectRoute {
 
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         if self == .inspect {
-            return try Reply.json(Docker.HTTPStatus(try await api.managerTables(), now: api.cluster.now()))
+            let tables = try await api.managerTables()
+            var status = Docker.HTTPStatus(tables, now: api.cluster.now())
+            status.Routes = status.Routes.filter { api.mayView(service: $0.Service, in: tables) }
+            return try Reply.json(status)
         }
         if self == .renew {
             let (host, drops) = (try HostName(exchange.query["host"] ?? ""), exchange.query.flag("drop"))

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -44,10 +45,12 @@ extension EngineAPI {
         }
         let (isNamed, hasProblems) = (filters.pattern("name"), try filters.boolean("problems"))
         let nodes = try filters["node"].map { try Lookup.node($0, in: tables).id }
+        if !filters["transfer"].isEmpty { try require(.outline, of: nil, "the list of transfers") }
         let wanted = tables.transfers.filter { filters["transfer"].contains($0.id.description) }
         let entries = VolumeEntry.all(in: tables, now: cluster.now(), isForProblems: hasProblems == true).filter {
             entry in
-            isNamed(entry.volume.name) && (nodes.isEmpty || nodes.contains(entry.node.id))
+            caller.rights.mayView(entry.volume.stack) && isNamed(entry.volume.name)
+                && (nodes.isEmpty || nodes.contains(entry.node.id))
                 && (hasProblems == nil || hasProblems == !entry.problems.isEmpty)
                 && (filters["transfer"].isEmpty || wanted.contains { $0.id == entry.transfer?.id })
         }

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -10,7 +11,8 @@ extension EngineAPI {
     func slotVolumeList(_ query: Query) async throws -> Response {
         let tables = try await managerTables()
         let named = try Filters(query, allowed: ["service"])["service"].map { try Lookup.service($0, in: tables) }
-        let mounts = (named.isEmpty ? tables.services.sorted : named).flatMap { SlotMount.all(of: $0, in: tables) }
+        let services = (named.isEmpty ? tables.services.sorted : named).filter { caller.rights.mayView($0.spec.stack) }
+        let mounts = services.flatMap { SlotMount.all(of: $0, in: tables) }
         let asked = query.flag("size") ? Set(mounts.flatMap { $0.candidates(in: tables).map(\.node.id) }) : []
         let survey = await survey(asked.sorted().compactMap { tables.nodes[$0] }, measures: true)
         return try Reply.json(mounts.map { Docker.SlotVolume($0, survey, tables, now: cluster.now()) })

@@ -1,0 +1,42 @@
+import Access
+import ClusterModel
+import DockerSchema
+import Primitives
+
+/// The caller of a request that a manager forwards to another node, which applies its rights. Requests of
+/// administrators have none.
+struct ForwardedCaller: Codable {
+    static let header = "X-Swarm-Caller"
+
+    private var name: String
+    private var origin: String
+    private var deploy: [String]
+    private var view: [String]
+
+    /// The header's value; nil for an administrator.
+    static func text(of caller: Caller) throws -> String? {
+        guard case .limited(let deploy, let view) = caller.rights else { return nil }
+        let fields = ForwardedCaller(name: caller.author.name, origin: caller.origin, deploy: deploy, view: view)
+        return String(decoding: try DockerJSON.encode(fields), as: UTF8.self).percentEncoded
+    }
+
+    static func caller(in text: String) throws(Failure) -> Caller {
+        guard let json = PercentCoding.decode(text[...], plusIsSpace: false) else {
+            throw Failure(.invalidArgument, "\(header): not percent-encoded")
+        }
+        let fields = try DockerJSON.decode(ForwardedCaller.self, from: json.utf8)
+        return Caller(
+            author: Author(name: fields.name), rights: .limited(deploy: fields.deploy, view: fields.view),
+            origin: fields.origin)
+    }
+}
+
+extension EngineAPI {
+    /// The API for one request. Only the socket that managers reach takes a request's word for its caller.
+    func acting(asForwarded text: String?, in scope: EngineServer.Scope) throws(Failure) -> EngineAPI {
+        guard scope == .containers, let text else { return self }
+        var api = acting(as: try ForwardedCaller.caller(in: text))
+        api.isForwarded = true
+        return api
+    }
+}

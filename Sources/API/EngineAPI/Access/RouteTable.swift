@@ -1,0 +1,309 @@
+import ClusterModel
+import HTTPTypes
+
+// The table of routes and roles. Its switches have no defaults, so that a new route does not compile without a row.
+
+// MARK: The cluster
+
+extension BriefRoute {
+    var access: RouteAccess {
+        switch self {
+        case .ping: .anyone
+        case .secretCreate, .configCreate: .deploy(.filtered)
+        }
+    }
+}
+
+extension ObjectRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list: .view(.filtered)
+        case .inspect(let name): Kind.access(reading: name)
+        case .remove(let name): Kind.access(changing: name)
+        }
+    }
+}
+
+extension UpdateRoute {
+    var access: RouteAccess { Kind.access(changing: name) }
+}
+
+extension Service {
+    static func access(reading name: String) -> RouteAccess { .view(.service(name)) }
+    static func access(changing name: String) -> RouteAccess { .deploy(.service(name)) }
+}
+
+extension Secret {
+    static func access(reading name: String) -> RouteAccess { .view(.filtered) }
+    static func access(changing name: String) -> RouteAccess { .deploy(.secret(name)) }
+}
+
+extension ClusterModel.Config {
+    static func access(reading name: String) -> RouteAccess { .view(.filtered) }
+    static func access(changing name: String) -> RouteAccess { .deploy(.config(name)) }
+}
+
+extension ClusterModel.Network {
+    static func access(reading name: String) -> RouteAccess { .view(.filtered) }
+    static func access(changing name: String) -> RouteAccess { .deploy(.filtered) }
+}
+
+extension ClusterModel.Node {
+    static func access(reading name: String) -> RouteAccess { .anyone }
+    static func access(changing name: String) -> RouteAccess { .admin }
+}
+
+extension VolumeRecord {
+    static func access(reading name: String) -> RouteAccess { .view(.filtered) }
+    static func access(changing name: String) -> RouteAccess { .admin }
+}
+
+extension ServiceRoute {
+    var access: RouteAccess {
+        switch self {
+        case .revisions(let name): .view(.service(name))
+        case .create, .placement: .deploy(.filtered)
+        case .logs(let name), .rebalance(let name), .promote(let name): .deploy(.service(name))
+        }
+    }
+}
+
+extension TaskRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list: .view(.filtered)
+        case .inspect(let name): .view(.task(name))
+        case .logs(let name): .deploy(.task(name))
+        }
+    }
+}
+
+extension StackRoute {
+    var access: RouteAccess {
+        switch self {
+        case .revisions(let name): .view(.stack(name))
+        case .remember(let name), .forget(let name), .rollback(let name): .deploy(.stack(name))
+        }
+    }
+}
+
+extension SourceRoute {
+    /// A source makes the managers connect to its addresses, and creates stacks for previews, so administrators set it.
+    var access: RouteAccess {
+        switch self {
+        case .list: .view(.filtered)
+        case .inspect(let name): .view(.stack(name))
+        case .follow, .unfollow: .admin
+        case .pause(let name), .resume(let name), .sync(let name), .push(let name): .deploy(.stack(name))
+        }
+    }
+}
+
+extension StackKeyRoute {
+    var access: RouteAccess {
+        switch self {
+        case .key(let name), .unwrap(let name): .deploy(.stack(name))
+        }
+    }
+}
+
+extension UserRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list, .inspect, .create, .update, .remove, .ticket: .admin
+        }
+    }
+}
+
+extension CallerRoute {
+    var access: RouteAccess {
+        switch self {
+        case .identity, .ticket: .anyone
+        }
+    }
+}
+
+extension NetworkRoute {
+    var access: RouteAccess {
+        switch self {
+        case .create: .deploy(.filtered)
+        case .prune, .connect, .disconnect: .admin
+        }
+    }
+}
+
+extension SwarmRoute {
+    var access: RouteAccess {
+        switch self {
+        case .inspect: .view(.filtered)
+        case .logs: .deploy(.filtered)
+        case .initialize, .join, .leave, .update, .unlockKey, .unlock, .recover, .backup, .restore, .networkCheck,
+            .tokens:
+            .admin
+        }
+    }
+}
+
+extension ClusterVolumeRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list, .slots: .view(.filtered)
+        case .drain, .move, .cancel, .use: .admin
+        }
+    }
+}
+
+extension BackupRoute {
+    var access: RouteAccess {
+        switch self {
+        case .repositories: .deploy(.filtered)
+        case .addRepository, .removeRepository, .checkRepository, .list, .backUp, .restore, .storeCluster: .admin
+        }
+    }
+}
+
+extension FrontDoorRoute {
+    var access: RouteAccess {
+        switch self {
+        case .inspect: .view(.filtered)
+        case .update, .renew: .admin
+        }
+    }
+}
+
+extension RegistryRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list, .login, .logout: .admin
+        }
+    }
+}
+
+// MARK: A node
+
+extension SystemRoute {
+    var access: RouteAccess {
+        switch self {
+        case .version, .plugins: .anyone
+        case .info, .events: .view(.filtered)
+        case .diskUsage: .admin
+        }
+    }
+}
+
+extension OwnNodeRoute {
+    var access: RouteAccess {
+        switch subject {
+        case .stats, .curves: .view(.filtered)
+        case .networkCheck, .accessLog: .admin
+        }
+    }
+}
+
+extension MetricsRoute {
+    var access: RouteAccess { .view(.filtered) }
+}
+
+extension MachineEndRoute {
+    var access: RouteAccess {
+        switch self {
+        case .stop: .admin
+        }
+    }
+}
+
+extension VolumeRoute {
+    var access: RouteAccess {
+        switch self {
+        case .create, .prune: .admin
+        }
+    }
+}
+
+// MARK: Containers
+
+extension ContainerRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list: .view(.filtered)
+        case .question(.inspect, let name), .question(.stats, let name): .view(.container(name))
+        case .question(.logs, let name), .question(.top, let name): .deploy(.container(name))
+        case .command(let command, let name):
+            switch command {
+            case .stop, .restart, .kill, .wait: .deploy(.container(name))
+            case .exec, .resize: .deploy(.inside(name))
+            case .start, .pause, .unpause, .rename, .update: .admin
+            }
+        case .create, .prune, .remove: .admin
+        }
+    }
+}
+
+extension ContainerFileRoute {
+    var access: RouteAccess {
+        switch self {
+        case .status(let name), .read(let name), .write(let name), .changes(let name), .export(let name):
+            .deploy(.inside(name))
+        case .commit: .admin
+        }
+    }
+}
+
+extension ExecRoute {
+    var access: RouteAccess {
+        switch self {
+        case .inspect(let id), .resize(let id): .deploy(.exec(id))
+        }
+    }
+}
+
+extension StreamRoute {
+    var access: RouteAccess {
+        switch self {
+        case .attach(let name), .attachWebSocket(let name), .port(let name): .deploy(.inside(name))
+        case .exec(let id): .deploy(.exec(id))
+        case .builder, .buildSession: .deploy(.filtered)
+        }
+    }
+}
+
+// MARK: Images
+
+extension ImageRoute {
+    var access: RouteAccess {
+        switch self {
+        // `docker inspect` asks for an image of every name, and goes on only after a 404.
+        case .list, .inspect: .view(.filtered)
+        case .create, .authenticate: .deploy(.filtered)
+        case .history(let name), .files(let name), .tag(let name), .distribution(let name), .manifest(let name):
+            .deploy(.images([name]))
+        case .save(let names): .deploy(.images(names))
+        case .push(let name), .remove(let name): .deploy(.imageName(name))
+        case .load, .prune: .admin
+        }
+    }
+}
+
+extension BuildRoute {
+    var access: RouteAccess {
+        switch self {
+        case .build, .cancel: .deploy(.filtered)
+        case .prune: .admin
+        }
+    }
+}
+
+extension RegistryCallRoute {
+    var access: RouteAccess {
+        // The handler says what is wrong with the path.
+        guard let call = try? RegistryCall(path: path) else { return .anyone }
+        switch call {
+        case .version: return .anyone
+        case .catalog: return .deploy(.filtered)
+        case .uploads(let name), .upload(let name, _): return .deploy(.imageName("\(name):latest"))
+        case .tags(let name), .referrers(let name, _), .manifest(let name, _), .blob(let name, _):
+            if method == .get { return .deploy(.images(["\(name):latest"])) }
+            return method == .put ? .deploy(.imageName("\(name):latest")) : .admin
+        }
+    }
+}
