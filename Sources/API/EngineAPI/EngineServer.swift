@@ -9,6 +9,7 @@ import NIOCore
 import NIOHTTP1
 import NIOSSL
 import Primitives
+import Synchronization
 
 /// Serves ``EngineAPI`` on a unix socket, and optionally over TLS.
 public struct EngineServer: Sendable {
@@ -20,6 +21,7 @@ public struct EngineServer: Sendable {
     private let onListening: @Sendable () async -> Void
     /// Whether the socket's clients are administrators under the names of their accounts, instead of the API's caller.
     public var namesAccounts = false
+    private let open = OpenConnections()
 
     /// The requests that a server accepts.
     public enum Scope: Sendable {
@@ -62,7 +64,8 @@ public struct EngineServer: Sendable {
         let number = try socket.descriptor.duplicate().release()
         let listener = try await ConnectionListener(number, allowsHalfClosure: true) { channel in
             channel.eventLoop.makeCompletedFuture {
-                namesAccounts ? api.acting(as: try LocalPeer(of: channel).caller) : api
+                if api.caller == .viewSocket { try open.add(channel, limit: EngineLimits.viewConnections) }
+                return namesAccounts ? api.acting(as: try LocalPeer(of: channel).caller) : api
             }.flatMap { $0.serve(channel, scope: scope, logger) }
         } handle: {
             await $0.run()
@@ -90,6 +93,17 @@ public struct EngineServer: Sendable {
         logger.info("the API answers at tcp://\(secure.host):\(secure.port)")
         try await listener.run()
         throw Failure(.unavailable, "the API no longer accepts connections at \(secure.host):\(secure.port)")
+    }
+}
+
+/// Counts the connections of a socket.
+private final class OpenConnections: Sendable {
+    private let count = Atomic(0)
+
+    func add(_ channel: any Channel, limit: Int) throws(Failure) {
+        let now = count.add(1, ordering: .relaxed).newValue
+        channel.closeFuture.whenComplete { _ in self.count.subtract(1, ordering: .relaxed) }
+        if now > limit { throw Failure(.resourceExhausted, "the socket has \(limit) connections, which is the limit") }
     }
 }
 

@@ -10,6 +10,8 @@ public enum EngineLimits {
     /// Maximum connections to the unauthenticated metrics address. Each costs a file descriptor, which containers need
     /// too.
     static let metricsConnections = 64
+    /// Maximum connections to the socket that can only view, which every deployer's task may mount.
+    static let viewConnections = 512
     /// How many builds and uploaded blobs of deployers are remembered at least.
     static let contentReceipts = 10_000
     /// Idle timeout of a metrics connection. Prometheus reuses its connection between scrapes, and reconnects if it was

@@ -105,7 +105,7 @@ extension EngineAPI {
             for name in names { try await self.require(image: name, what()) }
         case .imageName(let name):
             try requireDeployer(what())
-            try await self.require(imageName: name, what())
+            if try await !isOwnUntaggedImage(name) { try await self.require(imageName: name, what()) }
         }
         return nil
     }

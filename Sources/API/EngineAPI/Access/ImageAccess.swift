@@ -55,8 +55,6 @@ extension EngineAPI {
 
     func require(imageName name: String, _ what: @autoclosure () -> String) async throws {
         if caller.isAdministrator { return }
-        // A client removes the image that it has built only for its files.
-        if let local = try await localImage(name), local.id == name, local.tags.isEmpty, isOwnBuild(local) { return }
         let tables = try await managerTables()
         guard let reason = imageOwnership(in: tables).refusal(ofNaming: name) else { return }
         throw refuse(what(), reason: reason)
@@ -78,6 +76,11 @@ extension EngineAPI {
             guard try await localImage(name)?.isUnpushed == true, !ImageOwnership.isID(name) else { continue }
             try await require(image: name, "the service \(spec.name)")
         }
+    }
+
+    /// Whether this is the id of an image without a name that the caller has built, as clients do for its files.
+    func isOwnUntaggedImage(_ id: String) async throws -> Bool {
+        try await localImage(id).map { $0.id == id && $0.tags.isEmpty && isOwnBuild($0) } ?? false
     }
 
     private func isOwnBuild(_ image: ImageRecord) -> Bool { receipts.has(.built(id: image.id, by: caller.rights)) }

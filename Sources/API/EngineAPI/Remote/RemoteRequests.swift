@@ -19,7 +19,7 @@ final class RemoteRequests: ChannelDuplexHandler {
     private enum State {
         case idle
         /// The body of a request for an exec is being read, because rights depend on it.
-        case reading(RemoteTarget, HTTPRequestHead, body: [UInt8])
+        case reading(RemoteTarget, HTTPRequestHead)
         /// The container is being located. Holds the request parts received in the meantime.
         case looking([HTTPServerRequestPart])
         /// The request body is being forwarded to the other node.
@@ -33,6 +33,8 @@ final class RemoteRequests: ChannelDuplexHandler {
     /// Writes raw bytes, bypassing the HTTP encoder. Set while this handler is in the pipeline.
     private var socket: ChannelHandlerContext?
     private var state = State.idle
+    /// The body so far, in the state `reading`.
+    private var body: [UInt8] = []
 
     private init(
         _ api: EngineAPI, _ port: any RemoteContainerPort, _ logger: Logger, _ socket: ChannelHandlerContext
@@ -59,23 +61,21 @@ final class RemoteRequests: ChannelDuplexHandler {
                 return context.fireChannelRead(data)
             }
             if target.createsExec, !api.caller.isAdministrator {
-                state = .reading(target, head, body: [])
+                (state, body) = (.reading(target, head), [])
                 return
             }
             state = .looking([part])
             look(for: target, head, body: nil, context)
-        case .reading(let target, let head, var body):
+        case .reading(let target, let head):
             guard case .body(let piece) = part else {
                 state = .looking([.head(head)] + (body.isEmpty ? [] : [.body(ByteBuffer(bytes: body))]) + [part])
                 return look(for: target, head, body: body, context)
             }
-            state = .over
             body += piece.readableBytesView
             guard body.count <= EngineLimits.jsonBodyBytes else {
                 let limit = EngineLimits.jsonBodyBytes
                 return end(Failure(.invalidArgument, "the request body is larger than \(limit) bytes"), context)
             }
-            state = .reading(target, head, body: body)
         case .looking(let parts): state = .looking(parts + [part])
         case .sending(let call): send(part, call)
         case .over: break

@@ -1,7 +1,7 @@
 /// This node's sockets of the API, which containers mount under well-known paths, whatever is there on the host.
 public struct APISockets: Sendable {
     private let full: String
-    private let view: String
+    let view: String
 
     private static let dockerPaths = [["var", "run", "docker.sock"], ["run", "docker.sock"]]
     private static let viewPaths = [

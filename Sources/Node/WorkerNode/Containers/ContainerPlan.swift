@@ -160,11 +160,12 @@ public struct ContainerPlan: Sendable {
             if let advice = volumes.advice(onMissingBind: path), !File.exists(path) {
                 throw Failure(.failedPrecondition, "bind source path does not exist: \(path): \(advice)")
             }
+            // A read-only mount still lets clients connect, but keeps them from changing the shared socket's mode.
             var bind = LaunchMount(
                 .bind(
                     source: path, propagation: .init(volumes.propagation(propagation, ofBind: path)),
                     isRecursive: mount.recursion != .disabled),
-                target: mount.target, isReadOnly: mount.readOnly)
+                target: mount.target, isReadOnly: mount.readOnly || path == sockets.view)
             bind.hasWritableMounts = mount.readOnly && mount.recursion == .writable
             bind.followsLinks = followsLinks
             return bind
