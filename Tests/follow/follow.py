@@ -30,13 +30,20 @@ services:
     x-http: shop.test
     deploy: {{update_config: {{order: start-first, monitor: 1s}}}}
 """
-SLEEPER = "services:\n  idle:\n    image: {image}\n    init: true\n    command: sleep 9999\n    deploy: {{update_config: {{monitor: 1s}}}}\n"
+SLEEPER = """
+services:
+  idle:
+    image: {image}
+    init: true
+    command: sleep 9999
+    deploy: {{update_config: {{monitor: 1s}}}}
+"""
 BROKEN = {"start.sh": "echo the database is on fire; exit 3\n"}
 
 
 def serving(text, delay=0):
     return {
-        "start.sh": f"sleep {delay}; echo {text} >/www/index.html; trap 'exit 0' TERM; httpd -f -p 8080 -h /www & wait\n"
+        "start.sh": f"sleep {delay}; echo {text} >/www/index.html; trap 'exit 0' TERM; httpd -fp 8080 -h /www & wait\n"
     }
 
 
@@ -261,7 +268,8 @@ class Story:
             self.expect(f"s{number}", "deployed")
         polls, busy = self.forge.polls, share(seconds)
         print(
-            f"{count} stacks at rest, half by HTTP and half by SSH: the leader takes {busy:.2%} of a processor, {idle:.2%} without them"
+            f"{count} stacks at rest, half by HTTP and half by SSH: "
+            f"the leader takes {busy:.2%} of a processor, {idle:.2%} without them"
         )
         assert self.forge.polls > polls, "nothing was polled"
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import Compose
 import DockerSchema
 import Foundation
+import SourceSchema
 
 struct StackRemove: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -41,6 +42,9 @@ struct StackRemove: EngineCommand {
             if !found.contains(name) { _ = try? await engine.send("DELETE", ["stacks", name, "revisions"]) }
             let count = try await removeObjects(of: name, engine)
             if !found.contains(name), count == 0 { Console.error("Nothing found in stack: \(name)") }
+            if (try? await engine.get(["stacks", name, "source"], as: SourceView.self))?.Kind == .followed {
+                Console.error("WARNING: the next commit deploys stack \(name) again: `swarmctl git unfollow \(name)`")
+            }
         }
     }
 
