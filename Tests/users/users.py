@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Tests who is calling: users with certificates, SSH keys and tickets, by swarmctl and Docker's CLI, in a lab of two managers.
+"""Tests who is calling: users with certificates, SSH keys and tickets, by swarmctl and Docker's CLI.
 
 Run it as root through Tests/scripts/inside.sh. The account swarm-git and sshd's settings exist only in its namespaces.
 """
@@ -245,6 +245,27 @@ def ssh_keys():
     run(*admin("user", "rm", "bob"))
 
 
+def certificates_of_tcp():
+    """Both listeners are open side by side, and neither takes the other's certificates."""
+    new = ("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc")
+    run(*new, "-subj", "/CN=own", "-keyout", WORK / "ca.key", "-out", WORK / "ca.pem")
+    leaf = ["-CA", WORK / "ca.pem", "-CAkey", WORK / "ca.key", "-addext", "basicConstraints=CA:FALSE"]
+    leaf += ["-addext", f"subjectAltName=IP:{address('n1')}"]
+    run(*new, *leaf, "-subj", "/CN=ops", "-keyout", WORK / "ops.key", "-out", WORK / "ops.pem")
+    own = ("--tlscert", WORK / "ops.pem", "--tlskey", WORK / "ops.key")
+    trust, host = ("--tlscacert", WORK / "ca.pem"), f"tcp://{address('n1')}:2376"
+    enrol("viewer", "--view", "*")
+    run("swarmctl", "lab", "kill", "--dir", lab, "n1")
+    run("swarmctl", "lab", "start", "--dir", lab, "n1", "--", "--tcp", "0.0.0.0:2376", *trust, *own)
+    wait_for("the user is admitted again", lambda: attempt(*laptop("swarmctl", "viewer", "whoami")).returncode == 0)
+    assert run(*on("outside", "swarmctl", "whoami", "-H", host, *trust, *own)) == "CN=ops: admin"
+    files = tls_files("viewer")
+    users = ("--tlscert", files / "cert.pem", "--tlskey", files / "key.pem")
+    refused("cannot reach", *on("outside", "swarmctl", "whoami", "-H", host, *trust, *users))
+    refused("cannot reach", *laptop("swarmctl", "viewer", "whoami", *own))
+    run(*admin("user", "rm", "viewer"))
+
+
 def tickets():
     enrol("eve", "--view", "shop", node="n2")
     ticket = run(*laptop("swarmctl", "eve", "user", "ticket"))
@@ -262,7 +283,8 @@ def tickets():
 
 
 def sshd_settings():
-    setup, own, main = PREFIX / "lib/swarm/sshd-setup", Path("/etc/ssh/sshd_config.d/swarmd.conf"), Path("/etc/ssh/sshd_config")
+    setup = PREFIX / "lib/swarm/sshd-setup"
+    own, main = Path("/etc/ssh/sshd_config.d/swarmd.conf"), Path("/etc/ssh/sshd_config")
     usual = main.read_text()
     assert run("id", "-Gn", "swarm-git") == "swarm-git"
     run(setup, "off")
@@ -279,7 +301,8 @@ def sshd_settings():
     run("sshd", "-t")
 
 
-TESTS = [without_users, certificates, removal_ends_connections, ssh_keys, tickets, sshd_settings]
+TESTS = [without_users, certificates, removal_ends_connections, ssh_keys, tickets]
+TESTS += [certificates_of_tcp, sshd_settings]
 
 
 def install(programs):
@@ -347,7 +370,8 @@ def main():
             attempt("swarmctl", "lab", "down", "--dir", lab)
             shutil.rmtree(lab, ignore_errors=True)
     if options.xunit:
-        options.xunit.write_text("<testsuite>\n" + "".join(f"<testcase>{m}</testcase>\n" for m in marks) + "</testsuite>\n")
+        cases = "".join(f"<testcase>{mark}</testcase>\n" for mark in marks)
+        options.xunit.write_text(f"<testsuite>\n{cases}</testsuite>\n")
     print(f"users: {marks.count('')} passed, {marks.count('<failure/>')} failed")
     return "<failure/>" in marks
 
