@@ -73,6 +73,7 @@ def listens(node):
 
 def enrol(name, *role, node="n1"):
     invitation = run(*admin("user", "add", name, "-q", *role, node=node))
+    wait_for("both managers listen", lambda: listens("n1") and listens("n2"))
     run(*on("outside", "swarmctl", "context", "add", name, invitation))
     return invitation
 
@@ -179,11 +180,16 @@ def certificates():
     run(*admin("user", "rm", "ci"))
     wait_for("the listeners close", lambda: not listens("n1") and not listens("n2"))
 
+    invitation = enrol("next", "--admin", "--address", address("n2"))
+    assert invitation.split("-")[2] != parts[2], "an authority without users is replaced"
+    assert run(*admin("user", "invite", "next", "-q")).split("-")[2] == invitation.split("-")[2]
+    assert run(*laptop("swarmctl", "next", "whoami")) == "next: admin"
+    run(*admin("user", "rm", "next"))
+
 
 def removal_ends_connections():
     enrol("keeper", "--admin")
     enrol("ada", "--admin")
-    wait_for("n2 listens", lambda: listens("n2"))
     refused("lock you out", *laptop("swarmctl", "ada", "user", "rm", "ada"))
     task = run(*admin("ps", "-q", "--filter", "name=shop_web", node="n2"))
     with contextlib.ExitStack() as stack:

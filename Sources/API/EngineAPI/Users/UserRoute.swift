@@ -141,11 +141,14 @@ extension EngineAPI {
             let own: Change = isNew ? .create(.user(user)) : .update(.user(user), bySpec: true)
             guard isInviting else { return [own] }
             guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
+            let known = stored.userAuthority
+            // An authority that no user depends on is replaced, which retires the copies of its key on former managers.
+            if tables.users(where: { $0.usesTLS(at: cluster.now()) }).isEmpty { stored.userAuthority = nil }
             let authority = try userAuthority(of: stored, adding: named.map(\.host))
             invitation = Invitation(
                 authorityDigest: UserSecret.digest(of: authority.certificate.utf8), secret: secret,
                 addresses: named.isEmpty ? try await managerAddresses() : named)
-            if stored.userAuthority == authority { return [own] }
+            if known == authority { return [own] }
             stored.userAuthority = authority
             return [own, .update(.cluster(stored), bySpec: false)]
         }
