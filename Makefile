@@ -153,6 +153,11 @@ test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd an
 test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under load, with broken ones and killed leaders.
 	@Tests/scripts/shop.sh $(RELEASE) Tests/follow/shop.py
 
+.PHONY: test-teams
+test-teams: build ## Let two teams deploy the shop side by side, and count the exceptions that real compose files need.
+	@Tests/scripts/inside.sh Tests/teams/teams.py $(RELEASE) real_files_pass_after_stack_allow
+	@Tests/scripts/shop.sh $(RELEASE) Tests/teams/shop.sh
+
 .PHONY: test-docker-py
 test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
 	@Tests/scripts/docker-py.sh $(RELEASE)

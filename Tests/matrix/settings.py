@@ -316,6 +316,7 @@ WITHOUT_ROW = {
     "RegistryAuth.username RegistryAuth.password": "they need a registry: RegistryTests",
     "GenericResource.names": "only nodes declare names",
     "HostSettings.realtime_runtime": "it takes from a budget of the whole machine, which tests must not change",
+    "TaskSpec.confined Placement.avoids_managers": "the API sets them for deployers: Tests/teams",
     "swarm.job": "a schedule starts runs by the clock: OrchestrationTests",
     "swarm.backup swarm.standby": "labels of volumes: VolumeBackupTests, StandbyTests",
     "swarm.shared-volumes": "it relates two services: VolumeRivalsTests",

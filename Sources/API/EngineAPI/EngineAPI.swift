@@ -113,7 +113,8 @@ public struct EngineAPI: Sendable {
     ) async throws -> Docker.ObjectVersion? {
         var attempt = 1
         while true {
-            let changes = try await change(try await managerTables())
+            let tables = try await managerTables()
+            let changes = try admitted(try await change(tables), in: tables)
             guard !changes.isEmpty else { return nil }
             do {
                 let index = try await cluster.propose(Transaction(changes, time: cluster.now()))
@@ -128,10 +129,12 @@ public struct EngineAPI: Sendable {
     }
 
     /// Proposes a new object that depends on no other. Name conflicts are detected when the transaction is applied, so
-    /// the state need not be read first.
+    /// the state is read only for a deployer's policy.
     func create(_ object: ClusterObject) async throws {
         if let refusal = DockerTexts.refusal(of: await cluster.membership()) { throw refusal }
-        _ = try await cluster.propose(Transaction([.create(object)], time: cluster.now()))
+        var changes = [Change.create(object)]
+        if !caller.isAdministrator { changes = try admitted(changes, in: try await managerTables()) }
+        _ = try await cluster.propose(Transaction(changes, time: cluster.now()))
     }
 
     /// Checks that a user's update is based on the current spec version.

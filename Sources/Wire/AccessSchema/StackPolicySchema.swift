@@ -1,3 +1,5 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
+
 public import DockerSchema
 
 /// A stack's policy: the answer of `/stacks/{name}/policy`.

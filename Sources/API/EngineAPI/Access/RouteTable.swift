@@ -107,6 +107,16 @@ extension StackKeyRoute {
     }
 }
 
+extension StackPolicyRoute {
+    var access: RouteAccess {
+        switch self {
+        case .read(let name): .view(.stack(name))
+        case .trial(let name): .deploy(.stack(name))
+        case .change, .clear: .admin
+        }
+    }
+}
+
 extension UserRoute {
     var access: RouteAccess {
         switch self {

@@ -143,7 +143,13 @@ extension EngineAPI {
         while true {
             do {
                 let tables = try await managerTables()
-                let steps = try plan(tables, written > 0)
+                let planned = try plan(tables, written > 0)
+                // All steps are judged together, before the first is written.
+                var rest = try admitted(Array(planned.joined()), in: tables)[...]
+                let steps = planned.map { step in
+                    defer { rest = rest.dropFirst(step.count) }
+                    return Array(rest.prefix(step.count))
+                }
                 let rivals = VolumeRivals(tables, now: cluster.now())
                 for step in steps.map({ rivals.marking($0, of: Array(steps.joined())) }) {
                     _ = try await cluster.propose(Transaction(step, time: cluster.now()))

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -54,6 +55,7 @@ enum ServiceChanges {
         try ServiceValidation.checkChange(of: service, to: spec)
         var spec = spec
         nameSlots(in: &spec, of: service.spec, in: tables)
+        spec.keepConfinement(of: service.spec)
         try Jobs.checkStart(service, spec, tables)
         let now = tables.startOfRun(of: spec, at: now)
         let updated = ServiceUpdates.updated(service, to: spec, now: now).withRuns(of: service, in: tables, now: now)

@@ -19,6 +19,7 @@ extension EngineAPI {
             try require(.whole, of: service.spec.stack, "a trial with the service \(service.spec.name)")
         }
         var trial = ServiceTrial(tables, now: cluster.now(), id: { cluster.freshID() })
+        trial.caller = caller
         let isCheck = exchange.query.flag("refusals")
         for name in request.Removed ?? [] {
             // A concurrent deployment may have removed the service already.
@@ -47,6 +48,8 @@ struct ServiceTrial {
     /// The content of placeholders for secrets, which passes as a route's password file.
     private static let placeholder = Array("a:$5$a$a".utf8)
 
+    /// Decides whether the services are confined, which keeps their tasks off the managers.
+    var caller = Caller.root
     private var tables: ClusterTables
     private let now: Timestamp
     private let id: () -> UInt128
@@ -81,12 +84,12 @@ struct ServiceTrial {
             guard let service = tables.service(named: spec.name) else {
                 try ServiceName.checkIsFree(spec.name, in: tables)
                 let service = ServiceUpdates.created(ServiceID(value: id()), spec, now: now)
-                try apply(.create(.service(service)))
+                try apply(.create(.service(Confinement.stamped(service, by: caller, in: tables))))
                 results.append((spec.name, .deployed(service.id)))
                 return
             }
             if let updated = try ServiceChanges.updated(service, to: spec, in: tables, now: now) {
-                try apply(.update(.service(updated), bySpec: true))
+                try apply(.update(.service(Confinement.stamped(updated, by: caller, in: tables)), bySpec: true))
             }
             results.append((spec.name, .deployed(service.id)))
         } catch {

@@ -7,6 +7,8 @@ import Primitives
 extension StackDeployment {
     /// The backup repositories that the plan names and the cluster lacks.
     func missingRepositories() async throws -> [String] {
+        // Only administrators add repositories.
+        guard verdict == nil else { return [] }
         let labels = plan.services.flatMap(\.spec.backupLabels.values)
         let locations = Set(labels.compactMap { $0[BackupPolicy.Label.repository.rawValue].map(BackupRepository.name) })
         return locations.isEmpty ? [] : try await BackupRepositories.missing(locations.sorted(), engine)

@@ -21,6 +21,10 @@ struct StackDeployment {
     var overrides = DeploymentReview.Overrides()
     /// Whether an external volume that no node has refuses the deployment.
     var isStrict = false
+    /// Whether services that are not in the files are removed, and so do not count for the stack's limits.
+    var prunesServices = false
+    /// Nil for an administrator.
+    private(set) var verdict: PolicyVerdict?
     private(set) var renamings: [VolumeRenaming] = []
     var objects = StackObjects()
     /// The specs of the services deployed so far, by ID.
@@ -76,7 +80,9 @@ struct StackDeployment {
     }
 
     mutating func run(prunes: Bool) async throws {
+        prunesServices = prunes
         try await fetchAfterConcurrentJobs()
+        if let verdict, !verdict.findings.isEmpty { throw verdict.failure }
         if prunes { try checkPruning() }
         let review = try await passedReview(prunes: prunes)
         try await checkRoutes(prunes: prunes)
@@ -122,7 +128,12 @@ struct StackDeployment {
         try await objects.look(engine)
         objects.services = try await engine.get(["services"], as: [Docker.Service].self)
         try checkFolder()
-        try objects.checkExternal(plan)
+        verdict = try await policyVerdict()
+        do { try objects.checkExternal(plan) } catch var failure as CommandFailure {
+            // A deployer does not see the objects of other stacks until it is allowed to use them.
+            failure.message = ([failure.message] + (verdict?.lines ?? [])).joined(separator: "\n")
+            throw failure
+        }
         try checkLogDrivers()
         try await checkVolumes()
         try await adaptEntrypoints()

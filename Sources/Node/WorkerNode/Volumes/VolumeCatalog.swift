@@ -143,6 +143,7 @@ final class VolumeCatalog: Sendable {
             var entry = known.volumes[volume.name] ?? NodeVolume(name: volume.name, usedAt: usedAt)
             (entry.usedAt, entry.usedBy, entry.isMounted) = (usedAt, usedBy, !volume.definition.isFolder)
             entry.service = volume.slot?.service ?? entry.service
+            entry.stack = volume.definition.labels[ClusterTask.stackLabel] ?? ""
             entry.copy = copy ?? entry.copy
             if let slot = volume.slot { known.slots[volume.name] = (slot, volume.created ?? .zero) }
             known.volumes[volume.name] = entry

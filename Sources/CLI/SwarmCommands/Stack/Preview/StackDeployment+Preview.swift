@@ -5,12 +5,14 @@ import DockerSchema
 /// Previews a deployment: makes the same decisions, but changes nothing.
 extension StackDeployment {
     mutating func preview(prunes: Bool) async throws -> StackPreview {
+        prunesServices = prunes
         try await look()
         warnOfEnvFiles()
         if prunes { try checkPruning() }
         let images = try await expectImages()
         try await resolveImages(awaited: Set(images.keys))
         var preview = StackPreview(stack: plan.name)
+        preview.verdict = verdict?.findings.isEmpty == false ? verdict : nil
         preview.objects = try await missingRepositories().map {
             StackPreview.Object(kind: "repository", name: $0, action: .create, note: "added first, for backups")
         }

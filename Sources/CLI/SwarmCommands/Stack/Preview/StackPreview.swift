@@ -1,3 +1,4 @@
+import AccessSchema
 import Compose
 import DockerSchema
 
@@ -55,6 +56,8 @@ struct StackPreview: Encodable {
     var notices: [String] = []
     /// The refusals that no object's or service's notes contain.
     var refusals: [String] = []
+    /// Set if the stack's policy refuses the caller a part of the plan.
+    var verdict: PolicyVerdict?
 
     var hasChanges: Bool {
         objects.contains { $0.action != .none } || services.contains { $0.action != .none || $0.awaitsImage }
@@ -62,7 +65,8 @@ struct StackPreview: Encodable {
 
     /// Whether the deployment would be refused, or the managers would reject one of its services.
     var isRefused: Bool {
-        hasSecondWriter || hasChangedPayload || !refusals.isEmpty || services.contains { $0.trial?.Refusal != nil }
+        hasSecondWriter || hasChangedPayload || verdict != nil || !refusals.isEmpty
+            || services.contains { $0.trial?.Refusal != nil }
     }
 
     private enum CodingKeys: String, CodingKey {
@@ -72,6 +76,7 @@ struct StackPreview: Encodable {
         case services = "Services"
         case notices = "Notices"
         case refusals = "Refusals"
+        case notAllowed = "NotAllowed"
     }
 
     func encode(to encoder: any Encoder) throws {
@@ -82,6 +87,7 @@ struct StackPreview: Encodable {
         try fields.encode(services, forKey: .services)
         if !notices.isEmpty { try fields.encode(notices, forKey: .notices) }
         if !refusals.isEmpty { try fields.encode(refusals, forKey: .refusals) }
+        try fields.encodeIfPresent(verdict?.findings, forKey: .notAllowed)
     }
 }
 
@@ -90,7 +96,7 @@ struct StackPreview: Encodable {
 extension StackPreview {
     /// The human-readable preview.
     var lines: [String] {
-        guard hasChanges || !refusals.isEmpty || objects.contains(where: { $0.note != nil }) else {
+        guard hasChanges || verdict != nil || !refusals.isEmpty || objects.contains(where: { $0.note != nil }) else {
             return ["Nothing would change in stack \(stack)."]
         }
         var lines = objects.map { object in
@@ -99,7 +105,7 @@ extension StackPreview {
         for service in services where service.action != .none || !service.notes.isEmpty { lines += service.lines }
         let unchanged = services.filter { $0.action == .none && !$0.awaitsImage }.map(\.name)
         if !unchanged.isEmpty { lines.append("Unchanged: " + unchanged.joined(separator: ", ")) }
-        return lines + refusals.map { "The deployment would be refused: \($0)" }
+        return lines + refusals.map { "The deployment would be refused: \($0)" } + (verdict?.lines ?? [])
     }
 }
 
