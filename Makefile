@@ -26,7 +26,7 @@ DEPS += libicu-dev libyaml-0-2
 LIBRARIES := libsodium libseccomp libarchive libisal libnftables libzstd liblzma zlib
 # Servers and tools that the tests use.
 TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
-TEST_DEPS += systemd openssh-server sudo
+TEST_DEPS += systemd openssh-server sudo git
 TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
@@ -278,6 +278,10 @@ bench-pull: bench-deps build ## Measure `docker pull`, compared with Docker and 
 .PHONY: bench-build
 bench-build: bench-deps build ## Measure image builds, compared with Docker's builder.
 	@Tests/benchmarks/build.py $(RELEASE)
+
+.PHONY: bench-push
+bench-push: test-deps build ## Measure from `git push` to the new version's first answer, compared with a build and a deployment by hand.
+	@Tests/scripts/inside.sh Tests/machines/machines.py $(RELEASE) push_speed
 
 .PHONY: bench-rollout
 bench-rollout: test-deps build ## Update a web service 20 times under RATE (200) requests a second, and count those that fail or hang.

@@ -23,6 +23,7 @@ from pathlib import Path
 from urllib.parse import urljoin
 
 sys.dont_write_bytecode = True
+import push  # noqa: E402
 from lab import COMMAND_SECONDS, NETWORK, PASSWORD, Lab, run, wait_for  # noqa: E402
 
 RELEASE = Path("../shared/released/c20d232a/programs.tar.xz")
@@ -448,8 +449,25 @@ def tutorial():
         assert output.splitlines().count("one teapot") == 2, output
 
 
-QUICK = [first_cluster, upgrade_under_load]
+def git_push():
+    with Lab(options.programs, "ab") as lab:
+        push.pushes(lab, today())
+
+
+def twenty_pushes():
+    with Lab(options.programs, "abc") as lab:
+        push.twenty_pushes(lab, today(), options.seed, leader)
+
+
+def push_speed():
+    with Lab(options.programs, "a") as lab:
+        push.push_speed(lab, today())
+
+
+QUICK = [first_cluster, upgrade_under_load, git_push]
 LONG = [refusals, killed_installations, killed_upgrade, ways_back, bad_day, on_a_terminal, own_package, tutorial]
+LONG += [twenty_pushes]
+BENCHMARKS = [push_speed]
 
 
 def main():
@@ -459,7 +477,7 @@ def main():
     # The names of the network namespaces, and no socket of this machine's own swarmd.
     run("mount", "-t", "tmpfs", "tmpfs", "/run")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    groups = {"quick": QUICK, "long": LONG} | {test.__name__: [test] for test in QUICK + LONG}
+    groups = {"quick": QUICK, "long": LONG} | {test.__name__: [test] for test in QUICK + LONG + BENCHMARKS}
     marks = []
     for test in (test for name in options.tests for test in groups[name]):
         start = time.monotonic()
@@ -484,7 +502,8 @@ def main():
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("programs", type=lambda path: Path(path).resolve())
-parser.add_argument("tests", nargs="+", choices=["quick", "long"] + [test.__name__ for test in QUICK + LONG])
+names = [test.__name__ for test in QUICK + LONG + BENCHMARKS]
+parser.add_argument("tests", nargs="+", choices=["quick", "long"] + names)
 parser.add_argument("--seed", default="1", help="of the moments at which commands are killed")
 parser.add_argument("--xunit", type=Path)
 options = parser.parse_args()

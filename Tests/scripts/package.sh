@@ -23,7 +23,7 @@ mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 packages=systemd,systemd-sysv,dbus,udev,kmod,ifupdown,iproute2,nftables,procps,curl
 packages+=,libisal2,libnftables1,ca-certificates,tzdata
 # Those that it recommends, which apt would fetch.
-packages+=,apparmor,haproxy,restic
+packages+=,apparmor,git,haproxy,openssh-client,restic
 # It restarts services after upgrades, as on Ubuntu.
 packages+=,needrestart
 [ "$scenario" != cloud-init ] || packages+=,cloud-init

@@ -162,7 +162,7 @@ extension ComposeLoader {
         "letters, digits, - and _ inside, fewer than \(ModelLimits.serviceNameCharacters)"
     }
 
-    private static func isStackName(_ name: String) -> Bool {
+    public static func isStackName(_ name: String) -> Bool {
         Names.isLabel(name) && name.utf8.count < ModelLimits.serviceNameCharacters
     }
 

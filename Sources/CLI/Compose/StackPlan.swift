@@ -47,6 +47,14 @@ public struct RelativeBind: Hashable, Sendable {
     public var place: Place
 }
 
+extension StackPlan {
+    public init(withoutObjects name: String) {
+        self.init(
+            name: name, services: [], networks: [], secrets: [], configs: [], warnings: [], logFaults: [:],
+            volumeMoves: [])
+    }
+}
+
 /// A line of an `env_file` whose value differs from its text, which `docker stack deploy` passes on unchanged.
 public struct InterpretedLine: Hashable, Sendable {
     public var variable: String

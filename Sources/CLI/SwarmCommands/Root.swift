@@ -78,7 +78,7 @@ public struct Swarmctl: AsyncParsableCommand {
             name: "Machine",
             subcommands: [
                 InfoCommand.self, VersionCommand.self, CheckCommand.self, SystemCommand.self, ContextCommand.self,
-                LabCommand.self,
+                LabCommand.self, DeployCommitCommand.self,
             ]),
     ]
     static let subcommands = groups.flatMap(\.subcommands)

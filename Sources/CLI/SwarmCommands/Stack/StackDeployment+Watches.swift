@@ -13,6 +13,7 @@ extension StackDeployment {
             watches[id] = FirstStartWatch(
                 monitor: service.spec.update.monitor, timeout: timeout, isNew: created.contains(id))
             watches[id]?.hasPeers = plan.services.count > 1
+            watches[id]?.countsAllFailures = countsAllFailures
         }
         return watches
     }

@@ -18,6 +18,8 @@ struct StackDeployment {
     var buildsAll = false
     /// Whether new services are watched for failures even if their file has no `monitor`.
     var watchesAll = false
+    /// See ``FirstStartWatch/countsAllFailures``.
+    var countsAllFailures = false
     var overrides = DeploymentReview.Overrides()
     /// Whether an external volume that no node has refuses the deployment.
     var isStrict = false

@@ -155,6 +155,10 @@ struct StackObjects {
         // The folder label alone causes no update, which would run jobs and x-pre-deploy again.
         var kept = desired
         kept.labels[StackLabels.folder] = existing.Spec.Labels?[StackLabels.folder]
+        // Nor do other inputs of a build that led to the same image.
+        if kept.task.container.image == existing.Spec.TaskTemplate?.ContainerSpec?.Image {
+            kept.labels[CommitBuilds.label] = existing.Spec.Labels?[CommitBuilds.label]
+        }
         return existing.isPaused || !holds(existing, kept)
             ? .update(existing, desired) : .keep(existing, kept)
     }

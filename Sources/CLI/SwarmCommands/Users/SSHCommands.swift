@@ -90,7 +90,7 @@ struct SSHForcedCommand: AsyncParsableCommand {
         case .greeting: Console.line("You are \(session.user). \(usage).")
         case .dial: try await DialCommand.parse([]).run(session.engine)
         case .push(let repository):
-            throw CommandFailure("cannot push to \(repository)")
+            try await GitReceive.run(repository: repository, engine: session.engine)
         }
     }
 }

@@ -12,6 +12,8 @@ struct FirstStartWatch {
     let isNew: Bool
     /// Whether other services start with this one. It may fail until they are up, so only the timeout ends the wait.
     var hasPeers = false
+    /// Whether a program that exits at once counts as an early failure too. Otherwise it has until the timeout.
+    var countsAllFailures = false
     /// The first and last poll at which each task was running.
     private var seen: [String: ClosedRange<ContinuousClock.Instant>] = [:]
     /// IDs of the tasks that came up and then failed, by replica.
@@ -33,7 +35,8 @@ struct FirstStartWatch {
         if progress.isJob { return }
         for task in progress.running { seen[task.ID] = (seen[task.ID]?.lowerBound ?? now)...now }
         let failed = tasks.filter { $0.Status.State == "failed" }.sorted { $0.CreatedAt < $1.CreatedAt }
-        for task in failed where uptime(of: task) >= .milliseconds(CommandLimits.settleMilliseconds) {
+        let settling = Duration.milliseconds(CommandLimits.settleMilliseconds)
+        for task in failed where isNew && countsAllFailures || uptime(of: task) >= settling {
             guard !hasPeers, uptime(of: task) < period else { continue }
             let place = ServiceProgress.placeKey(task)
             failures[place, default: []].insert(task.ID)

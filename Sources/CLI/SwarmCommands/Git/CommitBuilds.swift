@@ -1,0 +1,116 @@
+import ByteStreams
+import ClusterModel
+import Compose
+import DockerSchema
+import Dockerfile
+
+/// Decides which images of a commit are built. Pure.
+///
+/// A service's label has a digest of all that its build reads from the commit. It is the same on every manager, which
+/// the builder's cache is not.
+enum CommitBuilds {
+    static let label = "swarm.stack.build"
+
+    /// The files of one build context.
+    struct Context {
+        var entries: [CommitTree.Entry]
+        var rules = IgnoreRules()
+    }
+
+    static func digest(of bytes: [UInt8]) -> String {
+        SHA256.hash(bytes).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    }
+
+    /// - Parameter contexts: by name; the main one has the empty name.
+    static func digest(of build: BuildDefinition, dockerfile: String, contexts: [String: Context]) -> String {
+        var bytes: [UInt8] = []
+        func add(_ texts: [String]) {
+            bytes += "\(texts.count)\0".utf8
+            for text in texts { bytes += "\(text.utf8.count):\(text)".utf8 }
+        }
+        add([dockerfile, build.target, build.network])
+        add(build.platforms)
+        add(build.hosts)
+        // As in the builder's cache, the values of secrets do not count.
+        add(build.secrets.keys.sorted())
+        for pairs in [build.arguments, build.labels, build.contexts.filter { contexts[$0.key] == nil }] {
+            add(pairs.sorted { $0.key < $1.key }.flatMap { [$0.key, $0.value] })
+        }
+        for (name, context) in contexts.sorted(by: { $0.key < $1.key }) {
+            add([name])
+            // A folder's object also changes with its ignored files.
+            for entry in context.entries where context.rules.isEmpty || !context.rules.excludes(entry.path) {
+                add([entry.path, entry.mode, entry.isFolder ? "" : entry.object])
+            }
+        }
+        return String(digest(of: bytes).prefix(32))
+    }
+
+    /// Gives each built image a name of the stack, so that a commit cannot replace the images of other stacks, nor a
+    /// preview those of production. Services that only name a built image share its build.
+    static func nameImages(in plan: inout StackPlan) {
+        var built: [String: (name: String, build: BuildDefinition)] = [:]
+        for service in plan.services {
+            let written = StackImage(service.spec.task.container.image).name
+            guard var build = service.build, built[written] == nil else { continue }
+            if !build.tags.isEmpty || !build.cacheTargets.isEmpty {
+                plan.warnings.append(
+                    ComposeWarning(
+                        "build.tags and build.cache_to are ignored: a commit's images stay in the cluster",
+                        at: build.place))
+            }
+            (build.tags, build.cacheTargets, build.isDue) = ([], [], true)
+            built[written] = ("\(plan.name)/\(service.key):latest".lowercased(), build)
+        }
+        for index in plan.services.indices {
+            var service = plan.services[index]
+            let written = StackImage(service.spec.task.container.image).name
+            if let hook = service.preDeploy?.image, let own = built[StackImage(hook).name] {
+                service.preDeploy?.image = own.name
+            }
+            if let own = built[written] {
+                (service.spec.task.container.image, service.build) = (own.name, own.build)
+                service.spec.labels[StackLabels.image] = own.name
+            }
+            plan.services[index] = service
+        }
+    }
+
+    /// Labels the services that have a build. One whose deployed image came from the same inputs keeps that image, and
+    /// loses its build.
+    ///
+    /// - Parameter digests: by image name. An image without one is always built.
+    static func reuseImages(in plan: inout StackPlan, digests: [String: String], deployed: [Docker.ServiceSpec]) {
+        for index in plan.services.indices where plan.services[index].build != nil {
+            var spec = plan.services[index].spec
+            let name = spec.task.container.image
+            spec.labels[label] = digests[name]
+            let same = deployed.filter { other in
+                digests[name] != nil && other.Labels?[label] == digests[name]
+                    && other.TaskTemplate?.ContainerSpec?.Image?.hasPrefix(name + "@") == true
+            }
+            let task = (same.first { $0.Name == spec.name } ?? same.first)?.TaskTemplate
+            if let image = task?.ContainerSpec?.Image {
+                spec.task.container.image = image
+                if spec.task.placement.platforms.isEmpty {
+                    spec.task.placement.platforms = (task?.Placement?.Platforms ?? []).map {
+                        Platform(architecture: $0.Architecture ?? "", os: $0.OS ?? "")
+                    }
+                }
+                plan.services[index].build = nil
+            }
+            plan.services[index].spec = spec
+        }
+    }
+
+    /// Removes the builds, which have run. An `x-pre-deploy` with a built image gets its digest too, because the name
+    /// alone may mean the image of a commit that failed.
+    static func finish(_ plan: inout StackPlan) {
+        let built = plan.services.map(\.spec.task.container.image).filter { $0.hasPrefix(plan.name.lowercased() + "/") }
+        for index in plan.services.indices {
+            plan.services[index].build = nil
+            guard let hook = plan.services[index].preDeploy?.image else { continue }
+            plan.services[index].preDeploy?.image = built.first { $0.hasPrefix(hook + "@") } ?? hook
+        }
+    }
+}

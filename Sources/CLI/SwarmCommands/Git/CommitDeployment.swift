@@ -1,0 +1,203 @@
+import AccessSchema
+import ArgumentParser
+import ClusterModel
+import Compose
+import DockerSchema
+import Dockerfile
+import SourceSchema
+
+/// Deploys one commit as a stack, for `git push` and for a followed branch. It has the rights of its client.
+struct CommitDeployment {
+    var engine: EngineClient
+    var job: CommitJob
+    var repository: GitRepository
+    var commit: CommitFacts
+    /// The place of the checkout, which must not exist yet.
+    var folder: String
+
+    /// An image that the commit names and its registry lacks.
+    private struct MissingImage: Error {
+        var message: String
+    }
+
+    /// Prints its progress. A failure leaves the stack at `job.ReturnTo`, unless the outcome is `interrupted`.
+    func run() async -> CommitReport {
+        var report = CommitReport(Outcome: .deployed, Commit: commit.id, Author: commit.author, Subject: commit.subject)
+        Console.line("Deploying \(commit.shortID) to stack \(job.Stack): \(commit.subject)")
+        var hasBegun = false
+        do {
+            var deployment = try await prepared()
+            hasBegun = true
+            try await deployment.runAndWait(prunes: true)
+            report.Revision = try await engine.rememberStack(job.Stack)
+            report.Addresses = await addresses(of: deployment.plan)
+        } catch let missing as MissingImage {
+            (report.Outcome, report.Message) = (.waiting, missing.message)
+        } catch {
+            var failure = error as? CommandFailure ?? CommandFailure(ofConnection: error) ?? CommandFailure("\(error)")
+            var isInterrupted =
+                failure.disconnection != nil || failure.status == .unreachable || failure.httpStatus == 503
+            do {
+                // This also shows whether the managers were there for the rollback.
+                if try await unfinishedSince() != nil, !hasBegun, !isInterrupted {
+                    failure = try await deployment(of: StackPlan(withoutObjects: job.Stack)).undone(after: failure)
+                }
+            } catch let other as CommandFailure where other.httpStatus.map({ $0 < 500 }) == true {
+                // The managers are there.
+            } catch { isInterrupted = true }
+            report.Outcome = isInterrupted ? .interrupted : .failed
+            report.Message = failure.message.replacing(folder + "/", with: "")
+        }
+        return report
+    }
+
+    /// Does all that comes before the first change of the stack.
+    private func prepared() async throws -> StackDeployment {
+        let tree = try await repository.checkOut(commit.id, to: folder)
+        let checkout = try Checkout(folder)
+        let deployed = try await engine.get(
+            ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
+        ).map(\.Spec)
+        var plan = try await plan(of: tree, in: checkout, deployed: deployed)
+        var digests: [String: String] = [:]
+        var seen: Set<String> = []
+        for service in plan.services where seen.insert(service.spec.task.container.image).inserted {
+            digests[service.spec.task.container.image] = try service.build.flatMap {
+                try digest(of: $0, tree, checkout)
+            }
+        }
+        CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: deployed)
+        try await checkImages(of: plan, deployed: deployed)
+        var deployment = try await deployment(of: plan)
+        try await deployment.buildImages()
+        CommitBuilds.finish(&deployment.plan)
+        return deployment
+    }
+
+    private func deployment(of plan: StackPlan) async throws -> StackDeployment {
+        var deployment = StackDeployment(
+            engine: engine, plan: plan, resolution: .always, registry: try .parse([]), wait: try .parse([]),
+            undoes: true)
+        deployment.countsAllFailures = true
+        if let unfinished = try await unfinishedSince() { deployment.memory = .revision(unfinished) }
+        return deployment
+    }
+
+    /// The revision to return to if an interrupted deployment has left changes; otherwise nil.
+    private func unfinishedSince() async throws -> UInt64? {
+        try await engine.rememberStack(job.Stack) == job.ReturnTo ? nil : job.ReturnTo
+    }
+
+    // MARK: The plan
+
+    private func plan(of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec]) async throws
+        -> StackPlan
+    {
+        func text(_ path: String) -> String {
+            String(decoding: (try? checkout.bytes(path, limit: ComposeLoader.fileBytes)) ?? [], as: UTF8.self)
+        }
+        if text(".gitattributes").contains("filter=lfs") {
+            Console.error("WARNING: files in Git LFS are not fetched: builds and containers get their pointer files")
+        }
+        let names = try CommitFiles.names(
+            in: tree, given: job.Files, dotEnv: text(".env"), isPreview: job.Preview != nil)
+        var files = StackFiles(checkout: checkout, composeFiles: names)
+        files.isPreview = job.Preview != nil
+        files.variables = job.Variables ?? [:]
+        files.variables["SWARM_COMMIT"] = commit.id
+        files.variables["SWARM_BRANCH"] = job.Branch
+        files.variables["SWARM_PREVIEW_HOST"] = job.Preview?.Host
+        if names.isEmpty {
+            let own = deployed.first { $0.Name == "\(job.Stack)_\(CommitFiles.onlyService)" }
+            files.generated = CommitFiles.generated(
+                host: try await host(), hasDotEnv: tree.has(".env"),
+                replicas: max(1, own?.Mode?.Replicated?.Replicas ?? 1))
+        }
+        var plan = try await files.plan(stack: job.Stack, engine)
+        // The checkout's folder says nothing about the project.
+        plan.folder = nil
+        if let preview = job.Preview {
+            let rules = try PreviewRules(plan, host: preview.Host)
+            for note in rules.notes { Console.error("In a preview, \(note)") }
+            plan = rules.plan
+        }
+        CommitBuilds.nameImages(in: &plan)
+        plan.warnings.print()
+        guard !plan.isBlank else {
+            throw CommandFailure("\(names.joined(separator: ", ")): no services to deploy: add some under services:")
+        }
+        return plan
+    }
+
+    /// The host name of a repository that has only a Dockerfile.
+    private func host() async throws -> HostName? {
+        if let given = job.Preview?.Host ?? job.Host { return try HostName(given) }
+        let policy = try await engine.get(["stacks", job.Stack, "policy"], as: PolicyView.self)
+        let host = CommitFiles.host(of: job.Stack, allowed: policy.Allowed["host"] ?? [])
+        if host == nil {
+            Console.error(
+                "The service gets no host name. An administrator gives it one with `swarmctl stack allow \(job.Stack) "
+                    + "--host NAME`")
+        }
+        return host
+    }
+
+    // MARK: Images
+
+    /// - Returns: nil for a build whose inputs are not all in the commit, or that asks to be run each time.
+    private func digest(of build: BuildDefinition, _ tree: CommitTree, _ checkout: Checkout) throws -> String? {
+        guard !build.ignoresCache, !build.pulls, build.context.hasPrefix("/") else { return nil }
+        let root = checkout.root
+        func text(_ path: String) -> String? {
+            (try? checkout.bytes(path, limit: DockerfileLimits.fileBytes)).map { String(decoding: $0, as: UTF8.self) }
+        }
+        // The build itself reports a file that is missing, invalid or outside of the checkout.
+        func context(_ path: String, dockerfile: String?) -> CommitBuilds.Context? {
+            let ignored = dockerfile.flatMap { text($0 + ".dockerignore") } ?? text(path + "/.dockerignore") ?? ""
+            guard let real = try? checkout.resolve(path), let rules = try? IgnoreRules(ignored) else { return nil }
+            let relative = String(decoding: real.utf8.dropFirst(root.utf8.count + 1), as: UTF8.self)
+            return CommitBuilds.Context(entries: tree.entries(below: relative), rules: rules)
+        }
+        let candidates = (build.dockerfile.map { [$0] } ?? ["Dockerfile", "dockerfile"]).map {
+            UnixPath.joined(build.context, $0)
+        }
+        let file = build.text == nil ? candidates.first { text($0) != nil } : nil
+        guard let dockerfile = build.text ?? file.flatMap(text), let main = context(build.context, dockerfile: file)
+        else { return nil }
+        var contexts = ["": main]
+        for (name, address) in build.contexts where !address.hasPrefix("docker-image://") {
+            guard BuildJob.isFolder(address), let other = context(address, dockerfile: nil) else { return nil }
+            contexts[name] = other
+        }
+        return CommitBuilds.digest(of: build, dockerfile: dockerfile, contexts: contexts)
+    }
+
+    /// A pipeline may push an image after the commit that names it.
+    ///
+    /// - Throws: ``MissingImage`` for an image that the stack does not run yet, and that cannot be found.
+    private func checkImages(of plan: StackPlan, deployed: [Docker.ServiceSpec]) async throws {
+        let running = deployed.compactMap { $0.TaskTemplate?.ContainerSpec?.Image }.map(StackImage.init)
+        let named = Set(plan.services.filter { $0.build == nil }.map(\.spec.task.container.image))
+        let questions = named.sorted().filter { name in !running.contains { $0.isMeant(by: StackImage(name)) } }
+            .map { ImageLookup.Question(image: $0, headers: []) }
+        for (image, answer) in await ImageLookup(engine: engine).answers(to: questions).sorted(by: { $0.key < $1.key })
+        {
+            switch answer {
+            case .found: break
+            case .refused(let reason), .silent(let reason):
+                // An image may have been loaded on the nodes.
+                if (try? await engine.send("GET", ["images", image, "json"])) != nil { continue }
+                // The lookup may have failed because the daemon or the leader is away.
+                _ = try await engine.get(["nodes"], as: [Docker.Node].self)
+                throw MissingImage(
+                    message: "nothing was deployed, because the image \(image) is not available: \(reason)")
+            }
+        }
+    }
+
+    private func addresses(of plan: StackPlan) async -> [String] {
+        let routed = Set(plan.services.filter(\.spec.hasRoutes).map(\.spec.name))
+        guard !routed.isEmpty, let report = try? await engine.doorReport().only(routed) else { return [] }
+        return report.status.Routes.filter { $0.RedirectsTo == nil }.map(\.url)
+    }
+}

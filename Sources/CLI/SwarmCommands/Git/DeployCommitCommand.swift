@@ -1,0 +1,42 @@
+import ArgumentParser
+import DockerSchema
+import Foundation
+import SourceSchema
+
+/// The child that the leader starts for a followed branch. It reads a ``CommitJob`` and prints a ``CommitReport``.
+struct DeployCommitCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "deploy-commit", abstract: "Fetch and deploy the head of a branch, for the daemon",
+        discussion: "EXAMPLE: swarmctl deploy-commit < job.json", shouldDisplay: false)
+    static let usesCurrentContext = false
+
+    @OptionGroup var connection: ConnectionOptions
+
+    func run(_ engine: EngineClient) async throws {
+        let job = try DockerJSON.decode(CommitJob.self, from: try InputFile.input(limit: CommitLimits.outputBytes))
+        // Standard output carries only the report.
+        let output = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3)
+        dup2(STDERR_FILENO, STDOUT_FILENO)
+        var report = try await deploy(job, engine)
+        report.Message = Console.masked(report.Message)
+        guard BlockingIO.write(try DockerJSON.encode(report) + [UInt8(ascii: "\n")], to: output) else {
+            throw CommandFailure("cannot write the report")
+        }
+    }
+
+    private func deploy(_ job: CommitJob, _ engine: EngineClient) async throws -> CommitReport {
+        let folder = FileManager.default.currentDirectoryPath
+        let repository = GitRepository(path: folder + "/repository", inherited: ProcessInfo.processInfo.environment)
+        try repository.create(usesSHA256: job.Commit.utf8.count == 64)
+        do {
+            let commit = try await repository.fetch(branch: job.Branch, from: job.URL)
+            return await CommitDeployment(
+                engine: engine, job: job, repository: repository, commit: commit, folder: folder + "/checkout"
+            ).run()
+        } catch let failure as CommandFailure {
+            // Fetching the same commit again would not make it smaller.
+            let isFinal = failure == GitRepository.tooLarge
+            return CommitReport(Outcome: isFinal ? .failed : .unreachable, Commit: job.Commit, Message: failure.message)
+        }
+    }
+}

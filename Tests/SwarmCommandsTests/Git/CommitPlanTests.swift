@@ -1,0 +1,174 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import Dockerfile
+import Testing
+
+@testable import SwarmCommands
+
+@Suite struct CommitPlanTests {
+    private func plan(_ text: String, stack: String = "shop") throws -> StackPlan {
+        try plan(ComposeFile(name: "compose.yml", bytes: Array(text.utf8)), stack: stack)
+    }
+
+    private func plan(_ file: ComposeFile, stack: String = "shop") throws -> StackPlan {
+        try ComposeLoader(stack: stack, environment: [:], folder: "/checkout") { _ in Array("A=1\n".utf8) }.load([file])
+    }
+
+    private func tree(_ files: [String: String]) throws -> CommitTree {
+        let lines = files.sorted { $0.key < $1.key }.map { "100644 blob \($0.value)      12\t\($0.key)\0" }
+        return try CommitTree(listing: Array(lines.joined().utf8))
+    }
+
+    private func refusal(_ body: () throws -> Void) -> String {
+        do { try body() } catch { return "\(error)" }
+        return ""
+    }
+
+    // MARK: The commit
+
+    @Test func largeCommitsAndSubmodulesAreRefused() {
+        let half = "100644 blob a \(CommitLimits.checkoutBytes / 2)\tf\0"
+        func fault(_ listing: String) -> String { refusal { _ = try CommitTree(listing: Array(listing.utf8)) } }
+        #expect(fault(half + half).isEmpty)
+        #expect(fault(half + half + "100644 blob a 1\tg\0").contains("limit of 512 MiB"))
+        #expect(fault("100644 blob a \(Int.max)\tf\0").contains("limit of 512 MiB"))
+        #expect(fault("160000 commit a       -\tvendor/theme\0").contains("not fetched: vendor/theme"))
+        #expect(fault("100644 blob a     BAD\tf\0").contains("incomplete"))
+    }
+
+    @Test func composeFilesAreChosenInOrder() throws {
+        let all = try tree([
+            "Dockerfile": "a", "compose.yml": "b", "docker-compose.yml": "c", "compose.preview.yml": "d",
+        ])
+        func names(_ tree: CommitTree, _ given: [String]? = nil, _ env: String = "", preview: Bool = false) throws
+            -> [String]
+        {
+            try CommitFiles.names(in: tree, given: given, dotEnv: env, isPreview: preview)
+        }
+        #expect(try names(all) == ["compose.yml"])
+        #expect(try names(all, preview: true) == ["compose.yml", "compose.preview.yml"])
+        #expect(try names(all, nil, "A=1\r\nexport COMPOSE_FILE=\"a b.yml:c.yml\" # two\r\n") == ["a b.yml", "c.yml"])
+        #expect(try names(all, ["x.yml"], "COMPOSE_FILE=a.yml") == ["x.yml"])
+        #expect(try names(try tree(["Dockerfile": "a"])).isEmpty)
+        #expect(refusal { _ = try names(try tree(["README": "a"])) }.contains("neither a compose.yml nor a Dockerfile"))
+    }
+
+    @Test func aDockerfileIsOneService() throws {
+        let host = CommitFiles.host(of: "My_Shop", allowed: ["*-x.test", "*.apps.test"])
+        #expect(host?.description == "my-shop.apps.test")
+        #expect(CommitFiles.host(of: "shop", allowed: ["*.apps.test", "shop.test"])?.description == "shop.test")
+        let service = try #require(
+            try plan(CommitFiles.generated(host: host, hasDotEnv: true, replicas: 3)).services.first)
+        #expect(service.spec.name == "shop_web" && service.build != nil && service.spec.mode == .replicated(3))
+        #expect(service.spec.update.order == .startFirst && service.spec.httpRoutes.first?.hosts.first == host)
+        #expect(service.spec.task.container.environment == ["A=1"])
+    }
+
+    // MARK: Builds
+
+    @Test func onlyTheInputsOfABuildCount() throws {
+        let build = try #require(try plan("services: {web: {build: web}}").services[0].build)
+        func digest(_ changes: [String: String], _ build: BuildDefinition, text: String = "FROM a") throws -> String {
+            let files = try tree(["web/app": "1", "web/notes": "1", "webs/app": "1"].merging(changes) { $1 })
+            let context = CommitBuilds.Context(entries: files.entries(below: "web"), rules: try IgnoreRules("notes"))
+            return CommitBuilds.digest(of: build, dockerfile: text, contexts: ["": context])
+        }
+        var (moved, other) = (build, build)
+        moved.context = "/elsewhere/web"
+        other.arguments = ["A": "1"]
+        let base = try digest([:], build)
+        #expect(try digest(["web/notes": "2", "webs/app": "2"], moved) == base)
+        let changed = [
+            try digest(["web/app": "2"], build), try digest(["web/new": "1"], build), try digest([:], other),
+            try digest([:], build, text: "FROM b"),
+        ]
+        #expect(Set(changed + [base]).count == 5)
+    }
+
+    @Test func anUnchangedImageIsKeptForAllItsServices() throws {
+        var plan = try plan(
+            """
+            services:
+              api: {build: api, image: "postgres:16"}
+              web: {build: web, image: "team/web:1"}
+              worker: {image: "team/web:1", x-pre-deploy: {image: "team/web:1", command: [migrate]}}
+            """)
+        CommitBuilds.nameImages(in: &plan)
+        func deployed(_ key: String, _ digest: String) -> Docker.ServiceSpec {
+            let task = TaskSpec(container: ContainerSpec(image: "shop/\(key):latest@sha256:1"))
+            return Docker.ServiceSpec(
+                ServiceSpec(name: "shop_\(key)", labels: [CommitBuilds.label: digest], task: task))
+        }
+        CommitBuilds.reuseImages(
+            in: &plan, digests: ["shop/api:latest": "new", "shop/web:latest": "same"],
+            deployed: [deployed("api", "old"), deployed("web", "same")])
+        let kept = "shop/web:latest@sha256:1"
+        #expect(plan.services.map(\.spec.task.container.image) == ["shop/api:latest", kept, kept])
+        #expect(plan.services.map { $0.build != nil } == [true, false, false])
+        CommitBuilds.finish(&plan)
+        #expect(plan.services[2].preDeploy?.image == kept)
+    }
+
+    // MARK: Previews
+
+    @Test func aPreviewSharesNothingWithProduction() throws {
+        let text = """
+            services:
+              admin: {image: a, x-http: admin.shop.test, x-sleep: 1h}
+              api: {image: a, x-http: {host: www.shop.test, path: /api}}
+              db:
+                image: a
+                ports: ["5432:5432"]
+                volumes: [data:/a, named:/b, outer:/c, nfs:/d, /srv/data:/e, /etc/localtime:/etc/localtime, ./conf:/f]
+                secrets: [own, outer]
+                networks: {back: {ipv4_address: 10.9.0.9}, proxy: {}}
+              nightly: {image: a, x-schedule: "0 3 * * *"}
+              web:
+                image: a
+                deploy: {replicas: 5}
+                x-http: {host: [shop.test, www.shop.test], redirect_from: old.test, certificate: outer}
+            networks:
+              back: {name: shop_back, internal: true, ipam: {config: [{subnet: 10.9.0.0/24}]}}
+              proxy: {external: true}
+            volumes:
+              data: {x-backup: /mnt/backup, x-standby: 1m}
+              named: {name: shop_named}
+              outer: {external: true}
+              nfs: {driver_opts: {type: nfs, o: addr=10.0.0.1, device: ":/data"}}
+            secrets:
+              own: {name: shop_own, content: x}
+              outer: {external: true}
+            """
+        let preview = try PreviewRules(try plan(text, stack: "p"), host: "x.p.test").plan
+        #expect(preview.services.map(\.key) == ["admin", "api", "db", "web"])
+        let specs = preview.services.map(\.spec)
+        #expect(specs.flatMap(\.httpClaims).map(\.description) == ["admin-x.p.test", "x.p.test/api", "x.p.test"])
+        #expect(specs.map { $0.labels[Sleep.label] } == ["1h", "15m", nil, "15m"])
+        #expect(specs.allSatisfy { $0.ports.isEmpty && $0.mode == .replicated(1) })
+        #expect(specs.flatMap(\.httpRoutes).flatMap(\.secrets).isEmpty)
+        let db = preview.services[2]
+        let mounts = db.spec.task.container.mounts
+        let plain = VolumeDefinition(labels: [StackLabels.namespace: "p"])
+        let volumes = ["p_data", "p_shop_named", "p_outer", "p_nfs"].map {
+            Mount.Source.volume(name: $0, copiesImageContent: true, definition: plain)
+        }
+        #expect(mounts.prefix(4).map(\.source) == volumes)
+        #expect(mounts.dropFirst(4).map(\.target) == ["/etc/localtime", "/f"])
+        #expect(db.secrets.map(\.name) == ["p_shop_own"] && preview.secrets.map(\.name) == ["p_shop_own"])
+        #expect(
+            Set(db.networks.map(\.network)) == ["p_shop_back", "p_proxy"]
+                && db.networks.allSatisfy { $0.address == nil })
+        var back = NetworkSpec(name: "p_shop_back", labels: [StackLabels.namespace: "p"])
+        back.isInternal = true
+        #expect(preview.networks.map(\.name) == ["p_default", "p_proxy", "p_shop_back"])
+        #expect(
+            preview.networks.last == .created(back) && preview.externalVolumes.isEmpty && preview.volumeMoves.isEmpty)
+    }
+
+    @Test func aPreviewNeverLosesItsLogin() throws {
+        let plan = try plan(
+            "{services: {web: {image: a, x-http: {host: a.test, auth: users}}}, secrets: {users: {external: true}}}")
+        #expect(refusal { _ = try PreviewRules(plan, host: "x.test") }.contains("external secret users"))
+    }
+}
