@@ -5,14 +5,20 @@ is installed.
 Each daemon runs in its own mount, network and pid namespaces, with its data and socket in a temporary directory
 (FOLDER, /var/tmp). Both get the same services, whose tasks stay pending, and are queried alternately over a keep-alive
 connection: REQUESTS (200) times each, timed until the whole response is read. The first response after a restart, with
-cold caches, is reported separately. Exits with 1 if a daemon does not list what it was given.
+cold caches, is reported separately. Then an administrator, a deployer and a viewer are compared, each as a user over TLS.
+Exits with 1 if a daemon does not list what it was given.
 baseline.py describes BASELINE and PEERS.
 """
+import concurrent.futures
+import ctypes
+import glob
+import http.client
 import json
 import os
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -26,6 +32,8 @@ FOLDER = os.environ.get("FOLDER", "/var/tmp")
 SERVICES, REPLICAS = 20 if SHORT else 200, 5
 TURN = 10
 START_SECONDS = 60
+USERS_PORT = 2374
+ROLES = {"administrator": ["--admin"], "deployer": ["--deploy", "ben*"], "viewer": ["--view", "ben*"]}
 INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../scripts/inside.sh")
 
 
@@ -82,14 +90,16 @@ class Daemon:
             last = "".join(log.readlines()[-5:])
         raise RuntimeError(f"{self.name}: not so after {START_SECONDS} s, or ended: {what} ({error}); its last lines:\n{last}")
 
+    def pid(self):
+        with socket.socket(socket.AF_UNIX) as peer:
+            peer.connect(self.socket)
+            return int.from_bytes(peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], "little")
+
     def stop(self):
         if self.process is None or self.process.poll() is not None:
             return
         try:
-            with socket.socket(socket.AF_UNIX) as peer:
-                peer.connect(self.socket)
-                credentials = peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
-            os.kill(int.from_bytes(credentials[:4], "little"), signal.SIGTERM)
+            os.kill(self.pid(), signal.SIGTERM)
             self.process.wait(timeout=START_SECONDS)
         except (OSError, subprocess.TimeoutExpired):
             self.process.kill()
@@ -109,14 +119,45 @@ class Daemon:
 
     def get(self, path):
         """Returns the milliseconds until the response was read, and its body."""
-        started = time.perf_counter()
-        self.api.connection.request("GET", path)
-        answer = self.api.connection.getresponse()
-        body = answer.read()
-        elapsed = (time.perf_counter() - started) * 1000
-        if answer.status != 200:
-            raise RuntimeError(f"{self.name}: GET {path}: {answer.status} {body[:300]!r}")
-        return elapsed, body
+        return timed(self.name, self.api.connection, path)
+
+
+class User:
+    """A user's connection to a daemon, made in the daemon's network namespace."""
+
+    def __init__(self, name, daemon, swarmctl, work):
+        self.name, network = name, f"/proc/{daemon.pid()}/ns/net"
+        words = subprocess.check_output([swarmctl, "-H", f"unix://{daemon.socket}", "user", "add", name, *ROLES[name]], text=True)
+        invitation = next(word for word in words.split() if word.startswith("SWMINV-"))
+        subprocess.run(["nsenter", f"--net={network}", swarmctl, "context", "add", "bench", invitation], check=True,
+                       stdout=subprocess.DEVNULL, env=os.environ | {"DOCKER_CONFIG": f"{work}/{name}"})
+        (keys,) = glob.glob(f"{work}/{name}/contexts/tls/*/docker")
+        context = ssl.create_default_context(cafile=f"{keys}/ca.pem")
+        context.load_cert_chain(f"{keys}/cert.pem", f"{keys}/key.pem")
+        self.connection = http.client.HTTPSConnection("127.0.0.1", USERS_PORT, context=context)
+        # A namespace is entered by one thread, which ends here.
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            pool.submit(self.connect, network).result()
+
+    def connect(self, network):
+        with open(network) as file:
+            if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0) != 0:
+                raise OSError(ctypes.get_errno(), f"cannot enter {network}")
+        self.connection.connect()
+
+    def get(self, path):
+        return timed(self.name, self.connection, path)
+
+
+def timed(name, connection, path):
+    started = time.perf_counter()
+    connection.request("GET", path)
+    answer = connection.getresponse()
+    body = answer.read()
+    elapsed = (time.perf_counter() - started) * 1000
+    if answer.status != 200:
+        raise RuntimeError(f"{name}: GET {path}: {answer.status} {body[:300]!r}")
+    return elapsed, body
 
 
 def measure(daemons, path, count):
@@ -175,8 +216,11 @@ def main():
             daemon.wait("has its services", lambda: daemon.api.call("GET", "/services/web0"))
         first = {daemon.name: round(daemon.get("/tasks")[0], 2) for daemon in daemons}
         # `docker service ls` requests the services with status=true.
-        for path, count in (("/services", SERVICES), ("/services?status=true", SERVICES), ("/tasks", SERVICES * REPLICAS)):
+        lists = (("/services", SERVICES), ("/services?status=true", SERVICES), ("/tasks", SERVICES * REPLICAS))
+        for path, count in lists:
             found[f"GET {path}, {count}"] = measure(daemons, path, count)
+        users = [User(name, daemons[0], f"{sides[0].programs}/swarmctl", work) for name in ROLES]
+        roles = {f"GET {path}, {count}": measure(users, path, count) for path, count in lists}
         versions = {daemon.name: daemon.version() for daemon in daemons}
     finally:
         for daemon in daemons:
@@ -186,8 +230,12 @@ def main():
     table([("what", *(f"{name} {versions[name]}: p50, p99 ms" for name in names))]
           + [(what, *(f"{of[name]['p50_ms']}, {of[name]['p99_ms']}" for name in names)) for what, of in found.items()]
           + [("GET /tasks, the first after a restart", *(str(first[name]) for name in names))])
+    print()
+    table([("over TLS", *(f"{name}: p50 ms" for name in ROLES))]
+          + [(what, *(f"{of[name]['p50_ms']} ({100 * (of[name]['p50_ms'] / of['administrator']['p50_ms'] - 1):+.0f} %)"
+                      for name in ROLES)) for what, of in roles.items()])
     baseline = compare(sides, {f"p50 ms, {what}: {name}": of[name]["p50_ms"] for what, of in found.items() for name in names})
-    print(json.dumps({"versions": versions, "first_tasks_ms": first, **found, **baseline}))
+    print(json.dumps({"versions": versions, "first_tasks_ms": first, **found, "roles": roles, **baseline}))
 
 
 main()

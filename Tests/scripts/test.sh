@@ -94,7 +94,7 @@ suites() {
     awk '/^@Suite/ { text = "" } text != "-" { text = text " " $0 } text ~ /^ @Suite.*[ )]struct / { print text; text = "-" }' \
         Tests/LabTests/*.swift |
         sed -nE 's/.*\.lab\("([a-z-]+)".*struct ([^ :]+).*/\2 \1/p; t; s/.*struct ([^ :]+).*/\1 -/p' |
-        cat - <(printf '%s -\n' Teams Files Follow Guards Matrix Machines Users) | while read -r name lab; do
+        cat - <(printf '%s -\n' Teams Files Follow Guards Matrix Machines Roles Users) | while read -r name lab; do
         read -r budget when < <(awk -v name="$name" '$1 == name { print $2, $3 }' $here/lab-budgets)
         [ "${when:-$runs}" != "$runs" ] || echo "$name ${budget:-100} $lab"
     done | sort -k 2,2nr -k 1,1 | sed -n "$share~${shares}p"
