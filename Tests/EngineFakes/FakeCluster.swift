@@ -73,6 +73,8 @@ public actor FakeCluster: ClusterPort {
 
     public func tables() throws -> ClusterTables { state }
 
+    public func appliedTables() -> ClusterTables? { membership().isManager ? state : nil }
+
     public func propose(_ transaction: Transaction) async throws -> UInt64 {
         if let interruption, transaction.changes.contains(where: { $0.creates(interruption.name) }) {
             self.interruption = nil

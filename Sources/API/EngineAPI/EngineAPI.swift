@@ -43,6 +43,9 @@ public struct EngineAPI: Sendable {
     /// Whether a manager has checked the request, and forwarded it to this node.
     var isForwarded = false
     let encoded = EncodedObjects()
+    let audit: AuditWriter
+    /// False for requests that a manager has forwarded, and recorded.
+    var recordsCalls = true
     let nodeEvents: NodeEventLog
     let usageFeed: UsageFeed
     let check: ServiceCheck
@@ -66,6 +69,7 @@ public struct EngineAPI: Sendable {
         check: @escaping ServiceCheck = { _, _ in [] }
     ) {
         self.cluster = cluster
+        audit = AuditWriter(cluster)
         self.images = images
         self.volumes = volumes
         self.node = node
@@ -117,8 +121,7 @@ public struct EngineAPI: Sendable {
             let changes = try admitted(try await change(tables), in: tables)
             guard !changes.isEmpty else { return nil }
             do {
-                let index = try await cluster.propose(Transaction(changes, time: cluster.now()))
-                return Docker.ObjectVersion(Index: index)
+                return Docker.ObjectVersion(Index: try await propose(changes, in: tables))
             } catch let failure as Failure
                 where failure.code == .conflict || picksName && failure.code == .alreadyExists
             {
@@ -129,12 +132,19 @@ public struct EngineAPI: Sendable {
     }
 
     /// Proposes a new object that depends on no other. Name conflicts are detected when the transaction is applied, so
-    /// the state is read only for a deployer's policy.
+    /// the state is read only for a deployer's policy, and for the audit log.
     func create(_ object: ClusterObject) async throws {
         if let refusal = DockerTexts.refusal(of: await cluster.membership()) { throw refusal }
-        var changes = [Change.create(object)]
-        if !caller.isAdministrator { changes = try admitted(changes, in: try await managerTables()) }
-        _ = try await cluster.propose(Transaction(changes, time: cluster.now()))
+        guard caller.isAdministrator else {
+            let tables = try await managerTables()
+            _ = try await propose(try admitted([.create(object)], in: tables), in: tables)
+            return
+        }
+        if let tables = await cluster.appliedTables(), tables.keepsAudit {
+            _ = try await propose([.create(object)], in: tables)
+        } else {
+            _ = try await cluster.propose(Transaction([.create(object)], time: cluster.now()))
+        }
     }
 
     /// Checks that a user's update is based on the current spec version.

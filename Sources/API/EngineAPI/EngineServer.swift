@@ -184,6 +184,7 @@ extension EngineAPI {
             throw RegistryErrorResponse(failure)
         }
         guard case .subject(let subject) = checked else { throw Failure(.notFound, "page not found") }
+        await record(AuditedCall(exchange.request.method, exchange.target))
         return try await subject.answer(exchange, by: self)
     }
 }

@@ -131,6 +131,8 @@ enum CommandLimits {
     static let dashboardPieces = 4_096
     /// Repositories of the cluster's registry that the dashboard lists, each with a request of its own.
     static let dashboardRepositories = 500
+    /// Entries of the audit log on a stack's page.
+    static let dashboardAuditEntries = 20
     /// Concurrent sessions. A new one evicts the oldest.
     static let dashboardSessions = 100
     static let dashboardSessionSeconds: Int64 = 24 * 3600

@@ -34,9 +34,10 @@ struct ForwardedCaller: Codable {
 extension EngineAPI {
     /// The API for one request. Only the socket that managers reach takes a request's word for its caller.
     func acting(asForwarded text: String?, in scope: EngineServer.Scope) throws(Failure) -> EngineAPI {
-        guard scope == .containers, let text else { return self }
-        var api = acting(as: try ForwardedCaller.caller(in: text))
-        api.isForwarded = true
+        guard scope == .containers else { return self }
+        var api = self
+        if let text { api = acting(as: try ForwardedCaller.caller(in: text)) }
+        (api.isForwarded, api.recordsCalls) = (text != nil, false)
         return api
     }
 }

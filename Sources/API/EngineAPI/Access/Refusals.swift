@@ -3,14 +3,15 @@ import ClusterModel
 import Primitives
 
 extension EngineAPI {
-    /// The error for everything that the caller's rights do not allow.
+    /// The error for everything that the caller's rights do not allow. The audit log records it.
     ///
     /// - Parameters:
     ///   - what: the request, such as `POST /swarm/leave` or `build`.
     ///   - stack: the stack of the request's subject, if it has one.
     ///   - reason: says what is missing, and if possible what to do.
     func refuse(_ what: String, stack: String? = nil, reason: String) -> Failure {
-        Failure(.permissionDenied, "\(what) is refused to \(caller.author.name): \(reason)")
+        audit.add([AuditRecord(caller, what, stack: stack, refusal: reason)])
+        return Failure(.permissionDenied, "\(what) is refused to \(caller.author.name): \(reason)")
     }
 
     /// Refuses a request that handlers recognize as the administrators' only by its parameters.

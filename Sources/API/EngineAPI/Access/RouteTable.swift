@@ -189,6 +189,10 @@ extension RegistryRoute {
     }
 }
 
+extension AuditRoute {
+    var access: RouteAccess { .view(.filtered) }
+}
+
 // MARK: A node
 
 extension SystemRoute {

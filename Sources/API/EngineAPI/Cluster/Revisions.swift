@@ -1,4 +1,5 @@
 import Access
+import AccessSchema
 import ClusterModel
 import ClusterState
 import DockerSchema
@@ -125,7 +126,9 @@ extension EngineAPI {
             if forgets {
                 history.forget(after: target.number)
             } else {
-                history.note(future.services(ofStack: name).map(\.spec), since: now)
+                history.note(
+                    future.services(ofStack: name).map(\.spec), since: now,
+                    author: tables.storedAuthor(caller, ofStack: name, now: now))
             }
             plan = (target, history)
             return StackRollback.steps(
@@ -152,7 +155,7 @@ extension EngineAPI {
                 }
                 let rivals = VolumeRivals(tables, now: cluster.now())
                 for step in steps.map({ rivals.marking($0, of: Array(steps.joined())) }) {
-                    _ = try await cluster.propose(Transaction(step, time: cluster.now()))
+                    _ = try await propose(step, in: tables)
                     written += 1
                 }
                 return
@@ -205,15 +208,17 @@ extension RevisionHistory {
     }
 
     /// Newest first.
-    func json(for rights: Rights) -> [Docker.Revision] {
+    func json(for rights: Rights) -> [AccessJSON.Revision] {
         entries.reversed().map { entry in
             // A service may have been in another stack before.
             let specs = entry.services.filter { rights.mayView($0.stack) }.map {
                 rights.mayDeploy($0.stack) ? $0 : $0.outline
             }
-            var revision = Docker.Revision(
+            var revision = AccessJSON.Revision(
                 Number: entry.number, Since: entry.since.rfc3339, Services: specs.map(Docker.ServiceSpec.init))
             revision.Failed = entry.failed.isEmpty ? nil : entry.failed.sorted()
+            revision.Author = entry.author?.name
+            revision.Commit = entry.author.flatMap { $0.commit.isEmpty ? nil : $0.commit }
             return revision
         }
     }

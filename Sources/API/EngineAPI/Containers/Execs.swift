@@ -35,6 +35,7 @@ extension EngineAPI {
         let body = try await exchange.body(Docker.ExecCreate.self)
         try body.checkZeroBytes()
         if !caller.isAdministrator { try check(body.value, in: try await containers.container(container).task?.stack) }
+        await record(AuditedCall(body.value, in: container))
         let id = try await containers.createExec(in: container, try APIExecRequest(body.value))
         let warnings = try body.warnings()
         return try Reply.json(

@@ -16,6 +16,9 @@ public protocol ClusterPort: Sendable {
     /// The state, at least as new as the last write through this node.
     func tables() async throws -> ClusterTables
 
+    /// The state that this node has applied, without asking the leader; nil unless it is a manager.
+    func appliedTables() async -> ClusterTables?
+
     /// Proposes a transaction and waits until it is applied here.
     ///
     /// - Returns: the transaction's Raft index.

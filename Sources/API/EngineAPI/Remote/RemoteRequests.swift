@@ -18,7 +18,7 @@ final class RemoteRequests: ChannelDuplexHandler {
 
     private enum State {
         case idle
-        /// The body of a request for an exec is being read, because rights depend on it.
+        /// The body of a request for an exec is being read, because rights and its audit record depend on it.
         case reading(RemoteTarget, HTTPRequestHead)
         /// The container is being located. Holds the request parts received in the meantime.
         case looking([HTTPServerRequestPart])
@@ -60,7 +60,7 @@ final class RemoteRequests: ChannelDuplexHandler {
             guard case .head(let head) = part, let target = RemoteTarget(head) else {
                 return context.fireChannelRead(data)
             }
-            if target.createsExec, !api.caller.isAdministrator {
+            if target.createsExec {
                 (state, body) = (.reading(target, head), [])
                 return
             }
@@ -82,7 +82,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         }
     }
 
-    /// - Parameter body: set for a request that creates an exec, unless the caller is an administrator.
+    /// - Parameter body: set for a request that creates an exec.
     private func look(
         for target: RemoteTarget, _ head: HTTPRequestHead, body: [UInt8]?, _ context: ChannelHandlerContext
     ) {
@@ -102,6 +102,7 @@ final class RemoteRequests: ChannelDuplexHandler {
                     try await place.asyncMap { place in
                         let method = HTTPRequest.Method(head.method.rawValue) ?? .options
                         try await api.authorize(forwarding: method, head.uri, body: body, to: place)
+                        await api.record(AuditedCall(method, head.uri, execBody: body), forwardedTo: place)
                         let caller = try ForwardedCaller.text(of: api.caller)
                         return RemoteCall(
                             channel: try await port.connect(to: place, on: loop), place: place, caller: caller,

@@ -12,6 +12,7 @@ enum Route: Sendable {
 
     /// Keyed by the first path segment.
     private static let subjects: [String: [any SubjectRoute.Type]] = [
+        "audit": [AuditRoute.self],
         "auth": [ImageRoute.self],
         "build": [BuildRoute.self],
         "commit": [ContainerFileRoute.self],

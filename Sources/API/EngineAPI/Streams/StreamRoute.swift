@@ -92,6 +92,7 @@ extension EngineAPI {
     func open(_ route: StreamRoute, _ target: RequestTarget, _ body: ByteBuffer) async throws -> StreamAnswer {
         let method: HTTPRequest.Method = if case .attachWebSocket = route { .get } else { .post }
         let checked = try await authorize(route.access, Self.text(method, target.path))
+        await record(AuditedCall(method, target))
         switch route {
         case .builder: return .bytes(of: try await buildKitPort().connect())
         case .buildSession(let id): return .bytes(of: try await buildKitPort().openSession(id))

@@ -10,7 +10,7 @@ function nodesView() {
     {title: "State", isLong: true, text: row => row.StatusText, mood: row => `state ${row.StatusText === "Ready" ? "good" : "bad"}`},
     {title: "Role", text: roleOf}, field("Availability", "Availability"), field("Tasks", "Tasks"), field("CPU", "CPUPerc"),
     field("Memory", "MemUsage"), field("Network/s", "NetRate"),
-    {title: "", parts: row => [Object.assign(button(availabilityVerb(row), () => changeAvailability(row)),
+    {title: "", parts: row => !isAdmin() ? [] : [Object.assign(button(availabilityVerb(row), () => changeAvailability(row)),
       {ariaLabel: `${availabilityVerb(row)} ${row.Hostname}`})]},
   ], "There are no nodes.");
   return {parts: [heading("Nodes"), list], show: cluster => list.show(cluster.nodes)};
@@ -26,8 +26,9 @@ function nodeView(closed, opened) {
     {title: "Message", isLong: true, text: task => task.error || task.message, mood: task => task.error ? "bad" : "busy"},
   ], "It has no tasks.", task => task.id);
   return {
-    parts: [heading(node.Hostname, action), about, trouble, curves({node: node.ID}, closed), section("Tasks", [], list),
-      logs({node: node.ID}, node.Hostname, closed)],
+    parts: [heading(node.Hostname, ...onlyIf(isAdmin(), () => action)), about, trouble,
+      curves({node: node.ID}, closed), section("Tasks", [], list),
+      ...onlyIf(deploysAny(), () => logs({node: node.ID}, node.Hostname, closed))],
     async show(cluster, row) {
       node = row;
       put(action, availabilityVerb(row));

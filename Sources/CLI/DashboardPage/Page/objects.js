@@ -6,8 +6,10 @@ function createObject(kind, noun, done) {
   act({
     title: `New ${noun}`, verb: "Create", path: `objects/${kind}`, done,
     inputs: [["Name", element("input", {name: "name", required: true, spellcheck: false})],
+      ...isAdmin() ? [] : [["Stack", element("input", {name: "stack", required: true, spellcheck: false})]],
       ["Content", element("textarea", {name: "content", required: true, spellcheck: false, autocomplete: "off"})]],
-    same: ({name}) => command(noun, "create", name || "NAME", "FILE"),
+    same: ({name, stack}) => command(noun, "create",
+      ...isAdmin() ? [] : ["--label", `com.docker.stack.namespace=${stack || "STACK"}`], name || "NAME", "FILE"),
     cost: () => kind === "secrets" ? "Nobody can read or change it afterwards: only the tasks of its services get it."
       : "It cannot be changed afterwards.",
   });
@@ -34,7 +36,7 @@ function objectsView(kind) {
       [...item.users.map(user => link(user.name, `#/services/${user.id}`)), ...item.containers]
         .flatMap((user, index) => index ? [", ", user] : [user])},
     {title: "", isLong: true, text: item => item.problems.join("; "), mood: () => "bad"},
-    {title: "", parts: item => [
+    {title: "", parts: item => !mayDeploy(item.cells[titles.indexOf("Stack")]) ? [] : [
       ...kind === "configs" ? [button("Show", () => showConfig(item).catch(error => say(error.message)))] : [],
       ...item.removal ? [button("Remove", () => removeObject(kind, noun, item, refresh))] : []]},
   ];
@@ -49,6 +51,7 @@ function objectsView(kind) {
   }
   // There is no timer, because the nodes measure their volumes for the list.
   refresh();
-  const creates = ["secrets", "configs"].includes(kind) ? [button(`New ${noun}`, () => createObject(kind, noun, refresh), "primary")] : [];
+  const creates = ["secrets", "configs"].includes(kind) && deploysAny()
+    ? [button(`New ${noun}`, () => createObject(kind, noun, refresh), "primary")] : [];
   return {parts: [heading(kind[0].toUpperCase() + kind.slice(1), button("Refresh", refresh), ...creates), place, gaps, line]};
 }

@@ -14,7 +14,7 @@ function troubles() {
       node.className = `card ${item.isFailure ? "failure" : "waiting"}`;
       put(title.lastChild, item.since ? `since ${clock(item.since)}` : "");
       put(why, item.reasons.join("\n"));
-      words.show(item.task);
+      words.show(mayDeploy(cluster.services.find(row => row.ID === item.id)?.Stack) ? item.task : undefined);
     });
     put(more, items.length > shownTroubles ? `and ${items.length - shownTroubles} more: see Services and Nodes` : "");
   }});
@@ -32,14 +32,14 @@ function showEvents(events) {
   lookSoon();
 }
 
-const firstSteps = () => box("card first", element("p", {}, "There are no services yet. ",
+const firstSteps = () => !isAdmin() ? box("card first", "Your stacks have no services.") : box("card first", element("p", {}, "There are no services yet. ",
   link("Deploy a stack", "#/deploy"), " here, or type:"),
 commandLine(command("service", "create", "--name", "web", "--publish", "8080:80", "nginx")));
 
 function overviewView(closed) {
   const trouble = troubles(), drawing = picture(), first = firstSteps();
   return {
-    parts: [heading("Cluster", link("Deploy a stack", "#/deploy", "button primary")), trouble, first, drawing,
+    parts: [heading("Cluster", ...deployLink()), trouble, first, drawing,
       curves({}, closed), section("Events", [], eventList)],
     async show(cluster) {
       trouble.show(cluster.troubles);
@@ -52,5 +52,5 @@ function overviewView(closed) {
 function logsView(closed) {
   const log = logs({}, "cluster", closed);
   log.className = "tall";
-  return {parts: [heading("Logs of all services"), log]};
+  return {parts: [heading(isAdmin() ? "Logs of all services" : "Logs of the stacks that you deploy"), log]};
 }

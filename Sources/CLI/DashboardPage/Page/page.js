@@ -36,10 +36,13 @@ function create([kind, id, task], row, closed) {
   if (["services", "nodes"].includes(kind) && id && !row) {
     return {parts: [heading(`No such ${kind.slice(0, -1)}`), element("p", {}, "It may have been removed.")]};
   }
+  if (kind === "deploy" && !(id ? mayDeploy(id) : deploysAny()) || kind === "logs" && !deploysAny()) {
+    return {parts: [heading("Not allowed"), element("p", {}, "This page is for those who may deploy.")]};
+  }
   switch (kind) {
     case "services": return !id ? servicesView() : task ? taskView(closed, row, task) : serviceView(closed, row);
     case "nodes": return id ? nodeView(closed, row) : nodesView();
-    case "stacks": return id ? stackView(closed, id) : servicesView();
+    case "stacks": return id ? stackView(closed, id) : stacksView(closed);
     case "deploy": return deployView(closed, id);
     case "logs": return logsView(closed);
     default: return overviewView(closed);
@@ -54,7 +57,7 @@ async function show() {
     view?.end.abort();
     view = {...create(words, row, end.signal), end, hash: location.hash, hasRow: Boolean(row)};
     get("view").replaceChildren(...view.parts);
-    const current = `#/${["stacks", "deploy"].includes(words[0]) ? "services" : words[0]}`, title = get("view").querySelector("h1");
+    const current = `#/${words[0] === "deploy" ? "stacks" : words[0]}`, title = get("view").querySelector("h1");
     for (const item of get("pages").children) item.ariaCurrent = item.hash === current ? "page" : null;
     document.title = `${title.textContent} · Swarm`;
     if (!isFirst) title.focus({preventScroll: true});
@@ -65,7 +68,7 @@ async function show() {
 
 function fail(error) {
   if (error.isOut) return askPassword();
-  get("login").hidden = true;
+  get("login").hidden = get("redeem").hidden = true;
   summarize((shownAt ? `Old data, from ${shownAt.toLocaleTimeString()}: ` : "") + error.message, "old");
 }
 
@@ -74,12 +77,17 @@ async function look() {
   [isLooking, isStale] = [true, false];
   const start = Date.now();
   try {
+    const former = cluster?.caller.Name;
     cluster = await read("cluster");
+    // Another tab may have logged in as somebody else.
+    if (former && former !== cluster.caller.Name && !view?.hasDraft?.()) return location.reload();
     // The stacks choose their colours first, so that they are the same after a reload.
     for (const {Stack} of cluster.services) hueOf(Stack);
     get("view").hidden = get("pages").hidden = false;
-    get("login").hidden = true;
+    get("login").hidden = get("redeem").hidden = true;
     get("leave").hidden = !cluster.hasLogin;
+    get("pages").querySelector("[href='#/logs']").hidden = !deploysAny();
+    put(get("caller"), cluster.caller.IsUser ? `${cluster.caller.Name}\n${roleText(cluster.caller)}` : "");
     await show();
     summary();
     shownAt = new Date();
@@ -100,21 +108,21 @@ function askPassword() {
   if (cluster) return location.reload();
   if (!get("login").hidden) return;
   summarize("", "");
-  get("login").hidden = false;
+  get("login").hidden = get("redeem").hidden = false;
   get("login").password.focus();
 }
 
-get("login").onsubmit = async event => {
+for (const [form, proof] of [["login", "password"], ["redeem", "ticket"]]) get(form).onsubmit = async event => {
   event.preventDefault();
-  const {password} = event.target;
+  const input = event.target[proof];
   try {
-    await ask("login", {method: "POST", body: JSON.stringify({password: password.value})});
-    password.value = "";
-    put(get("login-problem"), "");
+    await post("login", {[proof]: input.value});
+    input.value = "";
+    put(get(`${form}-problem`), "");
     look();
   } catch (error) {
-    put(get("login-problem"), error.message);
-    password.select();
+    put(get(`${form}-problem`), error.message);
+    input.select();
   }
 };
 get("leave").onclick = () => ask("logout", {method: "POST"}).then(() => location.reload(), error => say(error.message));

@@ -30,8 +30,7 @@ function servicesView() {
     [list.hidden, first.hidden] = [!services.length, services.length > 0];
   };
   return {
-    parts: [heading("Services", filter, element("label", {}, troubled, "In trouble"),
-      link("Deploy a stack", "#/deploy", "button primary")), list, first],
+    parts: [heading("Services", filter, element("label", {}, troubled, "In trouble"), ...deployLink()), list, first],
     show(cluster) {
       services = cluster.services;
       show();
@@ -58,7 +57,7 @@ const taskTable = (service, empty) => table([
     : stateOf(row) === "Running" ? "good" : ["Shutdown", "Complete"].includes(stateOf(row)) ? "past" : "busy"}`},
   {title: "Image", isLong: true, text: row => row.Image, mood: row => row.Outdated ? "past" : ""},
   {title: "Message", isLong: true, text: row => row.Error || row.Note, mood: row => row.Error ? "bad" : "busy"},
-  {title: "", parts: row => stateOf(row) === "Running"
+  {title: "", parts: row => stateOf(row) === "Running" && mayDeploy(service.Stack)
     ? [Object.assign(button("Shell", () => shell(row)), {ariaLabel: `Shell in ${row.Name}`})] : []},
 ], empty);
 
@@ -73,8 +72,9 @@ function serviceView(closed, opened) {
   const settings = facts(), setup = element("details", {className: "settings"}, element("summary", {}, "Settings"), settings);
   const stack = service.Stack ? [paint(link(service.Stack, stackAddress(service.Stack), "stack"), service.Stack)] : [];
   return {
-    parts: [heading(service.Name, ...stack, ...actions), about, setup, trouble, offers, section("Tasks", [], tasks, earlier),
-      logs({service: service.ID}, service.Name, closed, ["service", "logs", service.Name]), curves({service: service.ID}, closed)],
+    parts: [heading(service.Name, ...stack, ...onlyIf(mayDeploy(service.Stack), () => actions)), about, setup, trouble, offers, section("Tasks", [], tasks, earlier),
+      ...onlyIf(mayDeploy(service.Stack), () => logs({service: service.ID}, service.Name, closed, ["service", "logs", service.Name])),
+      curves({service: service.ID}, closed)],
     async show(cluster, row) {
       service = row;
       const [scaling, , restarting, returning, promoting] = actions;
@@ -85,7 +85,7 @@ function serviceView(closed, opened) {
       about.show([["State", inside.summary], ["Mode", row.Mode], ["Image", row.Image], ["Ports", row.Ports?.replaceAll(",", ", ")],
         [isJob(row) ? "Last run" : "Last update", (row.UpdateMessage !== inside.summary && row.UpdateMessage)
           || (isJob(row) && isPaused(row) ? "failed" : row.UpdateState)]]);
-      offers.show(inside.awaitsData);
+      offers.show(inside.awaitsData && isAdmin());
       settings.show(inside.settings.map(group => [group.title, group.lines.join("\n")]));
       setup.hidden = !inside.settings.length;
       const isPast = task => !["Running", "Ready"].includes(task.DesiredState) && stateOf(task) !== "Running";
@@ -103,10 +103,12 @@ function taskView(closed, service, id) {
   const about = facts(), opener = Object.assign(button("Shell", () => shell(task), "primary"), {hidden: true});
   const title = heading("Task", link(`All of ${service.Name}`, `#/services/${service.ID}`, "button"), opener);
   return {
-    parts: [title, about, logs({task: id}, `${service.Name}.${id}`, closed, ["service", "logs", id]), curves({task: id}, closed)],
+    parts: [title, about,
+      ...onlyIf(mayDeploy(service.Stack), () => logs({task: id}, `${service.Name}.${id}`, closed, ["service", "logs", id])),
+      curves({task: id}, closed)],
     async show() {
       task = (await read(`services/${service.ID}`)).tasks.find(row => row.ID === id);
-      opener.hidden = !task || stateOf(task) !== "Running";
+      opener.hidden = !task || stateOf(task) !== "Running" || !mayDeploy(service.Stack);
       if (!task) return about.show([["State", "The managers no longer know this task."]]);
       put(title.firstChild, taskName(task.Name, task.Node));
       about.show([["State", task.CurrentState], ["Node", task.Node], ["Image", task.Image], ["Ports", task.Ports],

@@ -2,14 +2,18 @@
 "use strict";
 const exampleStack = "services:\n  web:\n    image: nginx\n    ports: [\"8080:80\"]\n    deploy:\n      replicas: 2";
 
+const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
+
 function stackView(closed, name) {
-  const trouble = troubles(), list = serviceTable("This stack has no services.");
+  const trouble = troubles(), list = serviceTable("This stack has no services."), story = stackStory(closed, name);
+  const edit = onlyIf(mayDeploy(name), () => link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary"));
   return {
-    parts: [heading(name, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")), trouble,
-      section("Services", [], list), curves({stack: name}, closed), logs({stack: name}, name, closed)],
+    parts: [heading(name, ...story.controls, ...edit), story.above, trouble, section("Services", [], list), ...story.below,
+      curves({stack: name}, closed), ...onlyIf(mayDeploy(name), () => logs({stack: name}, name, closed))],
     show(cluster) {
       const services = cluster.services.filter(row => row.Stack === name), names = new Set(services.map(row => row.Name));
       list.show(services);
+      story.show(services.length);
       trouble.show(cluster.troubles.filter(item => item.services.some(service => names.has(service))));
     },
   };

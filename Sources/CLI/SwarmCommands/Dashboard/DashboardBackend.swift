@@ -1,3 +1,4 @@
+import AccessSchema
 import DockerSchema
 import Primitives
 
@@ -24,6 +25,7 @@ actor DashboardBackend {
 
     private func look() async throws -> DashboardOverview {
         async let services = engine.get(["services"], [("status", "true")], as: [Docker.Service].self)
+        async let identity = engine.identity()
         let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
         usage.update(nodes, only: nil)
         let asked = usage.next(limit: CommandLimits.nodesAtOnce)
@@ -45,8 +47,9 @@ actor DashboardBackend {
         let explained = ServiceTrouble.explained(among: troubled, limit: CommandLimits.dashboardExplainedServices)
         let inside = try await tasks(ofServices: explained.map(\.ID))
         let volumes = try await troubledVolumes()
-        let overview = try DashboardOverview(
+        var overview = try DashboardOverview(
             nodes: nodes, services: found, ended: ended, inside: inside, usage: usage, volumes: volumes)
+        overview.caller = try await identity
         pictured = overview.pictured
         return overview
     }
@@ -139,7 +142,8 @@ actor DashboardBackend {
             }
         case .promote(let id):
             _ = try await engine.newer { try await engine.send("POST", ["services", id, "promote"]) }
-        case .create(let kind, let name, let content): try await engine.create(kind, name: name, content: content)
+        case .create(let kind, let name, let content, let stack):
+            try await engine.create(kind, name: name, content: content, stack: stack)
         case .remove(let kind, let id): try await engine.remove(kind, id: id)
         case .rollBack(let id):
             var known: Docker.ServiceSpec?

@@ -7,8 +7,8 @@ struct DashboardCommand: EngineCommand {
         discussion: """
             Prints a link that works once, in one browser. The dashboard is available until you end this command.
 
-            With --password-file, people log in instead, in any number of browsers. The systemd service swarm-dashboard runs it \
-            like this, with the options in /etc/swarm/dashboard.conf.
+            With --password-file, people log in instead, in any number of browsers: with the password, or as themselves with a \
+            ticket from `swarmctl user ticket`. The systemd service swarm-dashboard runs it like this, with the options in /etc/swarm/dashboard.conf.
 
             EXAMPLES
               swarmctl dashboard

@@ -29,7 +29,7 @@ struct DashboardCaller: Hashable {
     var address = ""
 }
 
-/// Access control for the dashboard, which has the full power of the API. Pure; times are relative to an arbitrary
+/// Access control for the dashboard, which may have the full power of the API. Times are relative to an arbitrary
 /// origin.
 ///
 /// Other pages in the same browser must not reach the dashboard, not even through a name that resolves to this machine.
@@ -119,10 +119,13 @@ struct DashboardGuard {
     // MARK: Sessions
 
     /// Whether the caller has a valid session.
-    func isIn(_ caller: DashboardCaller, at now: Duration) -> Bool {
-        shown(by: caller).contains { shown in
-            if case .link(nil, let session) = door { shown == session } else { sessions.has(shown, at: now) }
+    func isIn(_ caller: DashboardCaller, at now: Duration) -> Bool { session(of: caller, at: now) != nil }
+
+    func session(of caller: DashboardCaller, at now: Duration) -> DashboardSessions.Entry? {
+        guard case .link(nil, let session) = door else {
+            return shown(by: caller).compactMap { sessions.entry($0, at: now) }.first
         }
+        return shown(by: caller).contains(session) ? DashboardSessions.Entry(session: session, end: now) : nil
     }
 
     /// - Parameter session: the new session ID. It must be unguessable, and never come from the browser.
@@ -138,6 +141,27 @@ struct DashboardGuard {
         }
         logOut(caller)
         sessions.open(session, at: now)
+        return .enters(cookie: text(ofCookie: session, for: caller))
+    }
+
+    /// Decides whether the daemon is asked about a ticket. Wrong tickets count as wrong passwords.
+    ///
+    /// - Returns: the refusal; nil if it is asked.
+    mutating func refusal(ofTicketFrom caller: DashboardCaller, at now: Duration) -> Login? {
+        guard hasLogin else { return .isWrong }
+        // The daemon limits each user's sessions, and counts expired ones until they are closed.
+        sessions.closeEnded(at: now)
+        return pace.wait(of: LoginRateLimiter.client(at: caller.address), at: now).map { .wait(seconds: $0) }
+    }
+
+    mutating func noteWrongTicket(from caller: DashboardCaller, at now: Duration) {
+        pace.noteWrong(LoginRateLimiter.client(at: caller.address), at: now)
+    }
+
+    /// Logs in a user whose ticket the daemon has accepted.
+    mutating func logIn(at seat: DashboardSeat, _ caller: DashboardCaller, session: String, at now: Duration) -> Login {
+        logOut(caller)
+        sessions.open(session, seat: seat, at: now)
         return .enters(cookie: text(ofCookie: session, for: caller))
     }
 

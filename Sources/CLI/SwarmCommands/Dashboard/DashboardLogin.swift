@@ -49,18 +49,36 @@ struct DashboardPassword: Hashable {
     }
 }
 
-/// The sessions of logged-in browsers. Pure.
+/// The sessions of logged-in browsers.
 struct DashboardSessions {
-    /// The oldest first.
-    private var entries: [(session: String, end: Duration)] = []
+    struct Entry {
+        var session: String
+        var end: Duration
+        /// Nil after a login with the password.
+        var seat: DashboardSeat?
 
-    mutating func open(_ session: String, at now: Duration) {
-        entries.removeAll { $0.end <= now }
-        if entries.count >= CommandLimits.dashboardSessions { entries.removeFirst() }
-        entries.append((session, now + .seconds(CommandLimits.dashboardSessionSeconds)))
+        func isOver(at now: Duration) -> Bool { end <= now || seat?.hasEnded == true }
     }
 
-    func has(_ session: String, at now: Duration) -> Bool { entries.contains { $0.session == session && now < $0.end } }
+    /// The oldest first.
+    private var entries: [Entry] = []
+
+    /// If there is no room, the oldest session of the identity that has the most ends.
+    mutating func open(_ session: String, seat: DashboardSeat? = nil, at now: Duration) {
+        closeEnded(at: now)
+        if entries.count >= CommandLimits.dashboardSessions {
+            let counts = Dictionary(entries.map { ($0.seat?.session?.user, 1) }, uniquingKeysWith: +)
+            let most = counts.values.max()
+            entries.remove(at: entries.firstIndex { counts[$0.seat?.session?.user] == most } ?? 0)
+        }
+        entries.append(Entry(session: session, end: now + .seconds(CommandLimits.dashboardSessionSeconds), seat: seat))
+    }
+
+    func entry(_ session: String, at now: Duration) -> Entry? {
+        entries.first { $0.session == session && !$0.isOver(at: now) }
+    }
+
+    mutating func closeEnded(at now: Duration) { entries.removeAll { $0.isOver(at: now) } }
 
     mutating func close(_ session: String) { entries.removeAll { $0.session == session } }
 }

@@ -1,3 +1,4 @@
+import AccessSchema
 import ClusterModel
 import Compose
 import DockerSchema
@@ -174,7 +175,10 @@ extension EngineClient {
             return DashboardObjects(volumes: list, services: try await get(["services"]), now: LocalTime.now)
         case .images:
             let local = try await get(["images", "json"], as: [Docker.ImageSummary].self)
-            let (pushed, gaps) = await pushedImages()
+            let caller = try await identity()
+            let (pushed, gaps) =
+                caller.Admin || !caller.Deploy.isEmpty
+                ? await pushedImages() : ([], ["Only deployers see the cluster's registry."])
             return DashboardObjects(images: local, pushed: pushed, services: try await get(["services"]), gaps: gaps)
         }
     }
@@ -200,11 +204,12 @@ extension EngineClient {
     }
 
     /// Creates a secret or config.
-    func create(_ kind: DashboardKind, name: String, content: String) async throws {
+    func create(_ kind: DashboardKind, name: String, content: String, stack: String? = nil) async throws {
         guard [.secrets, .configs].contains(kind) else {
             throw CommandFailure("the dashboard creates secrets and configs, but no \(kind): use swarmctl")
         }
-        let spec = Docker.PayloadSpec(Name: name, Data: DockerJSON.base64(Array(content.utf8)))
+        var spec = Docker.PayloadSpec(Name: name, Data: DockerJSON.base64(Array(content.utf8)))
+        if let stack { spec.Labels = [StackLabels.namespace: stack] }
         try await send("POST", [kind.rawValue, "create"], [], spec)
     }
 

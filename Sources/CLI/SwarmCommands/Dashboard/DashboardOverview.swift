@@ -1,3 +1,4 @@
+import AccessSchema
 import ClusterModel
 import DockerSchema
 import Primitives
@@ -14,6 +15,8 @@ struct DashboardOverview: Codable, Hashable {
     var pictured: [String]?
     /// Whether the dashboard has a login, so that users can log out.
     var hasLogin = false
+    /// The page offers only what these rights allow. The daemon enforces them.
+    var caller = AccessJSON.Identity()
 
     /// - Parameters:
     ///   - ended: the number of completed tasks by service ID.

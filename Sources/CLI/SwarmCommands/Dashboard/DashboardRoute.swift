@@ -15,11 +15,18 @@ enum DashboardRoute: Hashable {
     case shell(task: String, ShellSize?)
     case objects(DashboardKind)
     case stack(name: String), preview(DashboardStackDraft), deploy(DashboardStackDraft)
+    case sources, history(stack: String), stackAction(String, DashboardStackAction)
     case change(DashboardChange)
-    case logIn(password: String), logOut
+    case logIn(password: String), redeem(ticket: String), logOut
 
     private struct Login: Codable {
-        var password: String
+        var password: String?
+        var ticket: String?
+    }
+
+    private struct StackWish: Codable {
+        var name: String
+        var revision: UInt64?
     }
 
     /// Returns nil for an unknown route, or an invalid query or body.
@@ -55,6 +62,8 @@ enum DashboardRoute: Hashable {
                 follows: query["follow"] != "0")
             return DashboardSubject(query).map { .logs($0, wanted) }
         case (1, "stack", _): return query["name"].map { .stack(name: $0) }
+        case (1, "sources", _): return .sources
+        case (1, "history", _): return query["name"].flatMap { $0.isEmpty ? nil : .history(stack: $0) }
         case (1, let name, _): return DashboardFile(name).map { .file($0) }
         case (2, "services", let id): return .service(id)
         case (2, "objects", let kind): return DashboardKind(rawValue: kind).map { .objects($0) }
@@ -70,18 +79,34 @@ enum DashboardRoute: Hashable {
 
     private static func posting(_ words: [String], _ body: [UInt8]) -> DashboardRoute? {
         switch words {
-        case ["login"]: (try? DockerJSON.decode(Login.self, from: body)).map { .logIn(password: $0.password) }
+        case ["login"]:
+            (try? DockerJSON.decode(Login.self, from: body)).flatMap { login in
+                login.ticket.map { .redeem(ticket: $0) } ?? login.password.map { .logIn(password: $0) }
+            }
         case ["logout"]: .logOut
         case ["stack", "preview"]: (try? DockerJSON.decode(DashboardStackDraft.self, from: body)).map { .preview($0) }
         case ["stack", "deploy"]: (try? DockerJSON.decode(DashboardStackDraft.self, from: body)).map { .deploy($0) }
+        case _ where words.count == 2 && words[0] == "stack": action(words[1], body)
         default: DashboardChange(words, body).map { .change($0) }
+        }
+    }
+
+    private static func action(_ verb: String, _ body: [UInt8]) -> DashboardRoute? {
+        guard let wish = try? DockerJSON.decode(StackWish.self, from: body), !wish.name.isEmpty else { return nil }
+        switch (verb, wish.revision) {
+        // Revision 0 would remove the stack.
+        case ("rollback", let number?) where number > 0: return .stackAction(wish.name, .rollBack(to: number))
+        case ("remove", nil): return .stackAction(wish.name, .remove)
+        case ("pause", nil): return .stackAction(wish.name, .pause)
+        case ("resume", nil): return .stackAction(wish.name, .resume)
+        default: return nil
         }
     }
 
     var wish: DashboardCaller.Wish {
         switch self {
         case .file: .file
-        case .logIn: .login
+        case .logIn, .redeem: .login
         case .shell: .shell
         default: .cluster
         }
@@ -95,7 +120,7 @@ enum DashboardChange: Hashable {
     case restart(String), rollBack(String), promote(String)
     /// Sets a node to `active`, `pause` or `drain`.
     case availability(String, String)
-    case create(DashboardKind, name: String, content: String)
+    case create(DashboardKind, name: String, content: String, stack: String? = nil)
     case remove(DashboardKind, id: String)
 
     private struct Wish: Codable {
@@ -104,6 +129,7 @@ enum DashboardChange: Hashable {
         var availability: String?
         var name: String?
         var content: String?
+        var stack: String?
     }
 
     fileprivate init?(_ words: [String], _ body: [UInt8]) {
@@ -125,7 +151,7 @@ enum DashboardChange: Hashable {
             guard let kind = DashboardKind(rawValue: kind), let name = wish.name, let content = wish.content else {
                 return nil
             }
-            self = .create(kind, name: name, content: content)
+            self = .create(kind, name: name, content: content, stack: wish.stack == "" ? nil : wish.stack)
         case (4, "objects", "remove"):
             guard let kind = DashboardKind(rawValue: words[1]) else { return nil }
             self = .remove(kind, id: words[2])

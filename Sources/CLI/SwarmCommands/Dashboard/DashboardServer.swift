@@ -9,8 +9,8 @@ import Synchronization
 
 /// The dashboard's HTTP server.
 final class DashboardServer: Sendable {
-    private let engine: EngineClient
-    private let look: DashboardBackend
+    /// Serves the browsers that came by the link or with the password.
+    private let own: DashboardSeat
     private let access: Mutex<DashboardGuard>
     private let certificate: DashboardCertificate?
     private let shells = DashboardShells()
@@ -20,9 +20,8 @@ final class DashboardServer: Sendable {
 
     /// Creates a server that is opened by a one-time link, in one browser.
     init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
-        self.engine = engine
+        own = DashboardSeat(engine)
         self.certificate = certificate
-        look = DashboardBackend(engine)
         let token = DashboardGuard.secret()
         link = "/?token=\(token)"
         access = Mutex(
@@ -31,16 +30,15 @@ final class DashboardServer: Sendable {
                 hostNames: hostNames, isSecure: certificate != nil))
     }
 
-    /// Creates a server with a password login, for any number of browsers.
+    /// Creates a server at which any number of browsers log in, with the password or with a user's ticket.
     ///
     /// - Parameter name: must be stable across restarts, so that browsers do not accumulate cookies.
     init(
         _ engine: EngineClient, name: String, password: DashboardPassword, hostNames: [String] = [],
         certificate: DashboardCertificate? = nil
     ) {
-        self.engine = engine
+        own = DashboardSeat(engine)
         self.certificate = certificate
-        look = DashboardBackend(engine)
         link = "/"
         access = Mutex(
             DashboardGuard(name: name, password: password, hostNames: hostNames, isSecure: certificate != nil))
@@ -105,8 +103,20 @@ final class DashboardServer: Sendable {
         }
         guard let route else { return .text("page not found", .notFound) }
         do {
-            var answer = try await answer(route, caller)
-            answer.goesOn = { self.access.withLock { $0.isIn(caller, at: self.now) } }
+            switch route {
+            case .file(let file): return DashboardAnswer(type: file.type, body: .whole(file.bytes))
+            case .logIn(let password): return logIn(password, caller)
+            case .redeem(let ticket): return await redeem(ticket, caller)
+            default: break
+            }
+            // A session that has just ended must not fall back to the dashboard's own rights.
+            guard let session = access.withLock({ $0.session(of: caller, at: now) }) else {
+                return .text("log in first", .unauthorized)
+            }
+            let seat = session.seat ?? own
+            var answer = try await answer(route, caller, at: seat)
+            // The closure keeps the seat, so that a shell can still be ended after a logout.
+            answer.goesOn = { !seat.hasEnded && self.access.withLock { $0.isIn(caller, at: self.now) } }
             return answer
         } catch {
             let status = (error as? CommandFailure)?.dashboardStatus ?? 502
@@ -118,10 +128,11 @@ final class DashboardServer: Sendable {
     private var now: Duration { ContinuousClock.now - start }
 
     private func answer(
-        _ route: DashboardRoute, _ caller: DashboardCaller
+        _ route: DashboardRoute, _ caller: DashboardCaller, at seat: DashboardSeat
     ) async throws -> DashboardAnswer {
+        let (engine, look) = (seat.engine, seat.look)
         switch route {
-        case .file(let file): return DashboardAnswer(type: file.type, body: .whole(file.bytes))
+        case .file, .logIn, .redeem: preconditionFailure("\(route.wish) needs no session")
         case .cluster:
             var picture = try await look.picture()
             picture.hasLogin = access.withLock { $0.hasLogin }
@@ -145,7 +156,11 @@ final class DashboardServer: Sendable {
         case .stack(let name): return try .json(try await engine.stackSource(name))
         case .preview(let draft): return try .json(try await engine.preview(draft))
         case .deploy(let draft): return .lines(try await engine.deploy(draft))
-        case .logIn(let password): return logIn(password, caller)
+        case .sources: return try .json(try await engine.sources())
+        case .history(let name): return try .json(try await engine.history(ofStack: name))
+        case .stackAction(let name, let action):
+            try await engine.perform(action, onStack: name)
+            return try .json([String]())
         case .logOut:
             access.withLock { $0.logOut(caller) }
             return .text("", .ok)
@@ -153,9 +168,29 @@ final class DashboardServer: Sendable {
     }
 
     private func logIn(_ password: String, _ caller: DashboardCaller) -> DashboardAnswer {
-        switch access.withLock({ $0.logIn(password, caller, session: DashboardGuard.secret(), at: now) }) {
+        answer(access.withLock { $0.logIn(password, caller, session: DashboardGuard.secret(), at: now) }, caller)
+    }
+
+    private func redeem(_ ticket: String, _ caller: DashboardCaller) async -> DashboardAnswer {
+        if let refusal = access.withLock({ $0.refusal(ofTicketFrom: caller, at: now) }) {
+            return answer(refusal, caller)
+        }
+        let seat: DashboardSeat
+        do { seat = try await DashboardSeat.open(ticket: ticket, from: caller.address, at: own.engine) } catch {
+            access.withLock { $0.noteWrongTicket(from: caller, at: now) }
+            Console.error("no login by ticket from \(caller.address): \(CommandFailure.text(of: error))")
+            return .text(CommandFailure.text(of: error), .forbidden)
+        }
+        let login = access.withLock { $0.logIn(at: seat, caller, session: DashboardGuard.secret(), at: now) }
+        return answer(login, caller, user: seat.session?.user)
+    }
+
+    private func answer(_ login: DashboardGuard.Login, _ caller: DashboardCaller, user: String? = nil)
+        -> DashboardAnswer
+    {
+        switch login {
         case .enters(let cookie):
-            Console.error("login from \(caller.address)")
+            Console.error("login \(user.map { "of \($0) " } ?? "")from \(caller.address)")
             var answer = DashboardAnswer.text("", .ok)
             answer.fields = [("Set-Cookie", cookie)]
             return answer

@@ -1,3 +1,4 @@
+import AccessSchema
 import ArgumentParser
 import Compose
 import DockerSchema
@@ -21,7 +22,8 @@ struct StackHistory: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let name = try await stack.resolved(engine)
-        try await RevisionListing.print(try await engine.revisions(ofStack: name), engine, output)
+        try await RevisionListing.print(
+            try await engine.newer { try await engine.get(["stacks", name, "revisions"]) }, engine, output)
     }
 }
 
@@ -41,7 +43,9 @@ struct ServiceHistory: EngineCommand {
     @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String
 
     func run(_ engine: EngineClient) async throws {
-        let revisions = try await engine.reading(service: service) { try await engine.revisions(ofService: $0) }
+        let revisions: [AccessJSON.Revision] = try await engine.reading(service: service) { name in
+            try await engine.newer { try await engine.get(["services", name, "revisions"]) }
+        }
         try await RevisionListing.print(revisions, engine, output)
     }
 }
@@ -84,8 +88,16 @@ struct StackRollbackCommand: EngineCommand {
 
 /// The table of `stack history` and `service history`.
 enum RevisionListing {
-    static func print(_ revisions: [Docker.Revision], _ engine: EngineClient, _ output: OutputOptions) async throws {
-        let names = try await engine.networkNames()
+    static func print(_ revisions: [AccessJSON.Revision], _ engine: EngineClient, _ output: OutputOptions) async throws
+    {
+        try listing(revisions, networks: try await engine.networkNames(), isForTerminal: output.isForTerminal).print(
+            output)
+    }
+
+    /// - Parameter names: those of networks, by ID.
+    static func listing(_ revisions: [AccessJSON.Revision], networks names: [String: String], isForTerminal: Bool)
+        -> Listing
+    {
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
         let rows = revisions.enumerated().map { index, revision in
             let before = index + 1 < revisions.count ? revisions[index + 1] : nil
@@ -94,20 +106,33 @@ enum RevisionListing {
                 "Failed": failed ?? "", "Status": failed.map { "failed: " + $0 } ?? "",
                 "Revision": String(revision.Number), "Since": Humanize.ago(revision.Since, now: now),
                 "CreatedAt": revision.Since, "Services": String(revision.Services.count),
-                "Changes": before.map { changes(from: $0, to: revision) { names[$0] ?? $0 } } ?? "",
+                "Changes": before.map { changes(from: $0.plain, to: revision.plain) { names[$0] ?? $0 } } ?? "",
+                "Author": revision.Author ?? "", "Commit": revision.Commit.map(short) ?? "",
             ]
         }
         var listing = Listing(
             columns: [("REVISION", "Revision"), ("SINCE", "Since"), ("SERVICES", "Services"), ("CHANGES", "Changes")],
             rows: rows, key: "Revision")
         if revisions.contains(where: { $0.Failed != nil }) { listing.columns.append(("STATUS", "Status")) }
-        try listing.print(output)
+        let authors = [("AUTHOR", "Author"), ("COMMIT", "Commit")].filter { _, field in
+            rows.contains { $0[field] != "" }
+        }
+        // Scripts find the other columns where they have always been.
+        listing.columns.insert(contentsOf: authors, at: isForTerminal ? 2 : listing.columns.count)
+        return listing
     }
+
+    static func short(_ commit: String) -> String { String(commit.prefix(12)) }
 
     /// `app_web: image web:1 → web:2, deploy.replicas 2 → 3; app_db added`
     static func changes(
         from old: Docker.Revision, to new: Docker.Revision, network: (String) -> String
-    ) -> String {
+    ) -> String { lines(from: old, to: new, network: network, text: \.text).joined(separator: "; ") }
+
+    /// One line for each service that differs.
+    static func lines(
+        from old: Docker.Revision, to new: Docker.Revision, network: (String) -> String, text: (FieldChange) -> String
+    ) -> [String] {
         func byName(_ revision: Docker.Revision) -> [String: Docker.ServiceSpec] {
             Dictionary(revision.Services.map { ($0.Name ?? "", $0) }) { first, _ in first }
         }
@@ -116,7 +141,7 @@ enum RevisionListing {
             switch (before[name], after[name]) {
             case (let old?, let new?):
                 let changes = SpecFields(old, network: network).changes(to: SpecFields(new, network: network))
-                return changes.isEmpty ? nil : "\(name): " + changes.map(\.text).joined(separator: ", ")
+                return changes.isEmpty ? nil : "\(name): " + changes.map(text).joined(separator: ", ")
             case (nil, _): return "\(name) added"
             default: return "\(name) removed"
             }
@@ -124,7 +149,7 @@ enum RevisionListing {
         func folders(_ revision: Docker.Revision) -> Int {
             revision.Services.filter { $0.Labels?[StackLabels.folder] != nil }.count
         }
-        if texts.isEmpty, folders(new) < folders(old) { return "deployed by an explicit name" }
-        return texts.joined(separator: "; ")
+        if texts.isEmpty, folders(new) < folders(old) { return ["deployed by an explicit name"] }
+        return texts
     }
 }

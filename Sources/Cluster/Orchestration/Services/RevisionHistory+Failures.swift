@@ -64,14 +64,16 @@ extension RevisionHistory {
     /// A service's history including its current spec, with up-to-date marks of failure.
     public init(of service: Service, in tables: ClusterTables, outcome: VersionOutcome) {
         self.init(of: .service(service.id), in: tables)
-        note(outcomes: [outcome], since: entries.isEmpty ? service.meta.createdAt : service.changedAt)
+        note(
+            outcomes: [outcome], since: entries.isEmpty ? service.meta.createdAt : service.changedAt,
+            author: service.author)
     }
 
-    /// Appends the services' present specs as ``note(_:since:)`` does, and marks the revisions that their outcomes
+    /// Appends the services' present specs as ``note(_:since:author:)`` does, and marks the revisions that their outcomes
     /// concern.
-    mutating func note(outcomes: [VersionOutcome], since: Timestamp) {
+    mutating func note(outcomes: [VersionOutcome], since: Timestamp, author: Author?) {
         for outcome in outcomes { mark(outcome, isPresent: false) }
-        note(outcomes.map(\.spec), since: since)
+        note(outcomes.map(\.spec), since: since, author: author)
         for outcome in outcomes { mark(outcome, isPresent: true) }
     }
 

@@ -14,6 +14,7 @@ public struct RevisionHistory: Sendable {
         public var services: [ServiceSpec]
         /// Names of the services whose version has failed; see ``VersionOutcome``.
         public var failed: Set<String> = []
+        public var author: Author?
 
         /// A stack's initial state, without services.
         public static let beginning = Entry(number: 0, since: .zero, services: [])
@@ -38,7 +39,7 @@ public struct RevisionHistory: Sendable {
             entries.append(
                 Entry(
                     number: revision.number, since: revision.since, services: services.sorted { $0.name < $1.name },
-                    failed: Set(revision.failed)))
+                    failed: Set(revision.failed), author: revision.author))
         }
         entries.reverse()
     }
@@ -46,10 +47,10 @@ public struct RevisionHistory: Sendable {
     /// Appends a revision, unless the specs equal the latest one.
     ///
     /// - Parameter services: ordered by name.
-    public mutating func note(_ services: [ServiceSpec], since: Timestamp) {
+    public mutating func note(_ services: [ServiceSpec], since: Timestamp, author: Author? = nil) {
         // An empty history needs no revision for an empty stack.
         if entries.last?.isSame(as: services) ?? services.isEmpty { return }
-        entries.append(Entry(number: (entries.last?.number ?? 0) + 1, since: since, services: services))
+        entries.append(Entry(number: (entries.last?.number ?? 0) + 1, since: since, services: services, author: author))
         entries.removeFirst(max(0, entries.count - OrchestrationLimits.revisions))
     }
 
@@ -78,6 +79,7 @@ public struct RevisionHistory: Sendable {
             revision.services = entry.services.filter { !isUnchanged($0) }
             revision.unchanged = entry.services.filter(isUnchanged).map(\.name)
             revision.failed = storesFailures ? entry.failed.sorted() : []
+            revision.author = entry.author
             if known == nil {
                 changes.append(.create(.revision(revision)))
             } else if known != revision {
@@ -99,7 +101,9 @@ extension RevisionHistory {
         guard !former.spec.isSameRevision(as: service.spec), StoredFeature.refusal(of: [.revision], in: tables) == nil
         else { return [] }
         var history = RevisionHistory(of: .service(service.id), in: tables)
-        history.note([former.spec], since: history.entries.isEmpty ? former.meta.createdAt : former.changedAt)
+        history.note(
+            [former.spec], since: history.entries.isEmpty ? former.meta.createdAt : former.changedAt,
+            author: former.author)
         history.note([service.spec], since: now)
         return history.changes(in: tables, id: id)
     }
@@ -107,7 +111,8 @@ extension RevisionHistory {
     /// A service's history including its current spec, even if no revision is stored yet.
     public init(of service: Service, in tables: ClusterTables) {
         self.init(of: .service(service.id), in: tables)
-        note([service.spec], since: entries.isEmpty ? service.meta.createdAt : service.changedAt)
+        note(
+            [service.spec], since: entries.isEmpty ? service.meta.createdAt : service.changedAt, author: service.author)
     }
 
     /// A stack's history including its current specs, even if no revision is stored yet.
@@ -115,11 +120,33 @@ extension RevisionHistory {
     /// - Parameter isReplaced: whether a rollback is about to replace the current specs.
     public init(ofStack name: String, in tables: ClusterTables, now: Timestamp, isReplaced: Bool = false) {
         self.init(of: .stack(name), in: tables)
-        let outcomes = tables.services(ofStack: name).map {
+        let services = tables.services(ofStack: name)
+        let outcomes = services.map {
             VersionOutcome(of: $0, in: tables, now: now, isReplaced: isReplaced)
         }
-        note(outcomes: outcomes, since: now)
+        note(outcomes: outcomes, since: now, author: lastAuthor(among: services, of: name, in: tables))
     }
+
+    /// Who last made a stack's services differ from its newest revision. The client that stores the next revision may
+    /// be another one, which is about to deploy.
+    private func lastAuthor(among services: [Service], of stack: String, in tables: ClusterTables) -> Author? {
+        let known = entries.last?.services ?? []
+        let changed = services.filter { service in !known.contains { $0.isSameRevision(as: service.spec) } }
+        var last = changed.max { ($0.meta.specVersion, $0.id) < ($1.meta.specVersion, $1.id) }
+            .map { (index: $0.meta.specVersion, author: $0.author) }
+        let removed = Set(known.map(\.name)).subtracting(services.map(\.spec.name))
+        guard !removed.isEmpty else { return last?.author }
+        tables.audit.forEachUnordered { record in
+            guard record.stack == stack, record.action == Self.removalAction, removed.contains(record.subject),
+                record.meta.version > last?.index ?? 0
+            else { return }
+            last = (record.meta.version, record.author)
+        }
+        return last?.author
+    }
+
+    /// The action of the audit record that is the only trace of a removed service.
+    private static let removalAction = "service remove"
 }
 
 extension Service {

@@ -78,6 +78,7 @@ public enum ServiceUpdates {
         }
         var result = returned(service, to: try previous.withReferences(in: tables), now: now, message: message)
         result.previousSpec = nil
+        result.author = service.author.map { _ in Author(name: "(automatic rollback)") }
         return result
     }
 

@@ -69,6 +69,8 @@ struct ClusterAdapter: ClusterPort {
 
     func tables() async throws -> ClusterTables { try await manager().freshTables() }
 
+    func appliedTables() -> ClusterTables? { daemon.runtime?.manager?.tables }
+
     func propose(_ transaction: Transaction) async throws -> UInt64 {
         let index = try await manager().propose(transaction)
         // Persist a changed autolock setting on this manager before the client gets its response. If that fails, the

@@ -1,0 +1,127 @@
+// The list of stacks, and a stack's source, previews, history and activity.
+/* global act, address, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
+   isTroubled, mayDeploy, put, read, repeat, section, stackAddress, table */
+/* exported stacksView, stackStory */
+"use strict";
+const storySeconds = 5;
+
+const sourceMoods = {deployed: "good", failed: "bad", unreachable: "bad"};
+const shortCommit = commit => commit?.slice(0, 12) ?? "";
+const commitText = run => run && `${shortCommit(run.Commit)} ${run.Subject}`;
+const sourceText = source => source && (source.PreviewOf ? `preview of ${source.PreviewOf}` : source.URL ?? "git push");
+const sourceMood = source => `state ${sourceMoods[source.State] ?? "busy"}`;
+const stackColumn = {title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack};
+const sourceColumns = [
+  longField("Branch", "Branch"), {title: "Commit", isLong: true, text: row => commitText(row.Deployed)},
+  {title: "Author", isLong: true, text: row => row.Deployed?.Author},
+  {title: "State", text: row => row.State, mood: row => row.State && sourceMood(row)},
+];
+const breaking = texts => texts.flatMap((text, index) => index ? [element("br"), text] : [text]);
+
+function stacksView(closed) {
+  const problem = element("p", {className: "bad"});
+  const list = table([
+    stackColumn,
+    {title: "Services", mood: row => `state ${row.troubled ? "bad" : row.services ? "good" : "past"}`,
+      text: row => row.services + (row.troubled ? `, ${row.troubled} in trouble` : "")},
+    {title: "Source", isLong: true, text: row => row.Kind && sourceText(row)}, ...sourceColumns,
+  ], "There are no stacks.", row => row.Stack);
+  let services = [], sources = [];
+  function show() {
+    const names = new Set([...services, ...sources].map(row => row.Stack).filter(Boolean));
+    list.show([...names].sort().map(Stack => {
+      const own = services.filter(row => row.Stack === Stack);
+      return {...sources.find(row => row.Stack === Stack), Stack, services: own.length, troubled: own.filter(isTroubled).length};
+    }));
+  }
+  repeat(storySeconds, closed, () => read("sources").then(found => {
+    sources = found;
+    put(problem, "");
+    show();
+  }, error => put(problem, `Cannot list the stacks' sources: ${error.message}`)));
+  return {
+    parts: [heading("Stacks", ...deployLink()), list, problem],
+    show(cluster) {
+      services = cluster.services;
+      show();
+    },
+  };
+}
+
+const isFollowed = source => Boolean(source) && source.Kind !== "pushed";
+
+const rollBackStack = (name, revision, source, done) => act({
+  title: `Roll back ${name} to revision ${revision.number}`, verb: "Roll back", path: "stack/rollback", done,
+  same: () => command("stack", "rollback", "--to", revision.number, name), wish: () => ({name, revision: revision.number}),
+  cost: () => [...revision.rollback, "Networks, secrets, configs and volumes stay as they are.",
+    ...isFollowed(source) ? ["The stack no longer follows its branch, until you resume it."] : []].join("\n"),
+});
+
+const removeStack = (name, services, source) => act({
+  title: `Remove stack ${name}`, verb: "Remove", path: "stack/remove", isHarmful: true,
+  same: () => command("stack", "rm", name), wish: () => ({name}), done: () => { location.hash = "#/stacks"; },
+  cost: () => `This removes ${count(services, "service")}, the stack's networks, secrets and configs, and its history. Volumes stay.`
+    + (isFollowed(source) && source.State !== "paused" ? " The next commit of its branch deploys it again." : ""),
+  waiting: () => "The tasks are stopping.",
+});
+
+function toggleFollowing(name, source, done) {
+  const [verb, cost] = source.State === "paused" ? ["Resume", `The head of ${source.Branch} is deployed, and so are later commits.`]
+    : ["Pause", "New commits are not deployed until you resume. What runs keeps running."];
+  act({
+    title: `${verb} following ${source.Branch}`, verb, path: `stack/${verb.toLowerCase()}`, done,
+    same: () => command("git", verb.toLowerCase(), name), wish: () => ({name}), cost: () => cost,
+  });
+}
+
+const activityTable = () => table([
+  {title: "Time", text: row => clock(row.Time)}, field("User", "User"), longField("From", "Origin"), longField("Action", "Action"),
+  longField("Subject", "Subject"), {title: "Details", isLong: true, text: row => row.Summary, mood: row => row.Refusal && "bad"},
+], "");
+
+// The parts of a stack's view that tell where it comes from: `controls` for its heading, `above` and `below` its services.
+function stackStory(closed, name) {
+  let story = null, services = 0;
+  const about = facts(), why = element("p", {className: "cost"}), problem = element("p", {className: "bad"});
+  const drift = element("p", {className: "cost busy"});
+  const previews = table([stackColumn, ...sourceColumns, {title: "Address", isLong: true, parts: row =>
+    breaking((row.Deployed?.Addresses ?? []).filter(text => /^https?:\/\//.test(text)).map(text => link(text, text)))},
+  ], "", row => row.Stack);
+  const revisions = table([
+    {title: "Revision", text: row => String(row.number)}, {title: "Since", text: row => clock(row.since)},
+    longField("Author", "author"), {title: "Commit", text: row => shortCommit(row.commit)},
+    {title: "Changes", isLong: true, parts: row => breaking(row.changes)},
+    {title: "Failed", isLong: true, text: row => row.failed.join(", "), mood: () => "bad"},
+    {title: "", parts: ({number, rollback}) => !mayDeploy(name) || !rollback.length ? [] : [Object.assign(
+      button("Roll back", () => rollBackStack(name, story.revisions.find(row => row.number === number), story.source, refresh)),
+      {ariaLabel: `Roll back to revision ${number}`})]},
+  ], "It has no revisions.", row => row.number);
+  const activity = activityTable(), skipped = element("p", {className: "faint"});
+  const previewPart = section("Previews", [], previews, skipped), activityPart = section("Activity", [], activity);
+  const follow = button("", () => toggleFollowing(name, story.source, refresh));
+  const remove = button("Remove", () => removeStack(name, services, story?.source));
+  previewPart.hidden = activityPart.hidden = follow.hidden = true;
+  async function refresh() {
+    try { story = await read(address("history", {name})); } catch (error) { return put(problem, error.message); }
+    const {source} = story, run = source?.Deployed;
+    put(problem, "");
+    about.show([["Source", sourceText(source)], ["Branch", source?.Branch], ["State", source?.State], ["Commit", commitText(run)],
+      ["Author", run?.Author], ["Deployed", run && `${clock(run.Time)} by ${run.By}`], ["Next commit", commitText(source?.Attempt)]]);
+    put(why, source?.State !== "drifted" && source?.Why || "");
+    why.className = `cost ${sourceMoods[source?.State] ?? "busy"}`;
+    put(drift, story.drift.length ? ["Changed by hand since this commit:", ...story.drift].join("\n") : "");
+    put(follow, source?.State === "paused" ? "Resume" : "Pause");
+    put(skipped, source?.SkippedPreviews.join("\n") ?? "");
+    previews.show(story.previews);
+    revisions.show(story.revisions);
+    activity.show(story.activity);
+    [follow.hidden, previewPart.hidden, activityPart.hidden] =
+      [!isFollowed(source), !story.previews.length && !skipped.textContent, !story.activity.length];
+  }
+  repeat(storySeconds, closed, refresh);
+  return {
+    controls: mayDeploy(name) ? [follow, remove] : [], above: box("story", about, why, drift, problem),
+    below: [previewPart, section("History", [], revisions), activityPart],
+    show(number) { [services, remove.hidden] = [number, !number]; },
+  };
+}

@@ -1,0 +1,66 @@
+import AccessSchema
+import ArgumentParser
+import Foundation
+
+struct AuditCommand: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "audit", abstract: "Show who changed what, entered a container or was refused",
+        discussion: """
+            The log begins with the cluster's first user. Administrators see all entries, others those of their stacks. The \
+            newest entry comes last.
+
+            EXAMPLES
+              swarmctl audit --stack shop --since 24h
+              swarmctl audit --user ci --refused
+              swarmctl audit --format json
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var output: OutputOptions
+    @Option(help: "Show only the entries of this stack", transform: Pasted.name) var stack: String?
+    @Option(help: "Show only what this user did", transform: Pasted.name) var user: String?
+    @Option(help: "Show entries since this time: RFC 3339, or 10m for ten minutes ago") var since: String?
+    @Flag(help: "Show only refused requests") var refused = false
+    @Option(name: [.customShort("n"), .long], help: "Show only this many of the newest", transform: FlagValue.count)
+    var tail: UInt64?
+
+    func validate() throws {
+        if stack == "" || user == "" { throw ValidationError("--stack and --user need a name") }
+    }
+
+    func run(_ engine: EngineClient) async throws {
+        let query: [(String, String?)] = [
+            ("stack", stack), ("user", user), ("since", try since.map { try ServiceLogs.time($0, now: Date()) }),
+            ("refused", refused ? "1" : nil), ("tail", tail.map { String(Int(clamping: $0)) }),
+        ]
+        let log = try await engine.auditLog(query.compactMap { name, value in value.map { (name, $0) } })
+        if !log.IsKept { Console.error("The cluster keeps no audit log yet: it begins with `swarmctl user add`.") }
+        try Listing(
+            columns: [
+                ("TIME", "When"), ("USER", "User"), ("FROM", "Origin"), ("ACTION", "Action"),
+                ("SUBJECT", "Subject"), ("DETAILS", "Summary"),
+            ], rows: log.Entries.map(AuditCommand.row), whole: "Summary"
+        ).print(output)
+    }
+
+    static func row(_ entry: AccessJSON.AuditEntry) -> [String: String] {
+        let parts = [
+            entry.Refusal.isEmpty ? "" : "refused: \(entry.Refusal)", entry.Detail,
+            entry.Commit.isEmpty ? "" : "commit \(RevisionListing.short(entry.Commit))",
+            entry.Repetitions == 0 ? "" : "and \(entry.Repetitions) more",
+        ]
+        return [
+            "ID": entry.ID, "Time": entry.Time, "When": entry.Time.prefix("0000-00-00T00:00:00".count) + "Z",
+            "User": entry.User, "Commit": entry.Commit, "Origin": entry.Origin, "Node": entry.Node,
+            "Action": entry.Action, "Subject": entry.Subject, "Stack": entry.Stack, "Detail": entry.Detail,
+            "Refusal": entry.Refusal, "Repetitions": String(entry.Repetitions),
+            "Summary": parts.filter { !$0.isEmpty }.joined(separator: "; "),
+        ]
+    }
+}
+
+extension EngineClient {
+    func auditLog(_ query: [(String, String)]) async throws -> AccessJSON.AuditLog {
+        try await newer { try await get(["audit"], query) }
+    }
+}

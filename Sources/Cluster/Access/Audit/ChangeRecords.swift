@@ -1,0 +1,210 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// Describes a caller's changes for the audit log. Details name the fields that differ, and quote only values that
+/// cannot be secrets: images, counts, roles, rights and exceptions.
+public struct ChangeRecords {
+    private let caller: Caller
+    private let tables: ClusterTables
+    private let now: Timestamp
+
+    /// - Parameter tables: the state before the changes.
+    public init(of caller: Caller, in tables: ClusterTables, now: Timestamp) {
+        self.caller = caller
+        self.tables = tables
+        self.now = now
+    }
+
+    /// Empty unless the cluster keeps a log, or begins one with these changes.
+    public func records(of changes: [Change]) -> [AuditRecord] {
+        let addsUser = changes.contains { if case .create(.user) = $0 { true } else { false } }
+        guard tables.keepsAudit || addsUser else { return [] }
+        var found: [AuditRecord] = []
+        for change in changes {
+            switch change {
+            case .create(let object): found += records(nil, object)
+            case .update(let object, _): found += records(tables[object.key], object)
+            case .delete(let key, _): found += records(tables[key], nil)
+            case .observeTask, .observeNode: break
+            }
+        }
+        // Revisions also go as a side effect of other changes, and when newer ones replace them.
+        if found.isEmpty, case .delete(let key, _)? = changes.first, case .revision(let revision)? = tables[key],
+            case .stack(let name) = revision.subject, changes.count == tables.revisions(of: revision.subject).count
+        {
+            return [record("history remove", name, stack: name)]
+        }
+        return found
+    }
+
+    private func record(_ action: String, _ subject: String = "", stack: String? = nil, _ details: [String] = [])
+        -> AuditRecord
+    {
+        var record = AuditRecord(caller, action, subject, stack: stack, detail: details.joined(separator: ", "))
+        record.author = tables.author(caller, ofStack: stack, now: now)
+        return record
+    }
+
+    private func records(_ old: ClusterObject?, _ new: ClusterObject?) -> [AuditRecord] {
+        let verb = old == nil ? "create" : new == nil ? "remove" : "update"
+        func labelled(_ kind: String, _ name: String, _ labels: [String: String], _ verb: String) -> [AuditRecord] {
+            [record("\(kind) \(verb)", name, stack: labels[ClusterTask.stackLabel])]
+        }
+        switch new ?? old {
+        case .service(let service)?:
+            let former = tables.services[service.id]
+            let details = former.map { Self.details($0, service) } ?? ["image \(service.spec.task.container.image)"]
+            // Each stack sees a service that moves between stacks.
+            let stacks =
+                [service.spec.stack] + (former.map { [$0.spec.stack] } ?? []).filter { $0 != service.spec.stack }
+            return stacks.map { record("service \(verb)", service.spec.name, stack: $0, details) }
+        case .network(let network)?:
+            return labelled("network", network.spec.name, network.spec.labels, network.isRemoved ? "remove" : verb)
+        case .secret(let secret)?: return labelled("secret", secret.name, secret.labels, verb)
+        case .config(let config)?: return labelled("config", config.name, config.labels, verb)
+        case .node(let node)?:
+            return [record("node \(verb)", node.hostname, tables.nodes[node.id].map { Self.details($0, node) } ?? [])]
+        case .certificate(let certificate)?: return [record("certificate \(verb)", certificate.host)]
+        case .cluster(let cluster)?: return tables.cluster.map { records($0, cluster) } ?? []
+        case .user(let user)?:
+            guard new != nil, let former = tables.users[user.id] else {
+                return [record("user \(verb)", user.name, new == nil ? [] : [user.rightsText])]
+            }
+            return records(former, user)
+        case .stack(let stack)?:
+            let blank = StackRecord(id: stack.id, name: stack.name)
+            return records(tables.stacks[stack.id] ?? blank, new == nil ? blank : stack)
+        // These change only together with a service.
+        case .task?, .revision?, .audit?, nil: return []
+        }
+    }
+
+    // MARK: Services and nodes
+
+    private static func details(_ former: Service, _ service: Service) -> [String] {
+        let (old, new) = (former.spec, service.spec)
+        guard old != new else {
+            if former.isTestingCanary, !service.isTestingCanary { return ["canary promoted"] }
+            return changedFields(former, service)
+        }
+        var details: [String] = []
+        if service.update != former.update, service.update?.state == .rollbackStarted { details.append("rollback") }
+        details += transition("image", old.task.container.image, new.task.container.image)
+        var described: Set<String> = ["sharedTask"]
+        if case (.replicated(let before), .replicated(let after)) = (old.mode, new.mode) {
+            details += transition("replicas", before, after)
+            described.insert("mode")
+        }
+        return details + changedFields(old, new, except: described)
+            + changedFields(old.task, new.task, except: ["container"])
+            + changedFields(old.task.container, new.task.container, except: ["image"]).map {
+                $0 == "labels" ? "container labels" : $0
+            }
+    }
+
+    private static func details(_ old: Node, _ new: Node) -> [String] {
+        transition("role", old.spec.role, new.spec.role)
+            + transition("availability", old.spec.availability, new.spec.availability)
+            + changedFields(old.spec, new.spec, except: ["role", "availability"])
+    }
+
+    private static func transition<Value: Equatable>(_ name: String, _ old: Value, _ new: Value) -> [String] {
+        old == new ? [] : ["\(name) \(old) → \(new)"]
+    }
+
+    /// The names of the stored properties that differ, as words. Reflection covers future fields, too.
+    private static func changedFields<Value: Hashable>(_ old: Value, _ new: Value, except: Set<String> = []) -> [String]
+    {
+        guard old != new else { return [] }
+        return zip(Mirror(reflecting: old).children, Mirror(reflecting: new).children).compactMap { old, new in
+            guard let name = old.label, !except.contains(name), old.value as? AnyHashable != new.value as? AnyHashable
+            else { return nil }
+            return zip(" " + name, name).map { before, letter in
+                (letter.isUppercase && before.isLowercase ? " " : "") + letter.lowercased()
+            }.joined()
+        }
+    }
+
+    // MARK: The cluster
+
+    private func records(_ old: Cluster, _ new: Cluster) -> [AuditRecord] {
+        /// The names of the elements that are new or differ, and of those that are gone.
+        func compare<Element: Hashable>(_ list: (Cluster) -> [Element], _ name: (Element) -> String) -> (
+            set: [String], gone: [String]
+        ) {
+            let (before, after) = (list(old), list(new))
+            let (known, names) = (Set(before), Set(after.map(name)))
+            return (after.filter { !known.contains($0) }.map(name), before.map(name).filter { !names.contains($0) })
+        }
+        var found: [AuditRecord] = []
+        let images = compare(\.images) { "\($0.repository):\($0.tag)" }
+        for (action, names) in [("image push", images.set), ("image remove", images.gone)] where !names.isEmpty {
+            let existing = ImageOwnership(tables) {
+                tables.stack(named: $0) != nil || !tables.services(ofStack: $0).isEmpty
+            }
+            // A stack's first images are pushed before it exists.
+            let future = ImageOwnership(tables) { _ in true }
+            found += names.map { record(action, $0, stack: existing.ownStack(of: $0) ?? future.ownStack(of: $0)) }
+        }
+        let logins = compare(\.logins, \.registry)
+        found += logins.set.map { record("registry login", $0) } + logins.gone.map { record("registry logout", $0) }
+        let repositories = compare(\.repositories, \.location)
+        found += repositories.set.map { record("repository update", $0) }
+        found += repositories.gone.map { record("repository remove", $0) }
+        let transfers = compare(\.transfers) { $0.volumes.joined(separator: ", ") }
+        found += (transfers.set + transfers.gone).map { record("volume transfer", $0) }
+        let others =
+            Self.changedFields(old.spec, new.spec)
+            + Self.changedFields(old, new, except: ["spec", "images", "logins", "repositories", "transfers"])
+        return others.isEmpty ? found : found + [record("cluster update", "", others)]
+    }
+
+    // MARK: Users and stacks
+
+    private func records(_ old: User, _ new: User) -> [AuditRecord] {
+        var details = Self.transition("rights", old.rightsText, new.rightsText)
+        if old.expiresAt != new.expiresAt { details.append("expires \(new.expiresAt?.rfc3339 ?? "never")") }
+        if new.keys.contains(where: { !old.keys.contains($0) }) { details.append("key added") }
+        if old.keys.contains(where: { !new.keys.contains($0) }) { details.append("key removed") }
+        if new.invitation != nil, new.invitation != old.invitation { details.append("invited") }
+        guard details.isEmpty, old.tickets != new.tickets else { return [record("user update", new.name, details)] }
+        return [record(new.tickets.allSatisfy(old.tickets.contains) ? "dashboard login" : "user ticket", new.name)]
+    }
+
+    private func records(_ old: StackRecord, _ new: StackRecord) -> [AuditRecord] {
+        var found: [(action: String, details: [String])] = []
+        if old.policy != new.policy {
+            let (before, after) = (old.policy ?? StackPolicy(), new.policy ?? StackPolicy())
+            let added = after.entries.filter { !before.entries.contains($0) }.map { "+\($0.kind) \($0.value)" }
+            let removed = before.entries.filter { !after.entries.contains($0) }.map { "-\($0.kind) \($0.value)" }
+            found.append(("stack allow", added + removed + Self.changedFields(before, after, except: ["entries"])))
+        }
+        if old.ageKey != new.ageKey || old.previewAgeKey != new.previewAgeKey { found.append(("stack key", [])) }
+        let before = old.source ?? StackSource()
+        if let after = new.source {
+            if let repository = after.repository,
+                (repository, after.branch, after.host) != (before.repository, before.branch, before.host)
+            {
+                let fields = before.repository.map { Self.changedFields($0, repository) } ?? []
+                found.append(("git follow", ["\(repository.url) \(after.branch)"] + fields))
+            } else if (before.pause == nil) != (after.pause == nil) {
+                found.append((after.pause == nil ? "git resume" : "git pause", []))
+            } else if let push = after.attempt, push.runID != before.attempt?.runID {
+                found.append(("git push", ["\(after.branch) \(push.commit)"]))
+            } else if after.deployRequests != before.deployRequests {
+                found.append(("git sync", []))
+            }
+        } else if old.source != nil {
+            found.append(("git unfollow", []))
+        }
+        return found.map { record($0.action, new.name, stack: new.name, $0.details) }
+    }
+}
+
+extension User {
+    fileprivate var rightsText: String {
+        let lists = [("deploy", deploy), ("view", view)].filter { !$0.1.isEmpty }
+        return isAdministrator ? "admin" : lists.map { "\($0) \($1.joined(separator: " "))" }.joined(separator: "; ")
+    }
+}

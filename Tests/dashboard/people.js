@@ -1,0 +1,88 @@
+// Uses the dashboard of people.sh as `role`, who logs in with `ticket`.
+/* global all, confirmWith, devTools, mustFit, pictures, press, role, see, text, ticket, type, until */
+const offered = () => all("a, button").filter(node => node.checkVisibility()).map(node => node.innerText);
+
+function mustLack(...names) {
+  const found = offered().filter(name => names.includes(name));
+  if (found.length) throw new Error(`${location.hash} offers ${found.join(", ")} to the ${role}`);
+  if (/bank|hunter/.test(document.body.innerText)) throw new Error(`${location.hash} shows too much:\n${document.body.innerText}`);
+}
+
+async function shoot(name) {
+  for (const width of [390, 1360]) {
+    await devTools("Emulation.setDeviceMetricsOverride", {width, height: 1100, deviceScaleFactor: 1, mobile: width < 500});
+    mustFit(width);
+    await devTools("Page.captureScreenshot", {}, `${pictures}/${name}-${width}.png`);
+  }
+}
+
+async function visitAll(...lacking) {
+  const pages = {Cluster: "shop", Services: "shop_web", Nodes: "n2", Networks: "shop_default", Volumes: "There are no",
+    Secrets: "There are no", Configs: "There are no", Images: "box", Stacks: "shop"};
+  for (const [page, wanted] of Object.entries(pages)) {
+    await press(page);
+    await see("#view", wanted);
+    mustLack("Drain", ...lacking);
+  }
+}
+
+const roles = {
+  async viewer() {
+    const changes = ["Deploy a stack", "Edit", "Remove", "Roll back", "Scale", "Shell", "Logs", "New secret", "New config"];
+    await see("#caller", "vic\nviews shop");
+    await visitAll(...changes);
+    await press("shop");
+    await see("[aria-label=History]", "replicas 1 → 2");
+    mustLack(...changes);
+    await press("shop_web");
+    await see("table", "Running");
+    mustLack(...changes);
+  },
+  spent: () => see("#redeem-problem", "the ticket was used"),
+  async deployer() {
+    await see("#caller", "ann\ndeploys");
+    await visitAll();
+    await see("table", "Start the blog");
+    await shoot("stacks");
+    await press("blog");
+    await see(".story", "Bea Baker");
+    await see(".story", "blog_web: deploy.replicas 1 → 2");
+    await see("[aria-label=Previews]", "Try a dark theme");
+    await shoot("source");
+    await press("Roll back to revision 1");
+    await see(".cost", "deploy.replicas 2 → 1");
+    await confirmWith("Roll back", "swarmctl stack rollback --to 1 blog");
+    await see(".story", "paused");
+    await press("Resume");
+    await confirmWith("Resume", "swarmctl git resume blog");
+    await until("the end of the pause", () => offered().includes("Pause"));
+    await press("Secrets");
+    await press("New secret");
+    for (const [name, value] of [["name", "shop_key"], ["stack", "shop"], ["content", "hush"]]) await type(`[name=${name}]`, value);
+    await confirmWith("Create", "--label com.docker.stack.namespace=shop shop_key");
+    await see("table", "shop_key");
+    await press("Stacks");
+    await press("shop");
+    await see("[aria-label=History]", "environment.KEY changed");
+    await see("[aria-label=Activity]", "echo with 1 argument");
+    mustLack();
+    await press("Remove");
+    await confirmWith("Remove", "swarmctl stack rm shop");
+    await until("the list without it", () => text("h1") === "Stacks" && text("table").includes("blog") && !text("table").includes("shop"));
+  },
+  // The page reloads itself when its login ends, which would end this script.
+  async removed() {
+    window.askPassword = () => {};
+    await until("the login", () => all("#redeem [name=ticket]")[0].value === "");
+    await until("the end of the login", async () => (await fetch("cluster")).status === 401);
+  },
+};
+
+window.useDashboard = async () => {
+  await until("the login form", () => offered().includes("Use the ticket"));
+  if (role === "spent") await shoot("login");
+  await type("[name=ticket]", ticket);
+  await press("Use the ticket");
+  await roles[role]();
+  return `ok the dashboard for the ${role}`;
+};
