@@ -258,6 +258,16 @@ import Testing
         #expect(try !teams.write(web).spec.task.placement.avoidsManagers)
     }
 
+    @Test func aNewServiceDoesNotLeaveItsVolumeOnAManager() throws {
+        var teams = try TwoTeams()
+        let volumes = [NodeVolume(name: "shop_data", usedAt: .zero)]
+        let description = NodeDescription(hostname: "m", resources: Resources(), volumes: volumes)
+        try teams.apply([.observeNode(TwoTeams.manager, NodeStatus(), description)])
+        #expect(teams.lifts(web.mounting(.named("shop_data"))) == [Allowance(.managers)])
+        try teams.addWorker(volumes: volumes, id: NodeID(value: 3))
+        #expect(teams.lifts(web.mounting(.named("shop_data"))) == [])
+    }
+
     // MARK: Exceptions
 
     @Test func asItRunsAllowsWhatTheStackHas() throws {

@@ -70,6 +70,9 @@ import Testing
             needs(.network, "host") { $0.task.networks = [NetworkAttachmentSpec(network: PredefinedNetwork.host.id)] },
             free { $0.task.networks = [NetworkAttachmentSpec(network: PredefinedNetwork.loopback.id)] },
             free { $0.task.logDriver = LogDriver(name: "local", options: ["max-size": "1m"]) },
+            needs(.logDriver, "default") {
+                $0.task.logDriver = LogDriver(name: "", options: ["gelf-address": "udp://a:1"])
+            },
             needs(.logDriver, "syslog") { $0.task.logDriver = LogDriver(name: "syslog") },
         ]
     }

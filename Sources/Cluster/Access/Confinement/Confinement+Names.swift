@@ -1,5 +1,5 @@
 import ClusterModel
-public import ClusterState
+import ClusterState
 import Primitives
 
 /// A text of a spec after its placeholders are expanded, which may differ from task to task.
@@ -42,6 +42,13 @@ struct TaskText {
 
     func isCovered(by patterns: [String]) -> Bool {
         patterns.contains { Rights.pattern($0, matches: samples.0) && Rights.pattern($0, matches: samples.1) }
+    }
+
+    /// The node's volumes that may have this name.
+    func volumes(on node: Node) -> [NodeVolume] {
+        let (volumes, pattern) = (node.description?.volumes ?? [], pattern)
+        if isExact { return volumes.named(pattern).map { [$0] } ?? [] }
+        return volumes.filter { Rights.pattern(pattern, matches: $0.name) }
     }
 
     func mayBegin(with prefix: String) -> Bool { start.hasPrefix(prefix) || !isExact && prefix.hasPrefix(start) }
@@ -103,26 +110,13 @@ extension Confinement {
         labels.map { $0[ClusterTask.stackLabel] == stack } ?? (fault(ofName: name) == nil || policy.allows(.name, name))
     }
 
-    /// Whether the volume is the stack's own, or one that its policy allows.
-    public static func owns(volume name: String, stack: String, in tables: ClusterTables) -> Bool {
-        let confinement = Confinement(of: stack, in: tables)
-        return confinement.fault(ofVolume: TaskText(exactly: name)) == nil || confinement.policy.allows(.volume, name)
-    }
-
     /// Why the volume is not the stack's; nil if it is. Volumes are not stored objects, so the evidence is their labels
     /// on the nodes, and then the mounts of services.
     func fault(ofVolume name: TaskText) -> String? {
         guard name.start.hasPrefix(prefix) else { return "does not begin with \(prefix)" }
         var labelled: Set<String> = []
         let pattern = name.pattern
-        tables.nodes.forEachUnordered { node in
-            let volumes = node.description?.volumes ?? []
-            let found =
-                name.isExact
-                ? [volumes.named(pattern)].compactMap { $0 }
-                : volumes.filter { Rights.pattern(pattern, matches: $0.name) }
-            labelled.formUnion(found.map(\.stack))
-        }
+        tables.nodes.forEachUnordered { labelled.formUnion(name.volumes(on: $0).map(\.stack)) }
         if let other = labelled.subtracting([stack, ""]).min() { return "was created by the stack \(other)" }
         if name.isExact, labelled.contains(stack) { return nil }
         let longer = longerStack(fitting: name)

@@ -18,6 +18,10 @@ extension Confinement {
     /// Proxies that take their routes from the labels of all services, by the word in their images and labels.
     private static let labelProxies = ["traefik", "caddy"]
     private static let localLogDrivers = ["", "json-file", "local", "none"]
+    private static let localLogOptions = [
+        "max-size", "max-file", "compress", "mode", "max-buffer-size", "tag", "labels", "labels-regex", "env",
+        "env-regex",
+    ]
 
     /// Checks a service of the stack, except for its name and the stack's limits.
     public func refusals(of spec: ServiceSpec) -> [PolicyRefusal] {
@@ -40,8 +44,13 @@ extension Confinement {
         if let driver = task.logDriver?.name, !Self.localLogDrivers.contains(driver) {
             findings.need(.logDriver, driver, "the log driver \(driver) makes the daemon connect to a collector")
         }
-        if hasWorkers, needsManager(task.placement) {
-            findings.need(.managers, "", "its constraints fit only managers, which hold the secrets of all stacks")
+        if let driver = task.logDriver, driver.name.isEmpty,
+            !driver.options.keys.allSatisfy(Self.localLogOptions.contains)
+        {
+            findings.need(.logDriver, "default", "its log options may give the node's default driver another collector")
+        }
+        if hasWorkers, let reason = reasonForManager(spec) {
+            findings.need(.managers, "", "\(reason), which hold the secrets of all stacks")
         }
         if isPreview, spec.labels.keys.contains(where: JobSchedule.isLabel) {
             findings.refuse("a preview has no scheduled jobs")

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Primitives
 
 extension Confinement {
     /// The service as it is stored: the only place that sets `isConfined` and `avoidsManagers`.
@@ -33,7 +34,7 @@ extension Confinement {
     private func stamp(_ spec: inout ServiceSpec, former: Service?) {
         let isConfined = !policy.allows(.unconfined)
         let avoidsManagers =
-            !policy.allows(.managers) && hasWorkers && !needsManager(spec.task.placement) && !hasDataOnManager(former)
+            !policy.allows(.managers) && hasWorkers && !hasDataOnManager(former) && reasonForManager(spec) == nil
         if spec.task.isConfined != isConfined { spec.task.isConfined = isConfined }
         if spec.task.placement.avoidsManagers != avoidsManagers { spec.task.placement.avoidsManagers = avoidsManagers }
     }
@@ -47,8 +48,24 @@ extension Confinement {
 
     func isManager(_ node: NodeID?) -> Bool { node.flatMap { tables.nodes[$0] }?.spec.role == .manager }
 
+    /// Why the service's tasks could not run on a worker, or would start there without their data; nil if they can.
+    func reasonForManager(_ spec: ServiceSpec) -> String? {
+        if needsManager(spec.task.placement) { return "its constraints fit only managers" }
+        if spec.task.container.mounts.isEmpty || hasDataOnManager(tables.service(named: spec.name)) { return nil }
+        for case .volume(let text, _, let definition) in spec.taskWithLabels.value.container.mounts.map(\.source)
+        where !text.isEmpty && definition.isFolder {
+            let name = TaskText(text, of: spec)
+            var roles: Set<NodeRole> = []
+            tables.nodes.forEachUnordered { node in
+                if name.volumes(on: node).contains(where: { $0.copy == nil }) { roles.insert(node.spec.role) }
+            }
+            if roles == [.manager] { return "its volume \(name.pattern) is only on managers" }
+        }
+        return nil
+    }
+
     /// Whether the constraints fit a manager, and no worker.
-    func needsManager(_ placement: Placement) -> Bool {
+    private func needsManager(_ placement: Placement) -> Bool {
         if placement.constraints.isEmpty { return false }
         let fitting = tables.nodes.sorted.filter { node in placement.constraints.allSatisfy { $0.isSatisfied(by: node) }
         }
