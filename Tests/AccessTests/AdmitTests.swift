@@ -235,6 +235,11 @@ import Testing
         #expect(try !teams.write(web).spec.task.isConfined)
     }
 
+    @Test func containersGetTheLabelOfTheirStack() throws {
+        var teams = try TwoTeams()
+        #expect(try teams.write(web.with { $0.task.container.labels = [:] }).spec.task.stack == "shop")
+    }
+
     @Test func aPolicyConfinesAnAdministratorsServiceWithItsNextTasks() throws {
         var teams = try TwoTeams()
         try teams.write(web, by: .root)

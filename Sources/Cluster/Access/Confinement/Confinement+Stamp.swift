@@ -35,6 +35,8 @@ extension Confinement {
         let isConfined = !policy.allows(.unconfined)
         let avoidsManagers =
             !policy.allows(.managers) && hasWorkers && !hasDataOnManager(former) && reasonForManager(spec) == nil
+        // Nodes know a task's stack only by this label, and would else take the image's.
+        if spec.task.stack.isEmpty, spec.stack != nil { spec.task.container.labels[ClusterTask.stackLabel] = stack }
         if spec.task.isConfined != isConfined { spec.task.isConfined = isConfined }
         if spec.task.placement.avoidsManagers != avoidsManagers { spec.task.placement.avoidsManagers = avoidsManagers }
     }
