@@ -255,6 +255,8 @@ def rivals(lab, shop):
 def only_a_dockerfile(lab):
     tiny = Clone(lab, "tiny", "tiny")
     tiny.add_server(".")
+    tiny.commit("Burn", {"start.sh": BROKEN})
+    has(tiny.push("a", works=False), "failed 3 times", "the database is on fire", "did not exist before")
     tiny.commit("Greet", {"start.sh": serving("$WORD"), ".env": "WORD=hello\n"})
     has(tiny.push("a"), "http://tiny.test")
     assert page(lab["b"], "tiny.test") == "hello"
