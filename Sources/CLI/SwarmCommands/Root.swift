@@ -249,6 +249,8 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
     var missingServices: [String] = []
     /// Whether another command has overwritten this one's change, so that a rollback would undo the other's work.
     var isOvertaken = false
+    /// Whether a failed deployment could not write its rollback.
+    var isRollbackDue = false
     /// Set if the daemon went away.
     var disconnection: Disconnection?
 

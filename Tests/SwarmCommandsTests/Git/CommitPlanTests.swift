@@ -54,6 +54,16 @@ import Testing
         #expect(refusal { _ = try names(try tree(["README": "a"])) }.contains("neither a compose.yml nor a Dockerfile"))
     }
 
+    @Test func aCommitMayAskForMoreTime() throws {
+        let name = "SWARM_DEPLOY_TIMEOUT"
+        #expect(try CommitFiles.timeout(variables: [:], dotEnv: "A=1") == nil)
+        #expect(try CommitFiles.timeout(variables: [:], dotEnv: "\(name)=20m") == "20m")
+        #expect(try CommitFiles.timeout(variables: [name: "1m"], dotEnv: "\(name)=20m") == "1m")
+        for text in ["0", "26m", "soon", "ENC[AES256_GCM,data:x]"] {
+            #expect(refusal { _ = try CommitFiles.timeout(variables: [:], dotEnv: "\(name)=\(text)") }.contains(name))
+        }
+    }
+
     @Test func aDockerfileIsOneService() throws {
         let host = CommitFiles.host(of: "My_Shop", allowed: ["*-x.test", "*.apps.test"])
         #expect(host?.description == "my-shop.apps.test")

@@ -20,13 +20,21 @@ struct CommitDeployment {
         var message: String
     }
 
-    /// Prints its progress. A failure leaves the stack at `job.ReturnTo`, unless the outcome is `interrupted`.
-    func run() async -> CommitReport {
+    /// Prints its progress. A failure leaves the stack as it was before the first attempt, unless the outcome is
+    /// `interrupted`.
+    ///
+    /// - Parameter refusal: a fault of the commit that its fetch has shown.
+    func run(refusal: CommandFailure? = nil) async -> CommitReport {
         var report = CommitReport(Outcome: .deployed, Commit: commit.id, Author: commit.author, Subject: commit.subject)
         Console.line("Deploying \(commit.shortID) to stack \(job.Stack): \(commit.subject)")
+        // The revision to return to if an interrupted deployment has left changes. It is found before the builds,
+        // so that their failure does not undo what an operator has changed meanwhile.
+        var unfinished: UInt64?
         var hasBegun = false
         do {
-            var deployment = try await prepared()
+            if try await engine.rememberStack(job.Stack) != job.ReturnTo { unfinished = job.ReturnTo }
+            if let refusal { throw refusal }
+            var deployment = try await prepared(returningTo: unfinished)
             hasBegun = true
             try await deployment.runAndWait(prunes: true)
             report.Revision = try await engine.rememberStack(job.Stack)
@@ -35,26 +43,26 @@ struct CommitDeployment {
             (report.Outcome, report.Message) = (.waiting, missing.message)
         } catch {
             var failure = error as? CommandFailure ?? CommandFailure(ofConnection: error) ?? CommandFailure("\(error)")
-            var isInterrupted =
-                failure.disconnection != nil || failure.status == .unreachable || failure.httpStatus == 503
+            var isInterrupted = failure.isInterruption
             do {
-                // This also shows whether the managers were there for the rollback.
-                if try await unfinishedSince() != nil, !hasBegun, !isInterrupted {
-                    failure = try await deployment(of: StackPlan(withoutObjects: job.Stack)).undone(after: failure)
+                // A stream, such as a build's, may end with any error when the daemon goes away.
+                _ = try await engine.get(["nodes"], as: [Docker.Node].self)
+                if unfinished != nil, !hasBegun, !isInterrupted {
+                    failure = try await deployment(of: StackPlan(withoutObjects: job.Stack), returningTo: unfinished)
+                        .undone(after: failure)
                 }
-            } catch let other as CommandFailure where other.httpStatus.map({ $0 < 500 }) == true {
-                // The managers are there.
             } catch { isInterrupted = true }
-            report.Outcome = isInterrupted ? .interrupted : .failed
+            report.Outcome = isInterrupted || failure.isRollbackDue ? .interrupted : .failed
             report.Message = failure.message.replacing(folder + "/", with: "")
         }
         return report
     }
 
     /// Does all that comes before the first change of the stack.
-    private func prepared() async throws -> StackDeployment {
+    private func prepared(returningTo revision: UInt64?) async throws -> StackDeployment {
         let tree = try await repository.checkOut(commit.id, to: folder)
         let checkout = try Checkout(folder)
+        let timeout = try CommitFiles.timeout(variables: job.Variables ?? [:], dotEnv: text(".env", in: checkout))
         let deployed = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
         ).map(\.Spec)
@@ -68,39 +76,40 @@ struct CommitDeployment {
         }
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: deployed)
         try await checkImages(of: plan, deployed: deployed)
-        var deployment = try await deployment(of: plan)
+        var deployment = try deployment(of: plan, returningTo: revision, timeout: timeout)
         try await deployment.buildImages()
         CommitBuilds.finish(&deployment.plan)
         return deployment
     }
 
-    private func deployment(of plan: StackPlan) async throws -> StackDeployment {
+    private func deployment(of plan: StackPlan, returningTo revision: UInt64?, timeout: String? = nil) throws
+        -> StackDeployment
+    {
+        var wait = try WaitOptions.parse([])
+        wait.timeout = timeout
         var deployment = StackDeployment(
-            engine: engine, plan: plan, resolution: .always, registry: try .parse([]), wait: try .parse([]),
+            engine: engine, plan: plan, resolution: .always, registry: try .parse([]), wait: wait,
             undoes: true)
         deployment.countsAllFailures = true
-        if let unfinished = try await unfinishedSince() { deployment.memory = .revision(unfinished) }
+        if let revision { deployment.memory = .revision(revision) }
         return deployment
-    }
-
-    /// The revision to return to if an interrupted deployment has left changes; otherwise nil.
-    private func unfinishedSince() async throws -> UInt64? {
-        try await engine.rememberStack(job.Stack) == job.ReturnTo ? nil : job.ReturnTo
     }
 
     // MARK: The plan
 
+    /// Empty for a file that cannot be read.
+    private func text(_ path: String, in checkout: Checkout) -> String {
+        String(decoding: (try? checkout.bytes(path, limit: ComposeLoader.fileBytes)) ?? [], as: UTF8.self)
+    }
+
     private func plan(of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec]) async throws
         -> StackPlan
     {
-        func text(_ path: String) -> String {
-            String(decoding: (try? checkout.bytes(path, limit: ComposeLoader.fileBytes)) ?? [], as: UTF8.self)
-        }
-        if text(".gitattributes").contains("filter=lfs") {
+        if text(".gitattributes", in: checkout).contains("filter=lfs") {
             Console.error("WARNING: files in Git LFS are not fetched: builds and containers get their pointer files")
         }
         let names = try CommitFiles.names(
-            in: tree, given: job.Files, dotEnv: text(".env"), isPreview: job.Preview != nil)
+            in: tree, given: job.Files, dotEnv: text(".env", in: checkout), isPreview: job.Preview != nil)
         var files = StackFiles(checkout: checkout, composeFiles: names)
         files.isPreview = job.Preview != nil
         files.variables = job.Variables ?? [:]
@@ -148,12 +157,12 @@ struct CommitDeployment {
     private func digest(of build: BuildDefinition, _ tree: CommitTree, _ checkout: Checkout) throws -> String? {
         guard !build.ignoresCache, !build.pulls, build.context.hasPrefix("/") else { return nil }
         let root = checkout.root
-        func text(_ path: String) -> String? {
+        func content(_ path: String) -> String? {
             (try? checkout.bytes(path, limit: DockerfileLimits.fileBytes)).map { String(decoding: $0, as: UTF8.self) }
         }
         // The build itself reports a file that is missing, invalid or outside of the checkout.
         func context(_ path: String, dockerfile: String?) -> CommitBuilds.Context? {
-            let ignored = dockerfile.flatMap { text($0 + ".dockerignore") } ?? text(path + "/.dockerignore") ?? ""
+            let ignored = dockerfile.flatMap { content($0 + ".dockerignore") } ?? content(path + "/.dockerignore") ?? ""
             guard let real = try? checkout.resolve(path), let rules = try? IgnoreRules(ignored) else { return nil }
             let relative = String(decoding: real.utf8.dropFirst(root.utf8.count + 1), as: UTF8.self)
             return CommitBuilds.Context(entries: tree.entries(below: relative), rules: rules)
@@ -161,8 +170,8 @@ struct CommitDeployment {
         let candidates = (build.dockerfile.map { [$0] } ?? ["Dockerfile", "dockerfile"]).map {
             UnixPath.joined(build.context, $0)
         }
-        let file = build.text == nil ? candidates.first { text($0) != nil } : nil
-        guard let dockerfile = build.text ?? file.flatMap(text), let main = context(build.context, dockerfile: file)
+        let file = build.text == nil ? candidates.first { content($0) != nil } : nil
+        guard let dockerfile = build.text ?? file.flatMap(content), let main = context(build.context, dockerfile: file)
         else { return nil }
         var contexts = ["": main]
         for (name, address) in build.contexts where !address.hasPrefix("docker-image://") {
@@ -199,5 +208,12 @@ struct CommitDeployment {
         let routed = Set(plan.services.filter(\.spec.hasRoutes).map(\.spec.name))
         guard !routed.isEmpty, let report = try? await engine.doorReport().only(routed) else { return [] }
         return report.status.Routes.filter { $0.RedirectsTo == nil }.map(\.url)
+    }
+}
+
+extension CommandFailure {
+    /// Whether the daemon or the managers failed, and not the commit.
+    fileprivate var isInterruption: Bool {
+        disconnection != nil || status == .unreachable || [500, 503, 504].contains(httpStatus)
     }
 }

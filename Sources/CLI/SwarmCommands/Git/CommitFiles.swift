@@ -1,5 +1,7 @@
 import ClusterModel
 import Compose
+import DockerSchema
+import Primitives
 
 /// Chooses the compose files of a commit. Pure.
 enum CommitFiles {
@@ -14,7 +16,9 @@ enum CommitFiles {
     ///   - dotEnv: the text of the repository's `.env`.
     /// - Returns: no file for a repository that has only a Dockerfile.
     static func names(in tree: CommitTree, given: [String]?, dotEnv: String, isPreview: Bool) throws -> [String] {
-        var names = try given.flatMap { $0.isEmpty ? nil : $0 } ?? listed(in: dotEnv)
+        var names =
+            try given.flatMap { $0.isEmpty ? nil : $0 }
+            ?? (value(of: "COMPOSE_FILE", in: dotEnv) ?? "").split(separator: ":").map(String.init)
         if names.isEmpty { names = Array(usualNames.filter(tree.has).prefix(1)) }
         guard !names.isEmpty || tree.has("Dockerfile") || tree.has("dockerfile") else {
             throw CommandFailure("the commit has neither a compose.yml nor a Dockerfile in its top folder: add one")
@@ -23,13 +27,26 @@ enum CommitFiles {
         return names + (addsPreview ? [previewFile] : [])
     }
 
-    /// The files of the last line `COMPOSE_FILE=a.yml:b.yml`.
-    private static func listed(in dotEnv: String) throws -> [String] {
-        let key = "COMPOSE_FILE="
+    /// The value for `--timeout`, from the source's variables or else from `.env`; nil for the default.
+    static func timeout(variables: [String: String], dotEnv: String) throws -> String? {
+        let name = "SWARM_DEPLOY_TIMEOUT"
+        guard let text = try variables[name] ?? value(of: name, in: dotEnv) else { return nil }
+        let allowed = Duration.seconds(1)...Duration.seconds(CommitLimits.longestTimeoutSeconds)
+        guard let time = Duration(goNotation: text), allowed.contains(time) else {
+            throw CommandFailure(
+                "\(name): \(text.debugDescription) is not a duration from 1s to \(CommitLimits.longestTimeoutSeconds / 60)m"
+            )
+        }
+        return text
+    }
+
+    /// Reads a setting that is needed before the loader runs, from the last line with that name.
+    private static func value(of name: String, in dotEnv: String) throws -> String? {
+        let key = name + "="
         let lines = dotEnv.split(whereSeparator: \.isNewline).map {
             $0.drop(while: \.isWhitespace).trimmingPrefix("export ")
         }
-        guard let line = lines.last(where: { $0.hasPrefix(key) }) else { return [] }
+        guard let line = lines.last(where: { $0.hasPrefix(key) }) else { return nil }
         var value = line.dropFirst(key.count).drop(while: \.isWhitespace)
         if let quote = value.first, "\"'".contains(quote) {
             value = value.dropFirst().prefix { $0 != quote }
@@ -38,10 +55,10 @@ enum CommitFiles {
         }
         guard !value.hasPrefix("ENC[") else {
             throw CommandFailure(
-                "COMPOSE_FILE in .env is encrypted, but chooses the files before any is decrypted: encrypt with "
-                    + "`sops --unencrypted-regex '^COMPOSE_FILE$'`")
+                "\(name) in .env is encrypted, but is read before any file is decrypted: encrypt with "
+                    + "`sops --unencrypted-regex '^\(name)$'`")
         }
-        return value.split(separator: ":").map(String.init)
+        return String(value)
     }
 
     /// The compose file of a repository that has only a Dockerfile.

@@ -20,6 +20,8 @@ enum CommitLimits {
     static let textCharacters = 200
     /// The paths that a message lists.
     static let shownPaths = 5
+    /// The longest wait for a commit's tasks. With a rollback, it must fit into the hour that the leader gives a run.
+    static let longestTimeoutSeconds = 25 * 60
     /// The time without requests after which a preview sleeps, unless its file sets one.
     static let previewSleep = "15m"
 

@@ -28,15 +28,16 @@ struct DeployCommitCommand: EngineCommand {
         let folder = FileManager.default.currentDirectoryPath
         let repository = GitRepository(path: folder + "/repository", inherited: ProcessInfo.processInfo.environment)
         try repository.create(usesSHA256: job.Commit.utf8.count == 64)
+        var deployment = CommitDeployment(
+            engine: engine, job: job, repository: repository,
+            commit: CommitFacts(id: job.Commit, author: "", subject: ""), folder: folder + "/checkout")
         do {
-            let commit = try await repository.fetch(branch: job.Branch, from: job.URL)
-            return await CommitDeployment(
-                engine: engine, job: job, repository: repository, commit: commit, folder: folder + "/checkout"
-            ).run()
+            deployment.commit = try await repository.fetch(branch: job.Branch, from: job.URL)
         } catch let failure as CommandFailure {
             // Fetching the same commit again would not make it smaller.
-            let isFinal = failure == GitRepository.tooLarge
-            return CommitReport(Outcome: isFinal ? .failed : .unreachable, Commit: job.Commit, Message: failure.message)
+            if failure == GitRepository.tooLarge { return await deployment.run(refusal: failure) }
+            return CommitReport(Outcome: .unreachable, Commit: job.Commit, Message: failure.message)
         }
+        return await deployment.run()
     }
 }

@@ -59,14 +59,17 @@ extension StackDeployment {
         } catch {
             failure.message +=
                 "\nNothing was rolled back, as that might undo another deployment, which cannot be looked for: \(error)"
+            failure.isRollbackDue = true
             return failure
         }
         notes.undo()
         // The daemon is back, and the message below describes the outcome.
         failure.disconnection = nil
+        failure.isRollbackDue = true
         do {
             try await removeWriters(beforeReturningTo: number)
             _ = try await engine.rollBackStack(plan.name, to: number, forgets: true)
+            failure.isRollbackDue = false
             say("Rolling back stack \(plan.name)")
             let services = try await StackSnapshot(at: plan.name, engine).requested
             if !services.isEmpty {
@@ -79,6 +82,8 @@ extension StackDeployment {
             failure.message +=
                 services.isEmpty ? "it did not exist before and was removed." : "it is at revision \(number) again."
         } catch {
+            // The managers would refuse it again.
+            if let status = (error as? CommandFailure)?.httpStatus, status < 500 { failure.isRollbackDue = false }
             failure.message += "\nThe rollback failed: \(error)"
             if number > 0 {
                 failure.message +=
