@@ -54,8 +54,9 @@ struct PushCache {
             let file = open("\(root)/\(name).lock", O_RDWR | O_CLOEXEC | O_NOFOLLOW)
             guard file >= 0 else { continue }
             defer { close(file) }
-            var status = stat()
-            guard fstat(file, &status) == 0, time(nil) - status.st_mtim.tv_sec > CommitLimits.cachedSeconds,
+            let attributes = try? FileManager.default.attributesOfItem(atPath: "\(root)/\(name).lock")
+            guard let used = attributes?[.modificationDate] as? Date,
+                -used.timeIntervalSinceNow > Double(CommitLimits.cachedSeconds),
                 flock(file, LOCK_EX | LOCK_NB) == 0
             else { continue }
             try? File.removeTree("\(root)/\(name)")
