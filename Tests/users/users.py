@@ -132,7 +132,9 @@ def log_in(request):
     answer = json.loads(connection.makefile().readline())
     if "Refusal" in answer:
         sys.exit(answer["Refusal"])
-    print(run("swarmctl", "-H", f"unix://{answer['Socket']}", "whoami", "-f", "{{.Name}} {{.Origin}}"))
+    host = f"unix://{answer['Socket']}"
+    refused("no further ticket", "swarmctl", "-H", host, "user", "ticket")
+    print(run("swarmctl", "-H", host, "whoami", "-f", "{{.Name}} {{.Origin}}"))
 
 
 def login(request, account="root"):
@@ -274,18 +276,34 @@ def certificates_of_tcp():
 
 def tickets():
     enrol("eve", "--view", "shop", node="n2")
+    run(*admin("user", "add", "spare", "--view", "shop"))
     ticket = run(*laptop("swarmctl", "eve", "user", "ticket"))
     assert attempt(*laptop("swarmctl", "eve", "user", "ticket", "eve")).returncode == 1
     wait_for("n1 takes logins", lambda: attempt(*on("n1", "test", "-e", LOGIN_SOCKET)).returncode == 0)
     assert run(*login({"Ticket": ticket, "Origin": "192.0.2.7"}, account="nobody")) == "eve 192.0.2.7 (dashboard)"
     refused("was used", *login({"Ticket": ticket}))
+    for _ in range(8):
+        run(*admin("user", "ticket", "spare"))
+    refused("8 unused tickets", *admin("user", "ticket", "spare"))
     refused("needs either", *login({}))
     ticket = run(*laptop("swarmctl", "eve", "user", "ticket"))
     fingerprint = json.loads(run(*admin("user", "inspect", "eve")))[0]["Keys"][0]["Fingerprint"]
     run(*admin("user", "update", "eve", "--key-rm", fingerprint))
     refused("was used", *login({"Ticket": ticket}))
     assert run(*login({"Ticket": run(*admin("user", "ticket", "eve"))})).startswith("eve ")
-    run(*admin("user", "rm", "eve"))
+    run(*admin("user", "rm", "eve", "spare"))
+
+
+def without_a_leader():
+    enrol("night", "--admin")
+    with streaming(*hold("night", "n1", "GET /_ping")) as stream:
+        run("swarmctl", "lab", "kill", "--dir", lab, "n2")
+        try:
+            stream.wait(WAIT_SECONDS)
+        finally:
+            run("swarmctl", "lab", "start", "--dir", lab, "n2")
+    wait_for("the user is admitted again", lambda: attempt(*laptop("swarmctl", "night", "whoami")).returncode == 0)
+    run(*admin("user", "rm", "night"))
 
 
 def sshd_settings():
@@ -308,7 +326,7 @@ def sshd_settings():
 
 
 TESTS = [without_users, certificates, removal_ends_connections, ssh_keys, tickets]
-TESTS += [certificates_of_tcp, sshd_settings]
+TESTS += [certificates_of_tcp, without_a_leader, sshd_settings]
 
 
 def install(programs):

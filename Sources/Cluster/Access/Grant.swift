@@ -9,6 +9,8 @@ public struct Grant: Hashable, Sendable {
     public let rights: Rights
     /// Digest of the key that proved the identity; empty for a ticket that an administrator requested.
     public let key: [UInt8]
+    /// A ticket's session gets no further ticket, with which it could last for ever.
+    public var isOfTicket = false
 
     /// - Throws: ``Failure`` `unauthenticated` if the user has expired or lacks the key.
     public init(_ user: User, key: [UInt8], at now: Timestamp) throws(Failure) {

@@ -18,7 +18,7 @@ extension EngineAPI {
     func client(with certificate: NIOSSLCertificate?, from origin: String, _ logger: Logger) async
         -> TLSConnections.Client
     {
-        var stranger = Stranger(api: self, origin: origin, logger: logger)
+        var stranger = Stranger(api: self, origin: origin)
         do {
             if let certificate {
                 let grant = try Grant(
@@ -41,7 +41,6 @@ extension EngineAPI {
 private struct Stranger: Sendable {
     let api: EngineAPI
     let origin: String
-    let logger: Logger
     /// Why the client's certificate is not admitted.
     var refusal: (any Error)?
 
@@ -84,7 +83,6 @@ private struct Stranger: Sendable {
             guard let user = tables.users(where: { $0.invitation?.digest == digest }).first,
                 let end = user.invitation?.expiresAt, now < end, let authority = tables.cluster?.userAuthority
             else {
-                logger.info("an invitation from \(origin) is not valid")
                 throw Failure(
                     .unauthenticated,
                     "the invitation was used or replaced, or has expired: an administrator prints a new one with "
@@ -92,7 +90,8 @@ private struct Stranger: Sendable {
             }
             return (user, authority)
         }
-        let (user, authority) = try invited(in: try await api.managerTables())
+        // This manager's own state comes first, so that a wrong secret costs the leader nothing.
+        let (user, authority) = try invited(in: api.users.applied() ?? ClusterTables())
         let caller = try Grant(user, key: [], at: now).caller(from: origin)
         let certificate = try authority.certify(key, of: user.name)
         try await api.keepingRecord(of: caller).write { tables in

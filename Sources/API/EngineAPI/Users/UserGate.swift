@@ -66,6 +66,14 @@ final class UserGate: Sendable {
         })
     }
 
+    /// Ends all connections if `read` fails. A manager that is cut off from the others hears of no removal.
+    func confirm(by read: () async throws -> Void) async {
+        guard state.withLock({ !$0.connections.isEmpty }) else { return }
+        do { try await read() } catch {
+            for channel in state.withLock({ $0.connections.values.flatMap(\.values) }) { ConnectionEnd.cut(channel) }
+        }
+    }
+
     func revoke() {
         for (grant, channels) in state.withLock({ $0.connections }) where !holds(grant) {
             for channel in channels.values { ConnectionEnd.cut(channel) }

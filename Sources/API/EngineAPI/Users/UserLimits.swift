@@ -11,7 +11,7 @@ enum UserLimits {
     static let invitationAddresses = 5
     static let longestValidity = Duration.seconds(100 * 365 * 86_400)
 
-    /// Unused tickets; a further one replaces the oldest.
+    /// Unused tickets. It also limits the writes that a viewer can cause.
     static let ticketsPerUser = 8
     static let ticketValidity = Duration.seconds(300)
     /// SSH logins and dashboard sessions at one manager.
@@ -26,6 +26,8 @@ enum UserLimits {
 
     /// Interval at which silent connections are compared with the state and the clock.
     static let revocationInterval = Duration.milliseconds(100)
+    /// Interval at which a manager with users' connections checks that its state is the cluster's.
+    static let confirmationInterval = Duration.seconds(10)
     /// Interval at which a manager opens and closes its listeners, as changes through other managers require.
     static let listenerInterval = Duration.seconds(1)
 

@@ -58,6 +58,13 @@ public actor UserListeners {
 
     /// Runs until the task is cancelled.
     public func run() async throws {
+        let confirming = Task { [api] in
+            while true {
+                try await Task.sleep(for: UserLimits.confirmationInterval)
+                await api.users.confirm { _ = try await api.cluster.tables() }
+            }
+        }
+        defer { confirming.cancel() }
         repeat { await follow() } while (try? await Task.sleep(for: UserLimits.listenerInterval)) != nil
         hasEnded = true
         await follow()

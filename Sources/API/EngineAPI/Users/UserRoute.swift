@@ -81,6 +81,9 @@ enum CallerRoute: SubjectRoute {
                     "\(api.caller.author.name) is not a user of the cluster: an administrator gets a user's ticket with "
                         + "`swarmctl user ticket NAME`")
             }
+            guard !grant.isOfTicket else {
+                throw Failure(.permissionDenied, "a ticket's session gets no further ticket: use a key")
+            }
             return try Reply.json(
                 try await api.keepingRecord(of: api.caller).issueTicket(for: grant.name, key: grant.key))
         }
@@ -207,7 +210,13 @@ extension EngineAPI {
         try await write { tables in
             var user = try tables.existingUser(name)
             _ = try Grant(user, key: key, at: now)
-            user.tickets = (user.tickets.filter { now < $0.expiresAt } + [ticket]).suffix(UserLimits.ticketsPerUser)
+            user.tickets = user.tickets.filter { now < $0.expiresAt } + [ticket]
+            guard user.tickets.count <= UserLimits.ticketsPerUser else {
+                throw Failure(
+                    .failedPrecondition,
+                    "\(name) has \(UserLimits.ticketsPerUser) unused tickets, which is the limit: use one, or wait until "
+                        + "one expires")
+            }
             return [.update(.user(user), bySpec: false)]
         }
         return AccessJSON.Ticket(Ticket: secret, ExpiresAt: ticket.expiresAt.rfc3339)
