@@ -171,6 +171,19 @@ import Testing
         #expect(world["shop--f"] == nil && world["shop--" + slug]?.host == slug + ".shop.localhost")
     }
 
+    @Test mutating func aBranchDoesNotGetAHostThatAnotherStackIsAllowed() throws {
+        var other = StackRecord(id: StackID(value: 999), name: "other")
+        other.policy = StackPolicy()
+        other.policy?.entries = [StackPolicy.Entry(kind: "host", value: "login.shop.example")]
+        let isApplied = world.apply([.create(.stack(other))])
+        try #require(isApplied)
+        try deployFirst { ($0.Previews, $0.PreviewDomain) = (["*"], "shop.example") }
+        world.serve(["main": 1, "login": 2])
+        world.run(seconds: 61)
+        let slug = PreviewName.slugs(of: "login")[1]
+        #expect(world.jobs.compactMap(\.Preview?.Host) == [slug + ".shop.example"])
+    }
+
     @Test mutating func aLabelledManagerThatIsNotDownHasTheDuty() throws {
         let ids = [NodeID(value: 1), NodeID(value: 2)]
         for (index, id) in ids.enumerated() {

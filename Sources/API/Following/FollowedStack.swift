@@ -119,7 +119,10 @@ struct FollowedStack {
                 skipped.append("\(branch): it needs --preview-domain, or a first deployment of \(name)")
                 continue
             }
-            let free = PreviewName.slugs(of: branch).first { slug in
+            // A branch named `login` must not get a host that another stack serves or is about to.
+            let slugs = PreviewName.slugs(of: branch)
+            let free = slugs.first { slug in
+                if slug != slugs.last, FollowedStack.isSpokenFor("\(slug).\(domain)", in: tables) { return false }
                 let other = PreviewName.stack(name, slug)
                 return !claimed.contains(other) && tables.stack(named: other) == nil
                     && tables.services(ofStack: other).isEmpty
@@ -135,6 +138,13 @@ struct FollowedStack {
         }
         source.skippedPreviews = skipped
         return made
+    }
+
+    /// Whether a route covers the host, or a policy names exactly it.
+    private static func isSpokenFor(_ host: String, in tables: ClusterTables) -> Bool {
+        let names = [host, "*" + host.drop { $0 != "." }]
+        return tables.routedServices.contains { $0.spec.httpClaims.contains { names.contains($0.host.description) } }
+            || tables.stacks.sorted.contains { $0.policy?.values(.host).contains(host) == true }
     }
 
     /// The given domain, or else production's shortest host name; nil while that is not known.

@@ -78,6 +78,9 @@ struct GitFollow: EngineCommand {
             var token = String(decoding: try InputFile.input(limit: ModelLimits.secretBytes), as: UTF8.self)
             while token.last?.isNewline == true { token.removeLast() }
             settings.Token = token
+            if !token.isEmpty, url.hasPrefix("http://") {
+                Console.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
+            }
         }
         return settings
     }
