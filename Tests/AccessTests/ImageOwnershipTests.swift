@@ -45,6 +45,34 @@ import Testing
         #expect((refusal == nil) == isAllowed, "\(refusal ?? "")")
     }
 
+    @Test func usersKeepTheNamesOfStacksThatDoNotExistYet() {
+        let users = [["blog"], ["shop-us"], ["shop*"], ["*"]].enumerated().map { number, patterns in
+            var user = User(id: UserID(value: UInt128(10 + number)), name: "user\(number)")
+            user.deploy = patterns
+            return ClusterObject.user(user)
+        }
+        var tables = tables
+        tables.restore(users)
+        let ownership = ImageOwnership(tables) { $0 == "shop" }
+        #expect(ownership.refusal(ofUsing: "blog/web:1", isLocal: true) != nil)
+        #expect(ownership.refusal(ofUsing: "base/tools:1", isLocal: true) == nil)
+        #expect(ownership.refusal(ofNaming: "shop-us-web") != nil)
+        #expect(ownership.refusal(ofNaming: "shop-db-admin") == nil)
+    }
+
+    @Test func aDeployerWithItsShareDisplacesItsOwnOldestName() {
+        func image(_ repository: String, _ tag: String) -> ClusterImage {
+            ClusterImage(repository: repository, tag: tag, digest: Self.digest, platform: Platform())
+        }
+        var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
+        cluster.images = [image("bank/web", "1"), image("shop/db", "1"), image("shop/web", "1")]
+        let ownership = ImageOwnership(ClusterTables(objects: [.cluster(cluster)], index: 1)) { $0 == "shop" }
+        let new = image("shop/web", "2")
+        #expect(ownership.spareName(besides: new, share: 2) { _ in true } == image("shop/web", "1"))
+        #expect(ownership.spareName(besides: new, share: 2) { _ in false } == image("shop/db", "1"))
+        #expect(ownership.spareName(besides: new, share: 3) { _ in false } == nil)
+    }
+
     @Test func aNameThatWasBuiltHereBelongsToItsStack() {
         let ownership = ImageOwnership(tables) { $0 == "shop" }
         #expect(ownership.refusal(ofUsing: "grafana/own:1", isLocal: true) != nil)

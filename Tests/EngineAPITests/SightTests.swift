@@ -43,6 +43,17 @@ import Testing
         }
     }
 
+    @Test(arguments: ["services", "tasks", "secrets", "networks", "events"])
+    func filtersConfirmNoHiddenLabel(path: String) async throws {
+        try await TwoTeams.serve { teams async throws in
+            for (label, status) in [("db.password=guess", 403), ("db.password", 200), ("tier=web", 200)] {
+                let filters = TestClient.escaped(#"{"label":["\#(label)"]}"#)
+                #expect(
+                    try await teams.status(.viewer, "GET /\(path)?until=1&filters=\(filters)") == status, "\(label)")
+            }
+        }
+    }
+
     @Test func onlyAdministratorsGetJoinTokens() async throws {
         try await TwoTeams.serve { teams async throws in
             for role in TwoTeams.Role.allCases {

@@ -183,6 +183,7 @@ extension EngineAPI {
         } catch let failure as Failure where exchange.target.path.first == "v2" {
             throw RegistryErrorResponse(failure)
         }
+        try checkFilters(of: exchange.query)
         guard case .subject(let subject) = checked else { throw Failure(.notFound, "page not found") }
         await record(AuditedCall(exchange.request.method, exchange.target))
         return try await subject.answer(exchange, by: self)

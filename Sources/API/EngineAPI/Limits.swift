@@ -14,6 +14,8 @@ public enum EngineLimits {
     static let viewConnections = 512
     /// How many builds and uploaded blobs of deployers are remembered at least.
     static let contentReceipts = 10_000
+    /// A deployer with this many of the cluster's image names displaces its own when the list is full.
+    static let clusterImagesOfDeployer = 20
     /// Idle timeout of a metrics connection. Prometheus reuses its connection between scrapes, and reconnects if it was
     /// closed.
     static let metricsIdleTimeout = Duration.seconds(30)

@@ -1,4 +1,4 @@
-import ClusterModel
+public import ClusterModel
 public import ClusterState
 
 /// Decides which images a deployer may use, and which names it may give to images.
@@ -9,6 +9,8 @@ public struct ImageOwnership {
     private let tables: ClusterTables
     private let mayDeploy: (String) -> Bool
     private var stacks: Set<String> = []
+    /// The rights of the users who deploy some stacks, but not all.
+    private let teams: [Rights]
     /// The repositories that policies assign to stacks, ordered by stack.
     private var assigned: [(stack: String, pattern: String)] = []
 
@@ -32,6 +34,8 @@ public struct ImageOwnership {
     public init(_ tables: ClusterTables, mayDeploy: @escaping (String) -> Bool) {
         self.tables = tables
         self.mayDeploy = mayDeploy
+        teams = tables.users.sorted.filter { !$0.deploy.isEmpty }.map { Rights.limited(deploy: $0.deploy, view: []) }
+            .filter { !$0.viewsAll }
         var stacks: Set<String> = []
         tables.services.forEachUnordered { if let stack = $0.spec.stack { stacks.insert(stack) } }
         for record in tables.stacks.sorted.sorted(by: { $0.name < $1.name }) {
@@ -82,12 +86,16 @@ public struct ImageOwnership {
         assigned.filter { Rights.pattern($0.pattern, matches: repository) }.map(\.stack)
     }
 
-    /// The longest stack that the name begins with, among those that exist or that the caller may create: a stack's
-    /// images are built before it exists.
+    /// The longest stack that the name begins with, among those that exist, that the caller may create, or that a user
+    /// is waiting to: a stack's images are built before it exists, and outlive it.
     private func namesake(of repository: String) -> String? {
-        for name in beginnings(of: repository) {
+        let names = beginnings(of: repository)
+        for (index, name) in names.enumerated() {
             if let stack = spelled(name) { return stack }
             if mayDeploy(name) { return name }
+            // The user of `shop*` does not take `shop-db-admin` from `shop`, whereas the user of `shop-db` does.
+            let shorter = names.dropFirst(index + 1)
+            if teams.contains(where: { $0.mayDeploy(name) && !shorter.contains(where: $0.mayDeploy) }) { return name }
         }
         return nil
     }
@@ -156,6 +164,17 @@ public struct ImageOwnership {
             Self.publicRegistries.contains(registry)
             || tables.cluster?.logins.contains { $0.registry == registry } == true
         return isKnown ? nil : "\(registry) is neither a well-known registry nor one that the cluster has a login for"
+    }
+
+    /// The caller's oldest name that may make room for a new one in the full list of the cluster's images; nil if the
+    /// caller has no more than its share. Else one deployer's pushes would displace the names of all others.
+    public func spareName(besides new: ClusterImage, share: Int, isUsed: (String) -> Bool) -> ClusterImage? {
+        let own = (tables.cluster?.images ?? []).filter { ownStack(of: $0.repository) != nil }
+        guard own.count >= share else { return nil }
+        return own.first { image in
+            let newest = (own + [new]).last { $0.repository == image.repository }
+            return image != newest || !isUsed(image.repository)
+        }
     }
 
     /// Whether a policy of the caller's stacks names images at the registry.

@@ -45,6 +45,16 @@ extension EngineAPI {
         }
     }
 
+    /// Refuses a filter by the value of a hidden label, which would confirm guesses.
+    func checkFilters(of query: Query) throws(Failure) {
+        if caller.isAdministrator { return }
+        for filter in Filters.labels(in: query) {
+            let parts = filter.split(separator: "=", maxSplits: 1).map(String.init)
+            guard parts.count == 2, HiddenLabels.isHidden(parts[0], parts[1]) else { continue }
+            try requireAdministrator("a filter by the value of the label \(parts[0])")
+        }
+    }
+
     func check(_ exec: Docker.ExecCreate, in stack: String?) throws(Failure) {
         if exec.Privileged == true { try requireAdministrator("a privileged exec", stack: stack) }
     }

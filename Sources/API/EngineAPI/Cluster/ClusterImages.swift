@@ -136,6 +136,11 @@ extension EngineAPI {
                     if let name = HostlessImageName(image) { used.insert(name.repository) }
                 }
             }
+            if !caller.isAdministrator, present == nil, stored.images.count >= EngineLimits.clusterImages {
+                let spare = imageOwnership(in: tables).spareName(
+                    besides: image, share: EngineLimits.clusterImagesOfDeployer, isUsed: used.contains)
+                stored.images.removeAll { $0 == spare }
+            }
             guard stored.keep(image, limit: EngineLimits.clusterImages, isUsed: used.contains) else {
                 throw Failure(
                     .resourceExhausted,

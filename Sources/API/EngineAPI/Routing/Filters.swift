@@ -26,6 +26,14 @@ struct Filters: Sendable {
         }
     }
 
+    /// The label filters of any request; empty if they are malformed, which the handler reports.
+    static func labels(in query: Query) -> [String] {
+        guard let text = query["filters"],
+            case .object(let members)? = try? DockerJSON.decode(JSONValue.self, from: text.utf8)
+        else { return [] }
+        return members["label"].flatMap { try? alternatives($0, "label") } ?? []
+    }
+
     /// Parses an object whose values are all true, or a list, which clients send for API versions before 1.22.
     private static func alternatives(_ value: JSONValue, _ key: String) throws(Failure) -> [String] {
         switch value {
