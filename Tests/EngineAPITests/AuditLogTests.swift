@@ -35,7 +35,7 @@ import Testing
     }
 
     @Test func `A change and its record share a transaction`() async throws {
-        try await withUser { teams in
+        try await withUser { teams async throws in
             #expect(try await teams.status(.admin, "POST /configs/create", Self.config("shop_a")) == 201)
             #expect(try await teams.status(.deployer, "POST /configs/create", Self.config("shop_b")) == 201)
             #expect(try await teams.status(.deployer, "POST /configs/create", Self.config("shop_b")) == 409)
@@ -52,7 +52,7 @@ import Testing
     @Test(arguments: [TwoTeams.Role.admin, .deployer], ["box", "far"])
     func `Exec and cp are recorded once, on any node, without arguments`(role: TwoTeams.Role, box: String) async throws
     {
-        try await withUser { teams in
+        try await withUser { teams async throws in
             #expect(try await teams.status(role, "POST /containers/\(box)/exec", Self.exec) == 201)
             _ = try await teams.status(role, "HEAD /containers/\(box)/archive?path=/etc")
             _ = try await teams.status(role, "GET /containers/\(box)/archive?path=/etc")
@@ -66,7 +66,7 @@ import Testing
     }
 
     @Test func `Refusals are recorded, and each role reads only its stacks' entries`() async throws {
-        try await withUser { teams in
+        try await withUser { teams async throws in
             #expect(try await teams.status(.stranger, "DELETE /services/shop_web") == 403)
             #expect(try await teams.status(.viewer, "POST /swarm/leave") == 403)
             #expect(
@@ -85,7 +85,7 @@ import Testing
     }
 
     @Test func `A revision names who made it, not who stored it`() async throws {
-        try await withUser { teams in
+        try await withUser { teams async throws in
             try await teams.scale(.admin, to: 2)
             #expect(try await teams.status(.deployer, "POST /stacks/shop/revisions") == 200)
             try await teams.scale(.admin, to: 3)
