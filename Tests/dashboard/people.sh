@@ -111,4 +111,14 @@ browser=$!
 await "the third login" 3 grep -c "^login of" "$work/logins"
 root user rm vic >/dev/null
 wait "$browser"
+
+# MARK: A flood
+
+others() { root audit --format '{{.ID}} {{.Action}}' | grep -v 'user ticket'; }
+is_trimmed() { echo $(($(root audit -q --user root | wc -l) <= 2100)); }
+before=$(others)
+same "no change of the flood fails" 200 "$(on n1 curl -s --unix-socket /run/swarm/swarm.sock \
+    -X POST -w '\n%{http_code}\n' 'http://n1/users/ann/ticket?[1-2400]' | grep -Ex '[0-9]{3}' | sort -u)"
+await "the log is trimmed" 1 is_trimmed
+same "the flood has pushed out nothing else" "$before" "$(others)"
 echo "all checks have passed"

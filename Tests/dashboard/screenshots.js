@@ -13,6 +13,8 @@ async function shoot(file) {
 const hasCurves = () => all(".chart .line")[0]?.getAttribute("d")?.includes("L");
 const views = {
   cluster: ["Cluster", () => text(".last-words") && all(".task").length && hasCurves() && text(".charts").includes("shop.test")],
+  stacks: ["Stacks", () => text("table").includes("blog")],
+  history: ["shop", () => text("[aria-label=History] table") && text(".log") && hasCurves()],
   services: ["Services", () => text("table").includes("shop_web")],
   service: ["shop_web", () => text(".log") && text("table").includes("Running") && hasCurves()],
   nodes: ["Nodes", () => text("table").includes("n4")],

@@ -23,7 +23,7 @@ function stacksView(closed) {
   const list = table([
     stackColumn,
     {title: "Services", mood: row => `state ${row.troubled ? "bad" : row.services ? "good" : "past"}`,
-      text: row => row.services + (row.troubled ? `, ${row.troubled} in trouble` : "")},
+      text: row => count(row.services, "service") + (row.troubled ? `, ${row.troubled} in trouble` : "")},
     {title: "Source", isLong: true, text: row => row.Kind && sourceText(row)}, ...sourceColumns,
   ], "There are no stacks.", row => row.Stack);
   let services = [], sources = [];
