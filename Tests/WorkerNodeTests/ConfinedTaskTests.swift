@@ -21,7 +21,7 @@ import Testing
         #expect(choice(spec(isConfined: true), isDefault: false) == "swarm-default!")
         #expect(choice(spec(isConfined: false, isPrivileged: true), isDefault: true) == nil)
         #expect(choice(spec(isConfined: false, profile: "unconfined"), isDefault: true) == nil)
-        #expect(choice(spec(isConfined: false, profile: "docker-default"), isDefault: false) == "swarm-default!")
+        #expect(choice(spec(isConfined: false, profile: "docker-default"), isDefault: false) == "swarm-default")
         #expect(choice(spec(isConfined: false, profile: "own", isPrivileged: true), isDefault: false) == "own!")
     }
 

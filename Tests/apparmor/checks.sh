@@ -64,6 +64,9 @@ same "exec has the default profile" "$default" "$(swarmctl exec "$id" cat /proc/
 contains "inspect names the profile" "$(api "/containers/$id/json")" '"AppArmorProfile":"swarm-default"'
 if swarmctl network check >/run/check 2>&1; then ok "this kernel takes the rules of ingress"; else not_ok "the network is in order" "$(cat /run/check)"; fi
 swarmctl stack rm s >/dev/null 2>&1
+mkdir /run/context
+printf 'FROM box:1\nRUN cat /proc/self/attr/current\n' >/run/context/Dockerfile
+contains "a build step has the default profile" "$(swarmctl build /run/context 2>&1)" "$default"
 
 phase "without the cluster's setting"
 swarmctl update --apparmor false >/dev/null
@@ -72,11 +75,8 @@ comes_true "info names no profile" 60 is_off
 same "containers have no profile" "unconfined wrote wrote mounted " "$(attempt)"
 # As after a restart of the system's AppArmor service.
 printf swarm-default >/sys/kernel/security/apparmor/.remove
-mkdir /run/context
-printf 'FROM box:1\nRUN cat /proc/self/attr/current\n' >/run/context/Dockerfile
-contains "a build step has the default profile, loaded anew" "$(swarmctl build /run/context 2>&1)" "$default"
 swarmctl stack allow team --bind /run/profiles --port 8080 >/dev/null 2>&1
 NAME=team swarmctl stack deploy --detach --resolve-image never -c /run/stack.yml team >/dev/null 2>&1
 names=team
 comes_true "a confined task starts" 90 has_written
-same "it has the default profile" "$default" "$(profile team)"
+same "it has the default profile, loaded anew" "$default" "$(profile team)"

@@ -201,7 +201,7 @@ def confined_binds_follow_no_links(bed: Testbed) -> None:
         folder.mkdir(parents=True)
         (folder / "file").write_text(folder.name)
     (allowed / "link").symlink_to(outside)
-    confine(bed, "binds", "--bind", str(allowed))
+    confine(bed, "binds", "--bind", str(allowed), "--volume-driver", f"bind:{allowed}/*")
 
     def binding(source: Path, **keys: object) -> JSON:
         mount = {"type": "bind", "source": str(source), "target": "/data", "bind": {"create_host_path": True}}
@@ -211,16 +211,20 @@ def confined_binds_follow_no_links(bed: Testbed) -> None:
     services["ended"] = binding(allowed / "data", command=["true"], restart="no")
     for name, source in (("link", "link"), ("below", "link/new")):
         services[name] = binding(allowed / source)
-    bed.deploy("binds", {"services": services}, "--detach")
+    volumes = {}
+    for name, source in (("volume", "data"), ("linked", "link")):
+        volumes[name] = {"driver_opts": {"type": "none", "o": "bind", "device": str(allowed / source)}}
+        services[name] = service("n2", volumes=[f"{name}:/data"])
+    bed.deploy("binds", {"services": services, "volumes": volumes}, "--detach")
 
     def statuses(name: str) -> list[JSON]:
         return [task["Status"] for task in bed.get("/tasks", filters={"service": [f"binds_{name}"]})]
 
-    for name, state in (("real", "running"), ("made", "running"), ("ended", "complete")):
+    for name, state in (("real", "running"), ("made", "running"), ("volume", "running"), ("ended", "complete")):
         eventually(lambda n=name, s=state: expect(n, [status["State"] for status in statuses(n)], [s]))
     expect("the bound file", Task(bed, "binds_real").succeeds("grep -q data /data/file && test -s /zone"), True)
     expect("the created folder", (allowed / "new/deep").is_dir(), True)
-    for name in ("link", "below"):
+    for name in ("link", "below", "linked"):
         eventually(lambda n=name: expect(n, any("symbolic link" in s.get("Err", "") for s in statuses(n)), True))
     expect("the folder outside", [path.name for path in outside.iterdir()], ["file"])
 

@@ -62,7 +62,9 @@ final class BuildAdapter: BuildPort {
         do {
             let prepared = try await builder.prepare(request, source, hasNames: hasNames)
             return Ready(
-                build: prepared, runner: BuildContainers(maker: maker, host: order.host, log: log), events: events)
+                build: prepared,
+                runner: BuildContainers(maker: maker, host: order.host, isConfined: order.confinement != nil, log: log),
+                events: events)
         } catch let error as DockerfileError {
             throw Failure(.invalidArgument, "dockerfile parse error: \(error)")
         }

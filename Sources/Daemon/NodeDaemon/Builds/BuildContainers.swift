@@ -18,6 +18,8 @@ struct BuildContainers: CommandRunner {
     let maker: ContainerMaker
     /// Resource limits and name settings from the build request.
     let host: Docker.HostConfig
+    /// Whether a deployer has ordered the build.
+    let isConfined: Bool
     let log: Logger
 
     func run(_ command: BuildStepCommand, said: @escaping @Sendable (String) -> Void) async throws -> EndedCommand {
@@ -67,7 +69,8 @@ struct BuildContainers: CommandRunner {
         _ kept: StoredContainer, _ command: BuildStepCommand, _ said: @escaping @Sendable (String) -> Void
     ) async throws -> (exitCode: Int32, reason: String) {
         do {
-            let made = try await maker.make(kept, [:], layers: command.layers) { configuration in
+            let made = try await maker.make(kept, [:], layers: command.layers, isConfined: isConfined) {
+                configuration in
                 configuration.mounts += command.mounts
                 configuration.files += command.files
             }

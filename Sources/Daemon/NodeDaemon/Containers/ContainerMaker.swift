@@ -72,7 +72,7 @@ struct ContainerMaker: Sendable {
             mountedImages: try await images.store().layersForMount(
                 imageIDs: (kept.mountedImages ?? [:]).compactMapValues { ContentDigest($0) }),
             sockets: sockets, domainName: kept.definition.config.Domainname ?? "")
-        return try await host.configuration(plan, isBuildStep: steps != nil) { configuration in
+        return try await host.configuration(plan) { configuration in
             try configuration.apply(kept.definition, neighbours)
             try applyNames(&configuration, task, kept.definition, neighbours)
             configuration.isTransient = kept.definition.HostConfig?.AutoRemove == true
@@ -161,13 +161,15 @@ struct ContainerMaker: Sendable {
 
     /// - Parameters:
     ///   - layers: as for ``configuration(_:_:_:layers:)``.
+    ///   - isConfined: for a step of a deployer's build.
     ///   - change: adds settings that plain containers do not have.
     /// - Throws: ``Failure`` or ``LaunchFailure``. Files from the container's earlier runs are preserved.
     func make(
-        _ kept: StoredContainer, _ neighbours: Neighbours, layers: [String]? = nil,
+        _ kept: StoredContainer, _ neighbours: Neighbours, layers: [String]? = nil, isConfined: Bool = false,
         _ change: (inout ContainerConfiguration) -> Void = { _ in }
     ) async throws -> ContainerHost.Made {
         var task = try task(kept)
+        if isConfined { task.spec.isConfined = true }
         task.networks = try await networks.reserve(
             container: task.id, id: kept.id, name: kept.name, definition: kept.definition)
         do {

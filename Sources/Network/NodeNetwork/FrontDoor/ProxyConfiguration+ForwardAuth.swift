@@ -39,12 +39,15 @@ extension ProxyConfiguration {
         end
 
         -- Returns the status, the headers, and the size of both; nil if they are incomplete or too large.
-        local function read_head(socket)
+        local function read_head(socket, interim)
           local status = tonumber((socket:receive("*l") or ""):match("^HTTP/1%.%d (%d%d%d)") or "")
           local headers, size = {}, 0
           while status do
             local line = socket:receive("*l")
-            if line == "" and status < 200 then return read_head(socket) end
+            if line == "" and status < 200 then
+              if interim == 0 then return nil end
+              return read_head(socket, interim - 1)
+            end
             if line == "" then return status, headers, size end
             local name, value = (line or ""):match("^([^:]+): *(.*)$")
             if not name or size + #line > limit then return nil end
@@ -88,7 +91,7 @@ extension ProxyConfiguration {
           socket:settimeout(\#(ProxyLimits.authSeconds + 1))
           local status, headers, size
           if socket:connect(address) and socket:send(question(txn, authority, target)) then
-            status, headers, size = read_head(socket)
+            status, headers, size = read_head(socket, \#(ProxyLimits.authInterimAnswers))
           end
           -- A connection to a task is reused only if its answer has been read.
           local body = status and read_body(socket, headers, limit - size)

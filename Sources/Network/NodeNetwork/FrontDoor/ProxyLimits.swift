@@ -55,6 +55,8 @@ enum ProxyLimits {
     static let ratedClients = 100_000
     /// How long a route's `forward_auth` service may take to answer.
     static let authSeconds = 10
+    /// The answers with a status of 1xx that may precede it.
+    static let authInterimAnswers = 5
     /// The most of its answer that is passed to a client, which must fit into a buffer, and the room for each header.
     static let authAnswerBytes = 24 << 10
     static let authHeaderOverheadBytes = 16

@@ -42,6 +42,17 @@ public enum ConfinedBind {
         }
     }
 
+    /// Checks a volume that binds a folder, before anything is written to it. Another user may have mounted it, so this
+    /// compares what is mounted with what the source is without links.
+    static func check(_ source: String, isMountedAt folder: String) throws(Failure) {
+        try prepare(source, creates: false)
+        let wanted = try? FileIdentity(try AnchoredFolder(path: "/").openPathWithoutLinks(source))
+        if let wanted, wanted == (try? FileIdentity(try File.open(folder, File.pathOnly))) { return }
+        throw Failure(
+            .failedPrecondition,
+            "cannot mount \(source): its volume has mounted another folder of that name: stop the volume's other users")
+    }
+
     private static func createFolders(_ names: ArraySlice<String>, in folder: borrowing AnchoredFolder) throws(Errno) {
         guard let name = names.first else { return }
         guard let child = try folder.createPlainFolder(name) else { throw .tooManyLinks }

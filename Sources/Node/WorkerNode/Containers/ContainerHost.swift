@@ -49,19 +49,17 @@ public struct ContainerHost: Sendable {
 
     /// Builds the container's configuration and mounts its volumes, without starting a process.
     ///
-    /// - Parameters:
-    ///   - isBuildStep: build steps get the default AppArmor profile in every cluster, because deployers run them too.
-    ///   - change: adds settings that the plan does not cover.
+    /// - Parameter change: adds settings that the plan does not cover.
     /// - Throws: ``Failure`` naming what is unavailable; nothing stays mounted in that case.
     public func configuration(
-        _ plan: ContainerPlan, isBuildStep: Bool = false, _ change: (inout ContainerConfiguration) throws -> Void
+        _ plan: ContainerPlan, _ change: (inout ContainerConfiguration) throws -> Void
     ) async throws -> ContainerConfiguration {
         let user = VolumeUser(owner, id: plan.containerID, name: plan.task.name)
         do {
             var configuration = try await plan.configuration(with: volumes, for: user)
             configuration.seccompFilter = try await filters.filter(
                 plan.task.spec.container.host, configuration.capabilities)
-            configuration.appArmorProfile = try await appArmorProfile(of: plan.task, isBuildStep: isBuildStep)
+            configuration.appArmorProfile = try await appArmorProfile(of: plan.task)
             try change(&configuration)
             return configuration
         } catch {

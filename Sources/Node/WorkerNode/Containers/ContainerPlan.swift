@@ -50,7 +50,8 @@ public struct ContainerPlan: Sendable {
         let wishes = (spec.mounts + imageVolumes).compactMap { VolumeRequest($0, of: task) }
         try await volumes.claim(wishes, for: user)
         volumes.note(task, declared: image.volumes)
-        return try configuration(volumes, try await volumes.mount(for: user.id, filling: layers))
+        return try configuration(
+            volumes, try await volumes.mount(for: user.id, filling: layers, isConfined: task.spec.isConfined))
     }
 
     func checkCommand() throws {

@@ -22,7 +22,7 @@ struct AppArmorChoice: Hashable, Sendable {
         case "":
             guard !host.isPrivileged, isDefault || spec.isConfined else { return nil }
             (profile, isRequired) = (AppArmor.defaultProfile, spec.isConfined)
-        case Self.dockerProfile: (profile, isRequired) = (AppArmor.defaultProfile, true)
+        case Self.dockerProfile: (profile, isRequired) = (AppArmor.defaultProfile, spec.isConfined)
         case let name: (profile, isRequired) = (name, true)
         }
     }
@@ -30,8 +30,8 @@ struct AppArmorChoice: Hashable, Sendable {
 
 extension ContainerHost {
     /// The profile for a container, loaded; empty for none.
-    func appArmorProfile(of task: ClusterTask, isBuildStep: Bool) async throws -> String {
-        guard let choice = AppArmorChoice(task.spec, isDefault: isBuildStep || runtime.appArmor.isDefault) else {
+    func appArmorProfile(of task: ClusterTask) async throws -> String {
+        guard let choice = AppArmorChoice(task.spec, isDefault: runtime.appArmor.isDefault) else {
             return ""
         }
         guard AppArmor.isEnabled else {

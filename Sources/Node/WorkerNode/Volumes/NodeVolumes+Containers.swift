@@ -108,13 +108,17 @@ extension NodeVolumes {
     ///
     /// - Parameter layers: the image's layer directories, topmost first; empty copies nothing.
     /// - Returns: the directories to bind, by target.
-    public func mount(for container: String, filling layers: [String] = []) async throws -> [String: String] {
+    public func mount(for container: String, filling layers: [String] = [], isConfined: Bool = false) async throws
+        -> [String: String]
+    {
         guard let record = claims[container] else { return [:] }
         do {
             var folders: [String: String] = [:]
             var fillings: [VolumeFilling] = []
             for claim in record.claims {
-                let folder = try await turns.take(claim.volume) { [self] in try await mount(claim, for: record.user) }
+                let folder = try await turns.take(claim.volume) { [self] in
+                    try await mount(claim, for: record.user, isConfined: isConfined)
+                }
                 folders[claim.target] = folder
                 // A copy gets all its files from its source.
                 if claim.copiesImageContent || claim.filledSubpath != nil, catalog.copy(of: claim.volume) == nil {
@@ -130,7 +134,7 @@ extension NodeVolumes {
     }
 
     /// The caller must hold the volume's lock in `turns`.
-    private func mount(_ claim: VolumeClaim, for user: VolumeUser) async throws -> String {
+    private func mount(_ claim: VolumeClaim, for user: VolumeUser, isConfined: Bool) async throws -> String {
         guard let volume = try folders.find(claim.volume) else {
             throw Failure(.notFound, "the volume \(claim.volume) for \(claim.target) is gone")
         }
@@ -143,6 +147,9 @@ extension NodeVolumes {
                 try note(claim, of: user, mount: volume.name, isDurable: false)
                 try await OwnThread.run("volumes") {
                     if try !LocalMounts.isMounted(data) { try LocalMounts.mount(volume.name, mount, at: data) }
+                    if isConfined, MountArguments(mount).flags.contains(.bind) {
+                        try ConfinedBind.check(mount.device, isMountedAt: data)
+                    }
                 }
             } else {
                 bound.withLock { _ = $0.insert(BoundFolder(user: user.id, target: claim.target)) }
