@@ -214,13 +214,13 @@ def confined_binds_follow_no_links(bed: Testbed) -> None:
     volumes = {}
     for name, source in (("volume", "data"), ("linked", "link")):
         volumes[name] = {"driver_opts": {"type": "none", "o": "bind", "device": str(allowed / source)}}
-        services[name] = service("n2", volumes=[f"{name}:/data"])
+        services[name] = service("n2", volumes=[f"{name}:/data"], command=["true"], restart="no")
     bed.deploy("binds", {"services": services, "volumes": volumes}, "--detach")
 
     def statuses(name: str) -> list[JSON]:
         return [task["Status"] for task in bed.get("/tasks", filters={"service": [f"binds_{name}"]})]
 
-    for name, state in (("real", "running"), ("made", "running"), ("volume", "running"), ("ended", "complete")):
+    for name, state in (("real", "running"), ("made", "running"), ("volume", "complete"), ("ended", "complete")):
         eventually(lambda n=name, s=state: expect(n, [status["State"] for status in statuses(n)], [s]))
     expect("the bound file", Task(bed, "binds_real").succeeds("grep -q data /data/file && test -s /zone"), True)
     expect("the created folder", (allowed / "new/deep").is_dir(), True)
@@ -228,14 +228,17 @@ def confined_binds_follow_no_links(bed: Testbed) -> None:
         eventually(lambda n=name: expect(n, any("symbolic link" in s.get("Err", "") for s in statuses(n)), True))
     expect("the folder outside", [path.name for path in outside.iterdir()], ["file"])
 
-    # `cp` mounts the binds of an ended task anew.
-    source = statuses("ended")[0]["ContainerStatus"]["ContainerID"] + ":/data/file"
-    copy = bed.work / "copy"
-    bed.swarmctl("cp", source, str(copy), node="n2")
+    # `cp` mounts the binds and volumes of an ended task anew.
+    def copy(must_succeed: bool) -> None:
+        for name in ("ended", "volume"):
+            source = statuses(name)[0]["ContainerStatus"]["ContainerID"] + ":/data/file"
+            bed.swarmctl("cp", source, str(bed.work / name), node="n2", must_succeed=must_succeed)
+            expect(f"the copy from {name}", (bed.work / name).read_text(), "data")
+
+    copy(must_succeed=True)
     (allowed / "data").rename(allowed / "former")
     (allowed / "data").symlink_to(outside)
-    bed.swarmctl("cp", source, str(copy), node="n2", must_succeed=False)
-    expect("the copy after the source became a link", copy.read_text(), "data")
+    copy(must_succeed=False)
     bed.swarmctl("stack", "rm", "--detach", "binds")
 
 

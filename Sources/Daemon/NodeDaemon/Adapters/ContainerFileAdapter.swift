@@ -133,8 +133,8 @@ struct ContainerFileAdapter: ContainerFilePort {
         of container: ContainerDetails, _ name: String, _ body: @Sendable (ContainerTree) async throws -> Result
     ) async throws -> Result {
         let volumes = container.state.pid > 0 ? [] : container.mounts.filter { $0.kind == "volume" }.map(\.name)
-        return try await plain.maker.volumes.withMounts(of: volumes, for: "a copy from or to \(container.name)") {
-            folders in
+        let (user, isConfined) = ("a copy from or to \(container.name)", container.task?.spec.isConfined == true)
+        return try await plain.maker.volumes.withMounts(of: volumes, for: user, isConfined: isConfined) { folders in
             var container = container
             for index in container.mounts.indices {
                 guard let folder = folders[container.mounts[index].name] else { continue }

@@ -106,7 +106,9 @@ extension NodeVolumes {
 
     /// Mounts a container's volumes before it starts, and fills empty ones with the image's content.
     ///
-    /// - Parameter layers: the image's layer directories, topmost first; empty copies nothing.
+    /// - Parameters:
+    ///   - layers: the image's layer directories, topmost first; empty copies nothing.
+    ///   - isConfined: refuses a volume that binds a folder through a link; see ``ConfinedBind``.
     /// - Returns: the directories to bind, by target.
     public func mount(for container: String, filling layers: [String] = [], isConfined: Bool = false) async throws
         -> [String: String]
@@ -271,9 +273,11 @@ extension NodeVolumes {
     ///
     /// - Parameters:
     ///   - user: the user's name in messages.
+    ///   - isConfined: whether the volumes are a confined task's; see ``ConfinedBind``.
     ///   - body: receives the directories of the mounted volumes, by name.
     public func withMounts<Result: Sendable>(
-        of names: [String], for user: String, _ body: @Sendable ([String: String]) async throws -> Result
+        of names: [String], for user: String, isConfined: Bool = false,
+        _ body: @Sendable ([String: String]) async throws -> Result
     ) async throws -> Result {
         let mounted = try names.filter { try folders.find($0)?.definition.isFolder == false }
         if mounted.isEmpty { return try await body([:]) }
@@ -282,7 +286,7 @@ extension NodeVolumes {
         let wishes = mounted.map { VolumeRequest(name: $0, target: $0, copiesImageContent: false) }
         do {
             try await claim(wishes, for: user)
-            let result = try await body(try await mount(for: user.id))
+            let result = try await body(try await mount(for: user.id, isConfined: isConfined))
             try await release(user.id)
             return result
         } catch {
