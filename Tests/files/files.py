@@ -122,7 +122,8 @@ def git_server(folder: Path) -> Iterator[None]:
 
 def files_reach_every_node(bed: Testbed) -> None:
     site = Project(bed, "site")
-    web = service(volumes=["./static:/w:ro", "./page:/w/inner/page", "/w/cache"], configs=[{"source": "c", "target": "/w/c"}])
+    volumes = ["./static:/w:ro", "./page:/w/inner/page", "/w/cache"]
+    web = service(volumes=volumes, configs=[{"source": "c", "target": "/w/c"}])
     file = {"services": {"web": web, "proxy": service(volumes=["./proxy.conf:/etc/proxy.conf"])}}
     site.write({"compose.yml": file | {"configs": {"c": {"content": "C"}}}, "page": "P", "proxy.conf": "conf"})
     site.write({"static/index": "1", "static/bin/run": "#!/bin/sh\necho -n R", "static/.git/config": "private"})
@@ -138,7 +139,7 @@ def files_reach_every_node(bed: Testbed) -> None:
     site.folder = shutil.copytree(site.folder, bed.work / "copy", symlinks=True)
     os.utime(site.folder / "static/index", (1, 1))
     (site.folder / "proxy.conf").chmod(0o600)
-    site.stack("diff", "--ship-files")
+    expect_text(site.stack("diff", "--ship-files"), "proxy.conf is private here")
     expect_text(site.stack("deploy", "--ship-files"), "Shipping", is_there=False)
     expect("the tasks of web", site.tasks("web"), first)
 
@@ -243,10 +244,20 @@ def a_commit_stays_in_its_checkout(bed: Testbed) -> None:
         expect(f"the outcome with {keys}", json.loads(output.stdout.splitlines()[-1])["Outcome"], "failed")
 
 
+def a_build_prints_no_decrypted_secret(bed: Testbed) -> None:
+    app = Project(bed, "built")
+    inline = "FROM box:1\nRUN --mount=type=secret,id=token echo got $$(cat /run/secrets/token)"
+    web = service(image="built/web:1", build={"dockerfile_inline": inline, "secrets": ["token"]}, pull_policy="build")
+    file = {"services": {"web": web}, "secrets": {"token": {"environment": "PASSWORD"}}}
+    app.write({"compose.yml": file, ".env": encrypted("app.env", app.key())})
+    expect_text(app.stack("deploy"), "got ***")
+
+
 def commits_and_previews_have_their_own_keys(bed: Testbed) -> None:
     shop = Project(bed, "shop")
     web = service(env_file=".env", volumes=["./static:/w:ro"])
-    shop.write({"compose.yml": {"services": {"web": web}}, ".env": encrypted("app.env", shop.key()), "static/index": "1"})
+    shop.write({"compose.yml": {"services": {"web": web}}, "static/index": "1"})
+    shop.write({".env": encrypted("app.env", shop.key())})
     shop.commit()
     bed.swarmctl("stack", "allow", "shop", "--managers", "--host", "shop.test")
     bed.swarmctl("git", "follow", "shop", shop.url, "--previews", "feature/*", "--preview-domain", "shop.test")
@@ -267,6 +278,7 @@ TESTS = [
     files_reach_every_node,
     encrypted_files_open_with_the_stacks_key,
     other_encrypted_files_need_a_persons_key,
+    a_build_prints_no_decrypted_secret,
     a_commit_stays_in_its_checkout,
     commits_and_previews_have_their_own_keys,
 ]

@@ -27,7 +27,7 @@ struct BuildView {
         case .quiet: break
         // A command's own output passes unchanged, like a container's log.
         case .auto where step.event == .said, .plain where step.event == .said:
-            Console.write(bytes: "#\(step.number) \(step.text)\n".utf8, toError: true)
+            Console.write(bytes: "#\(step.number) \(Console.masked(step.text))\n".utf8, toError: true)
         case .auto, .plain:
             Console.error(step.event == .warning ? "WARNING: \(step.text)" : "#\(step.number) \(step.text)")
         case .tty: showFolded(step)

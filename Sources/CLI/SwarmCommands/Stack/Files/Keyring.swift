@@ -88,7 +88,7 @@ final class Keyring: Sendable {
                     WrappedKeys: Dictionary(recipients.map { ($0.name, $0.wrappedKey) }) { first, _ in first })
                 do {
                     answer = try await engine.post(["stacks", stack, "key", "unwrap"], [], request)
-                } catch let failure as CommandFailure where failure.httpStatus == 404 {
+                } catch let failure as CommandFailure where failure.isUnknownRoute {
                     // An older daemon has no keys.
                 }
             }

@@ -45,6 +45,8 @@ struct ShippedArchive {
     private(set) var bytes: [UInt8] = []
     /// Whether it has more than folders and placeholders.
     private(set) var hasContent = false
+    /// The first file that only its owner can read.
+    private(set) var privateFile: String?
     private var kinds: [String: TarEntry.Kind] = [:]
 
     var isFolder: Bool { kinds[ShippedImage.subpath] == .folder }
@@ -66,6 +68,7 @@ struct ShippedArchive {
                 hasContent = true
             case S_IFREG:
                 try add(name, .file, try content(of: path), isExecutable: status.st_mode & S_IXUSR != 0)
+                if privateFile == nil, status.st_mode & (S_IRGRP | S_IROTH) == 0 { privateFile = path }
                 if !Self.placeholders.contains(URL(fileURLWithPath: name).lastPathComponent) { hasContent = true }
             default: throw CommandFailure("\(path) is a socket, a pipe or a device")
             }

@@ -62,6 +62,13 @@ struct Shipment {
             let text = "\(shown(bind)) is shipped, and so is read-only: add :ro, or, \(volume)"
             hints.append(ComposeWarning(text, at: bind.place, cause: .hint))
         }
+        // Git stores no such permissions.
+        if checkout == nil, let file = archive.privateFile {
+            let text =
+                "\(file) is private here, but readable by all users of the container and in the cluster's registry: "
+                + "pass it as a secret, or move it out of the shipped folder"
+            hints.append(ComposeWarning(text, at: bind.place, cause: .hint))
+        }
         let base = bind.target.pathNames
         for point in mountPoints(of: service) where point.path.pathNames.starts(with: base) {
             try archive.addMountPoint(Array(point.path.pathNames.dropFirst(base.count)), isFolder: point.isFolder)
@@ -79,9 +86,13 @@ struct Shipment {
         var points: [(path: String, isFolder: Bool)] = []
         for mount in service.spec.task.container.mounts {
             var isFolder: ObjCBool = true
-            // A path of the nodes is taken to be of the same kind here.
-            if case .bind(let path, _, _) = mount.source {
-                _ = FileManager.default.fileExists(atPath: path, isDirectory: &isFolder)
+            if let bind = service.relativeBinds.first(where: { $0.target == mount.target }) {
+                _ = FileManager.default.fileExists(
+                    atPath: (try? checkout.resolve(bind.path)) ?? "", isDirectory: &isFolder)
+            } else if case .bind(let path, _, _) = mount.source {
+                // Only the nodes know the kind. A look at this machine would make the digest depend on it.
+                let name = path.pathNames.last ?? ""
+                isFolder = ObjCBool(name.hasSuffix(".d") || !name.dropFirst().contains("."))
             }
             points.append((mount.target, isFolder.boolValue))
         }
