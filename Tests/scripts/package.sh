@@ -26,7 +26,8 @@ packages+=,libisal2,libnftables1,ca-certificates,tzdata
 packages+=,apparmor,git,haproxy,openssh-client,restic
 # It restarts services after upgrades, as on Ubuntu.
 packages+=,needrestart
-[ "$scenario" != cloud-init ] || packages+=,cloud-init
+# debootstrap does not resolve the virtual packages that python3-cffi-backend provides.
+[ "$scenario" != cloud-init ] || packages+=,cloud-init,python3-cffi-backend
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 
 fail() {
