@@ -66,5 +66,7 @@ import Testing
         let binds = try web(lines).relativeBinds
         #expect(binds.map(\.path) == ["/srv/stack/a", "/srv/b", "/srv/stack/d"])
         #expect(binds.map(\.asksToWrite) == [false, true, false])
+        #expect(try !load(webFile(lines)).shipsFiles)
+        #expect(try load("x-ship-files: true\n" + webFile(lines)).shipsFiles)
     }
 }

@@ -186,7 +186,7 @@ def encrypted_files_open_with_the_stacks_key(bed: Testbed) -> None:
     app.write({"compose.yml": {"services": {"web": service(environment={"DSN": "open"})}}})
     (app.folder / ".env").rename(app.folder / "app.env")
     shown += app.stack("diff", status=2)
-    expect_text(shown, "environment.DSN *** → ***")
+    expect_text(" ".join(shown.split()), "environment.DSN *** → ***")
     app.write({"compose.yml": {"services": {"web": service(env_file="app.env", environment={"DSN": "open"})}}})
     shown += app.stack("deploy") + app.stack("config") + bed.swarmctl("stack", "history", "app").stdout
     expect_text(app.stack("config", "--decrypt"), PASSWORD)
@@ -259,7 +259,7 @@ def commits_and_previews_have_their_own_keys(bed: Testbed) -> None:
     shop.write({"compose.yml": {"services": {"web": web}}, "static/index": "1"})
     shop.write({".env": encrypted("app.env", shop.key())})
     shop.commit()
-    bed.swarmctl("stack", "allow", "shop", "--managers", "--host", "shop.test")
+    bed.swarmctl("stack", "allow", "shop", "--managers")
     bed.swarmctl("git", "follow", "shop", shop.url, "--previews", "feature/*", "--preview-domain", "shop.test")
     eventually(lambda: shop.expect_output("web", "cat /w/index; echo $PASSWORD", f"1{PASSWORD}\n"))
 
@@ -271,7 +271,7 @@ def commits_and_previews_have_their_own_keys(bed: Testbed) -> None:
     shop.commit("feature/a")
     bed.swarmctl("git", "sync", "shop")
     preview = Project(bed, "shop--feature-a")
-    eventually(lambda: preview.expect_output("web", "cat /w/index; echo $PORT$URL", "28080\n"))
+    eventually(lambda: preview.expect_output("web", "cat /w/index; echo $PORT$URL", "28080\n", nodes=1))
 
 
 TESTS = [

@@ -178,8 +178,10 @@ extension YAMLReader {
                 continue
             }
             let inner = path.isEmpty ? name.string : "\(path).\(name.string)"
-            // Top-level `x-` sections are read only through aliases, except for one setting.
-            let isSetting = name.string == "x-http" && ReplacedProxy(rawValue: value.scalar?.string ?? "") != nil
+            // Top-level `x-` sections are read only through aliases, except for two settings.
+            let isSetting =
+                name.string == "x-http" && ReplacedProxy(rawValue: value.scalar?.string ?? "") != nil
+                || name.string == StackReader.shippingKey && value.scalar != nil
             if depth == 0, name.string.hasPrefix("x-"), !isSetting { continue }
             let child = try element(value, path: inner, depth: depth + 1, replaces: replaces)
             let entry = Element.Entry(key: name.string, keyPlace: place(key.mark), value: child)
