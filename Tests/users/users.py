@@ -23,7 +23,7 @@ NETWORK = "10.66.51"
 PORT = 2374
 LOGIN_SOCKET = "/run/swarm-users/login.sock"
 WAIT_SECONDS = 60
-ENVIRONMENT = {"HOME": str(WORK), "PATH": f"{WORK}/bin:{PREFIX}/bin:{os.environ['PATH']}:/usr/sbin"}
+ENVIRONMENT = {"HOME": str(WORK), "PATH": f"{PREFIX}/bin:{os.environ['PATH']}:/usr/sbin"}
 
 
 def attempt(*command, **options):
@@ -95,7 +95,7 @@ def streaming(*command):
     """Runs a command until the block ends. The block begins after the command's first line."""
     output = WORK / f"stream-{time.monotonic_ns()}"
     with open(output, "w") as file:
-        process = subprocess.Popen(map(str, command), env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=file, stderr=file)
+        process = subprocess.Popen(command, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=file, stderr=file)
     try:
         wait_for(f"output of {command}", output.read_text)
         assert output.read_text().startswith("open") and process.poll() is None, output.read_text()
@@ -253,6 +253,25 @@ def ssh_keys():
     run(*admin("user", "rm", "bob"))
 
 
+def streams_and_builds():
+    """Input that ends before the output, and buildx's connections, by both ways in."""
+    enrol("tls", "--admin")
+    run(*admin("user", "update", "tls", "--ssh-key-add", ssh_key("tls")))
+    run("swarmctl", "context", "create", "ssh", "--host", "ssh://swarm-git@tls")
+    task = run(*admin("ps", "-q", "--filter", "name=shop_web", node="n2"))
+    text = "0123456789abcdef" * (1 << 19)
+    (WORK / "image/Dockerfile").write_text("FROM scratch\nCOPY bin /bin\n")
+    has_buildx = attempt("docker", "buildx", "version").returncode == 0
+    for context in ("tls", "ssh"):
+        for program in ("docker", "swarmctl"):
+            is_whole = run(*laptop(program, context, "exec", "-i", task, "/bin/busybox", "cat"), input=text) == text
+            assert is_whole, (program, context)
+        build = ("buildx", "build") if has_buildx else ("build",)
+        run(*laptop("docker", context, *build, "-t", f"built:{context}", WORK / "image"))
+        run(*admin("image", "inspect", f"built:{context}"))
+    run(*admin("user", "rm", "tls"))
+
+
 def certificates_of_tcp():
     """Both listeners are open side by side, and neither takes the other's certificates."""
     new = ("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc")
@@ -325,7 +344,7 @@ def sshd_settings():
     run("sshd", "-t")
 
 
-TESTS = [without_users, certificates, removal_ends_connections, ssh_keys, tickets]
+TESTS = [without_users, certificates, removal_ends_connections, ssh_keys, streams_and_builds, tickets]
 TESTS += [certificates_of_tcp, without_a_leader, sshd_settings]
 
 
@@ -334,7 +353,7 @@ def install(programs):
     # sshd runs only programs whose folders belong to root alone.
     for folder in ("/mnt", "/run"):
         run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", folder)
-    for folder in (PREFIX / "bin", PREFIX / "lib/swarm", WORK / "bin", Path("/mnt/upper"), Path("/mnt/overlay")):
+    for folder in (PREFIX / "bin", PREFIX / "lib/swarm", WORK, Path("/mnt/upper"), Path("/mnt/overlay")):
         folder.mkdir(parents=True)
     run("mount", "-t", "overlay", "-o", "lowerdir=/etc,upperdir=/mnt/upper,workdir=/mnt/overlay", "overlay", "/etc")
     for program in ("swarmd", "swarmctl", "container-init"):
@@ -353,8 +372,8 @@ def install(programs):
     settings = [f"UserKnownHostsFile {WORK}/known_hosts", "StrictHostKeyChecking accept-new", "LogLevel ERROR"]
     settings += ["BatchMode yes", "IdentitiesOnly yes", "KexAlgorithms curve25519-sha256"]
     (WORK / "ssh_config").write_text("\n".join(settings) + "\n")
-    (WORK / "bin/ssh").write_text(f'#!/bin/sh\nexec /usr/bin/ssh -F {WORK}/ssh_config "$@"\n')
-    (WORK / "bin/ssh").chmod(0o755)
+    (PREFIX / "bin/ssh").write_text(f'#!/bin/sh\nexec /usr/bin/ssh -F {WORK}/ssh_config "$@"\n')
+    (PREFIX / "bin/ssh").chmod(0o755)
 
 
 def start_lab():
