@@ -19,6 +19,7 @@ from pathlib import Path
 
 PREFIX = Path("/mnt/prefix")
 WORK = Path("/mnt/work")
+BUILDX = Path(".build/docker-clients/config/cli-plugins/docker-buildx")
 NETWORK = "10.66.51"
 PORT = 2374
 LOGIN_SOCKET = "/run/swarm-users/login.sock"
@@ -261,12 +262,16 @@ def streams_and_builds():
     task = run(*admin("ps", "-q", "--filter", "name=shop_web", node="n2"))
     text = "0123456789abcdef" * (1 << 19)
     (WORK / "image/Dockerfile").write_text("FROM scratch\nCOPY bin /bin\n")
-    has_buildx = attempt("docker", "buildx", "version").returncode == 0
+    if BUILDX.exists():
+        (WORK / ".docker/cli-plugins").mkdir()
+        (WORK / ".docker/cli-plugins/docker-buildx").symlink_to(BUILDX.resolve())
+    else:
+        print(f"skipped: builds use the classic builder, because {BUILDX} is missing: make test-deps")
     for context in ("tls", "ssh"):
         for program in ("docker", "swarmctl"):
             is_whole = run(*laptop(program, context, "exec", "-i", task, "/bin/busybox", "cat"), input=text) == text
             assert is_whole, (program, context)
-        build = ("buildx", "build") if has_buildx else ("build",)
+        build = ("buildx", "build") if BUILDX.exists() else ("build",)
         run(*laptop("docker", context, *build, "-t", f"built:{context}", WORK / "image"))
         run(*admin("image", "inspect", f"built:{context}"))
     run(*admin("user", "rm", "tls"))
