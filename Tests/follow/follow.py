@@ -98,6 +98,7 @@ class Story:
         self.expect("shop", "unreachable", "access-refused")
         self.ctl("git", "follow", "shop", url, "--token-stdin", *self.options, input=TOKEN + "\n")
         child = wait_for("a child runs", self.lab.children)[0]
+        assert b"deploy-commit" in Path(f"/proc/{child}/root/proc/1/cmdline").read_bytes()
         status = Path(f"/proc/{child}/status").read_text()
         has(status, "Uid:\t606", "CapEff:\t0000000000000000", "NoNewPrivs:\t1")
         assert b"SWARM_CLOCK" not in Path(f"/proc/{child}/environ").read_bytes()

@@ -43,7 +43,10 @@ struct GitList: EngineCommand {
 
     static func row(_ view: SourceView, isWhole: Bool, now: Timestamp) -> [String: String] {
         func short(_ commit: String?) -> String { String((commit ?? "").prefix(isWhole ? .max : commitDigits)) }
-        var why = view.Why.map { isWhole ? $0 : String($0.prefix { !$0.isNewline }) } ?? ""
+        let lines = (view.Why ?? "").split(whereSeparator: \.isNewline)
+        // A line that ends with a colon only announces the reason.
+        let count = isWhole ? lines.count : lines.first?.hasSuffix(":") == true ? 2 : 1
+        var why = lines.prefix(count).joined(separator: " ")
         if let attempt = view.Attempt, [.deploying, .waiting, .failed].contains(view.State) {
             let commit = short(attempt.Commit) + (attempt.Author.isEmpty ? "" : " by \(attempt.Author)")
             why = why.isEmpty ? commit : "\(commit): \(why)"

@@ -71,14 +71,17 @@ struct GitSandbox: Sendable {
     ) throws -> Ending {
         // The program is passed as descriptor 3, because its user may be unable to enter its folder.
         let program = try File.open(path, File.pathOnly)
-        let launcher = try File.open(setpriv, File.pathOnly)
+        let launcher = try File.open(try GitSandbox.locate("unshare"), File.pathOnly)
         let stdin = try File.inMemory(named: "input", input)
         _ = lseek(stdin.number, 0, SEEK_SET)
         try enterNamespaces()
         let output = try Pipe()
         let errors = try Pipe()
+        // Only a process of the pid namespace can mount its /proc. libdispatch looks its threads up there, and traps if
+        // it finds another namespace's process that is just ending.
         let command = [
-            "setpriv", "--reuid=\(user)", "--regid=\(user)", "--clear-groups", "--no-new-privs", "--pdeathsig=KILL",
+            "unshare", "--mount-proc", "--propagation=unchanged", "--",
+            setpriv, "--reuid=\(user)", "--regid=\(user)", "--clear-groups", "--no-new-privs", "--pdeathsig=KILL",
             "--", "/proc/self/fd/3",
         ]
         let pid = try ChildProcess.spawn(

@@ -82,6 +82,7 @@ struct SourceWork: Sendable {
     }
 
     private static func interruption(_ ending: GitSandbox.Ending) -> RunOutcome {
+        if Task.isCancelled { return .reported(CommitReport(Outcome: .interrupted, Message: "swarmd has ended it")) }
         let last = ending.errors.split(separator: "\n").last ?? ""
         return .reported(CommitReport(Outcome: .interrupted, Message: "swarmctl ended with \(ending.code)\n\(last)"))
     }
