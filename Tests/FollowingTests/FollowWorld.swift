@@ -25,6 +25,8 @@ struct FollowWorld {
     private(set) var jobs: [CommitJob] = []
     private(set) var notices: [FailureNotice] = []
     private(set) var (polls, writes) = (0, 0)
+    /// The commit that each child has fetched, once it has begun to deploy it.
+    private var fetched: [String: String] = [:]
     private var wakeUp: Timestamp?
     private var tenure: UInt64 = 0
 
@@ -80,14 +82,16 @@ struct FollowWorld {
             #expect(job.ReturnTo != nil && job.ReturnTo == self[job.Stack]?.returnRevision)
             #expect(revisions[Int(job.ReturnTo ?? 0)] != "part", "the revision to return to is a whole one")
             jobs.append(job)
+            fetched[job.Stack] = nil
         }
         pending += pass.directives
     }
 
     /// Lets a child change some services, without ending it.
     mutating func deployInPart() {
-        for case .deploy(let job, _) in pending where [nil, .failed].contains(faults[job.Commit]) {
-            running[job.Stack] = "part"
+        for case .deploy(let job, _) in pending {
+            guard let head = head(for: job) else { continue }
+            (fetched[job.Stack], running[job.Stack]) = (head, "part")
         }
     }
 
@@ -122,10 +126,13 @@ struct FollowWorld {
     }
 
     /// Like the real child, it fetches the branch's present head.
+    private func head(for job: CommitJob) -> String? {
+        guard case .heads(let heads) = answer else { return nil }
+        return fetched[job.Stack] ?? heads[job.Branch]
+    }
+
     private mutating func deploy(_ job: CommitJob) -> CommitReport {
-        guard case .heads(let heads) = answer, let head = heads[job.Branch] else {
-            return CommitReport(Outcome: .unreachable)
-        }
+        guard let head = head(for: job) else { return CommitReport(Outcome: .unreachable) }
         let outcome = faults[head] ?? .deployed
         if outcome == .deployed { running[job.Stack] = head }
         if outcome == .failed { running[job.Stack] = revisions[Int(job.ReturnTo ?? 0)] }

@@ -1,18 +1,25 @@
 import ClusterModel
 public import ClusterState
+import Consensus
+import Synchronization
 
 /// What the daemon needs of a manager to follow repositories.
 extension Manager {
     /// Reads the locally applied state without a copy. `body` must be brief, because it holds up Raft.
     public func read<Result>(_ body: (ClusterTables) -> Result) -> Result { replica.look(body) }
 
-    /// Runs `body`, and meanwhile calls `ring` after each change of a stack's record, a manager or the Raft status.
+    /// Runs `body`, and meanwhile calls `ring` after each change of a stack's record, a manager or its leadership.
     /// `ring` must not block.
     public func observingSources(_ ring: @escaping @Sendable () -> Void, during body: @Sendable () async -> Void) async
     {
-        let observer = replica.observe { changes, _ in
-            // An empty list means that the Raft status changed.
-            if changes.isEmpty || changes.contains(where: Manager.concernsSources) { ring() }
+        let wasLeader = Atomic(isLeader)
+        let observer = replica.observe { changes, view in
+            let isLeader = view.status.role == .leader
+            if wasLeader.exchange(isLeader, ordering: .relaxed) != isLeader
+                || changes.contains(where: Manager.concernsSources)
+            {
+                ring()
+            }
         }
         await body()
         replica.endObservation(observer)
