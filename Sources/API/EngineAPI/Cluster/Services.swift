@@ -116,7 +116,8 @@ extension Service: UpdatableKind {
         var wanted = current
         wanted.spec = spec
         let delays = ServiceChanges.delayOfVirtualIPs(of: wanted, in: tables)
-        spec.task.container.registryAuth = try api.registryAuth(for: current, exchange)
+        spec.task.container.registryAuth = try api.registryAuth(
+            for: current, image: spec.task.container.image, exchange)
         try await api.checkLocalImages(of: spec, replacing: current.spec)
         ServiceChanges.dropPlatforms(ofFormer: current.spec, from: &spec)
         if spec.task.container.image != current.spec.task.container.image || exchange.resolvesAgain(current.spec) {
@@ -231,11 +232,17 @@ extension EngineAPI {
     }
 
     /// The credentials for pulling: from the request, otherwise from the spec that `registryAuthFrom` names.
-    fileprivate func registryAuth(for service: Service, _ exchange: Exchange) throws(Failure) -> RegistryAuth? {
+    /// A deployer cannot read a stored account, so it is not sent to another registry that the deployer names.
+    fileprivate func registryAuth(
+        for service: Service, image: String, _ exchange: Exchange
+    ) throws(Failure) -> RegistryAuth? {
         if let credentials = try exchange.credentials() { return credentials.stored }
+        func account(of spec: ServiceSpec?) -> RegistryAuth? {
+            caller.isAdministrator ? spec?.task.container.registryAuth : spec?.task.container.ownAccount(for: image)
+        }
         switch exchange.query["registryAuthFrom"] {
-        case nil, "spec": return service.spec.task.container.registryAuth
-        case "previous-spec": return service.previousSpec?.withAccount(of: service).task.container.registryAuth
+        case nil, "spec": return account(of: service.spec)
+        case "previous-spec": return account(of: service.previousSpec?.withAccount(of: service))
         case let other?:
             throw Failure(.invalidArgument, "registryAuthFrom: \"\(other)\" is not one of spec, previous-spec")
         }
