@@ -183,6 +183,7 @@ def pushes(lab, package):
     refusals(shop)
     rivals(lab, shop)
     assert tasks(lab, "shop_side") == side
+    interruption(lab, Clone(lab, "later", "shop"))
     only_a_dockerfile(lab)
 
 
@@ -209,7 +210,7 @@ def refusals(shop):
         clone.write({"zero": "\0" * (1 << 20)})
         blob = clone.git("hash-object", "-w", "zero")
         names = [f"zero{number}" for number in range(600)]
-        clone.git("update-index", "--add", *(f"--cacheinfo=100644,{blob},{name}" for name in names))
+        clone.git("update-index", "--add", *(w for name in names for w in ("--cacheinfo", f"100644,{blob},{name}")))
         clone.git("update-index", "--skip-worktree", *names)
 
     def link(clone):
@@ -249,7 +250,20 @@ def rivals(lab, shop):
     # A pipeline's shallow clone cannot show that it contains the running commit.
     last = later.commit("Change no input of a build", {"README": "a shop"})
     shallow = later.copy("pipeline", "--depth=1")
-    has(shallow.push("b", "-o", "force", "main"), "Unchanged service shop_web", f"runs {last}")
+    has(shallow.push("b", "--force", "-o", "force", "main"), "Unchanged service shop_web", f"runs {last}")
+
+
+def interruption(lab, shop):
+    """A push that fails after an interrupted one also undoes that."""
+    shop.commit("Say fifth", {"web/start.sh": serving("fifth")})
+    process = shop.start("a")
+    read_until(process, "Updating service")
+    lab["a"].sh("kill -KILL $(pgrep --newest -u swarm-git -x swarmctl)")
+    finish(process, works=False)
+    wait_for("the interrupted commit", lambda: page(lab["a"], "shop.test") == "fifth")
+    shop.commit("Spoil the file", {"compose.yml": "services: ["})
+    has(shop.push("b", works=False), "compose.yml", "The stack was rolled back")
+    assert page(lab["a"], "shop.test") == "fourth"
 
 
 def only_a_dockerfile(lab):
