@@ -25,7 +25,10 @@ services:
     build: web
     image: {stack}/web:1
     x-http: {stack}.test
-    deploy: {{replicas: 2, update_config: {{order: start-first, parallelism: 0, monitor: 2s}}}}
+    deploy:
+      replicas: 2
+      update_config: &rollout {{order: start-first, parallelism: 0, monitor: 2s}}
+      rollback_config: *rollout
   side:
     build: side
     deploy: {{update_config: {{monitor: 1s}}}}
@@ -141,7 +144,7 @@ def set_up(lab, package):
     run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", lab.folder / "dev")
     lab.swarmctl("user", "add", "dev", "--deploy", "shop", "--deploy", "tiny", "--ssh-key", lab.folder / "dev.pub")
     for stack in ("shop", "tiny"):
-        lab.swarmctl("stack", "allow", stack, "--host", f"{stack}.test")
+        lab.swarmctl("stack", "allow", stack, "--http-host", f"{stack}.test")
     for machine in lab.machines.values():
         machine.sh("systemctl kill -s HUP --kill-whom=main lab-sshd")
         wait_for(f"sshd of {machine.name}", machine.answers)
@@ -183,7 +186,6 @@ def pushes(lab, package):
     refusals(shop)
     rivals(lab, shop)
     assert tasks(lab, "shop_side") == side
-    interruption(lab, Clone(lab, "later", "shop"))
     only_a_dockerfile(lab)
 
 
@@ -255,6 +257,7 @@ def rivals(lab, shop):
 
 def interruption(lab, shop):
     """A push that fails after an interrupted one also undoes that."""
+    before = page(lab["a"], "shop.test")
     shop.commit("Say fifth", {"web/start.sh": serving("fifth")})
     process = shop.start("a")
     read_until(process, "Updating service")
@@ -263,7 +266,7 @@ def interruption(lab, shop):
     wait_for("the interrupted commit", lambda: page(lab["a"], "shop.test") == "fifth")
     shop.commit("Spoil the file", {"compose.yml": "services: ["})
     has(shop.push("b", works=False), "compose.yml", "The stack was rolled back")
-    assert page(lab["a"], "shop.test") == "fourth"
+    assert page(lab["a"], "shop.test") == before
 
 
 def only_a_dockerfile(lab):
@@ -316,6 +319,7 @@ def twenty_pushes(lab, package, seed, leader):
     lost = [text for answer in answers if (text := answer.result()).startswith("fault")]
     print(f"# {len(answers)} requests, {len(lost)} lost")
     assert answers and not lost, lost[:10]
+    interruption(lab, shop)
 
 
 def push_speed(lab, package):

@@ -116,7 +116,7 @@ struct GitReceive {
             }
             return CommandFailure(
                 "stack \(stack) runs commit \(CommitFacts.short(running)), which \(commit.shortID) does not contain: "
-                    + "merge it first, or replace it with `git push -o \(PushRequest.forceOption)`")
+                    + "merge it first, or replace it with `git push --force -o \(PushRequest.forceOption)`")
         }
         let answer = try await lease(update) { running in if let loss = await loss(of: running) { throw loss } }
         var report: CommitReport
