@@ -146,7 +146,7 @@ struct CommitDeployment {
         if host == nil {
             Console.error(
                 "The service gets no host name. An administrator gives it one with `swarmctl stack allow \(job.Stack) "
-                    + "--host NAME`")
+                    + "--http-host NAME`")
         }
         return host
     }
