@@ -55,7 +55,7 @@ TRAPS = [
     ("networks: [n]", "networks: {n: {external: true, name: host}}", "--network host"),
     ("secrets: [s]", "secrets: {s: {external: true, name: blue_word}}", "--secret blue_word"),
     ("ports: ['9999:80']", "", "--port 9999"),
-    ("deploy: {labels: {swarm.http: blue.test, swarm.http.port: '80'}}", "", "--host blue.test"),
+    ("deploy: {labels: {swarm.http: blue.test, swarm.http.port: '80'}}", "", "--http-host blue.test"),
     ("logging: {driver: syslog, options: {syslog-address: 'tcp://127.0.0.1:1'}}", "", "--log-driver syslog"),
     ("cap_add: [SYS_ADMIN]", "", "--capability SYS_ADMIN"),
     ("privileged: true", "", "--setting privileged"),
@@ -175,6 +175,10 @@ def each_trap_is_refused():
         file = WORK / "trap.yml"
         file.write_text(f"services:\n  trap: {{{image}{service}}}\n{top}\n")
         refused(f"swarmctl stack allow red {needed}", *red("stack", "deploy", "-c", file, "red"))
+    # An administrator can give each of these, here to a stack that nobody deploys.
+    for _, _, needed in TRAPS:
+        assert needed in run(*admin("stack", "allow", "idle", *needed.split()))
+    run(*admin("stack", "allow", "idle", "--remove-all"))
     # Docker's CLI asks nothing beforehand, so these reach the check of the write itself.
     create = ("service", "create", "-d", "--no-resolve-image", "--label", f"{STACK_LABEL}=blue", "--name")
     for needed, *options in [
@@ -249,7 +253,7 @@ def real_files_pass_after_stack_allow():
         folder.mkdir(parents=True)
         shutil.copy(file, folder / "compose.yml")
         words = ("stack", "deploy", "--dry-run", "--resolve-image", "never", "-c", folder / "compose.yml", stack)
-        options = {"env": os.environ | VARIABLES}
+        options = {"env": os.environ | VARIABLES | {"PWD": str(folder)}}
         while (result := attempt(*admin(*words), **options)).returncode != 0 and supply(result.stdout, folder):
             pass
         if result.returncode != 0:
@@ -262,7 +266,7 @@ def real_files_pass_after_stack_allow():
             run(*dry_run, **options)
             # The images that a stack is given are refused to the others.
             run(*admin("stack", "allow", stack, "--remove-all"))
-    everyday = {"--port", "--host", "--network", "--secret", "--config"}
+    everyday = {"--port", "--http-host", "--network", "--secret", "--config"}
     counts = {kind: sum(kind in kinds for kinds in needs.values()) for kind in sorted(set().union(*needs.values()))}
     print(
         f"  {len(needs)} of {len(files)} files pass for an administrator, and all of these after `stack allow`; "

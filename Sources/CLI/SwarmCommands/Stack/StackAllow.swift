@@ -16,7 +16,7 @@ struct StackAllow: EngineCommand {
 
             EXAMPLES
               swarmctl stack allow shop
-              swarmctl stack allow shop --host '*.shop.example.com' --port 8443 --bind /srv/shop
+              swarmctl stack allow shop --http-host '*.shop.example.com' --port 8443 --bind /srv/shop
               swarmctl stack allow shop --as-it-runs
               swarmctl stack allow shop --replicas 20 --memory 8G
               swarmctl stack allow shop --remove --port 8443
@@ -31,6 +31,9 @@ struct StackAllow: EngineCommand {
     @Flag(help: "Print JSON") var json = false
 
     func validate() throws {
+        if let host = connection.host, host.contains("."), !host.contains(":"), !host.contains("/") {
+            throw ValidationError("--host is the daemon's address: allow a host name with --http-host \(host)")
+        }
         let isEmpty = try options.allowances().isEmpty
         if remove, isEmpty { throw ValidationError("--remove needs what to take back, as in --remove --port 8443") }
         if remove, asItRuns { throw ValidationError("--remove and --as-it-runs cannot be used together") }
@@ -78,7 +81,7 @@ struct StackAllow: EngineCommand {
 struct AllowanceOptions: ParsableArguments {
     private static func help(_ text: String, _ value: String) -> ArgumentHelp { ArgumentHelp(text, valueName: value) }
 
-    @Option(help: help("A host name of routes; *.example.com covers all below it", "name")) var host: [String] = []
+    @Option(help: help("A host name of routes; *.example.com covers all below it", "name")) var httpHost: [String] = []
     @Option(help: help("A published port: 8443, 53/udp, 9000-9010", "port")) var port: [String] = []
     @Option(help: help("A folder or file of the nodes, with all below it; PATH:ro only for reading", "path"))
     var bind: [String] = []
@@ -120,7 +123,7 @@ struct AllowanceOptions: ParsableArguments {
 
     private func values(of kind: Allowance.Kind) -> [String] {
         switch kind {
-        case .host: host
+        case .host: httpHost
         case .port: port
         case .bind: bind
         case .volume: volume

@@ -3,12 +3,15 @@ public import Primitives
 
 /// One exception or limit of a stack's policy, as `swarmctl stack allow` takes it: `--port 8443`.
 public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible {
-    /// The raw values are the options of `stack allow`, and are stored.
+    /// The raw values are stored, and are the keys in the API.
     public enum Kind: String, Hashable, Sendable, CaseIterable {
         case host, port, bind, volume, network, secret, config, image, service, alias, name, label
         case capability, device, backup, setting, managers, unconfined, replicas, memory
         case logDriver = "log-driver"
         case volumeDriver = "volume-driver"
+
+        /// The option of `stack allow`. `--host` names the daemon in every command.
+        public var option: String { self == .host ? "--http-host" : "--" + rawValue }
 
         public var takesValue: Bool { self != .managers && self != .unconfined }
     }
@@ -31,7 +34,7 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
     /// - Throws: ``Failure`` `invalidArgument`, naming the option.
     public init(_ kind: Kind, parsing text: String) throws(Failure) {
         func refusal(_ expected: String) -> Failure {
-            Failure(.invalidArgument, "--\(kind.rawValue): \(text.debugDescription) is not \(expected)")
+            Failure(.invalidArgument, "\(kind.option): \(text.debugDescription) is not \(expected)")
         }
         self.init(kind, text)
         guard text.isEmpty != kind.takesValue, text.utf8.count <= PolicyLimits.valueBytes,
@@ -68,7 +71,7 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
     }
 
     /// The option with its value, quoted for a shell.
-    public var description: String { "--\(kind.rawValue)" + (kind.takesValue ? " " + Self.quoted(value) : "") }
+    public var description: String { kind.option + (kind.takesValue ? " " + Self.quoted(value) : "") }
 
     public static func < (a: Self, b: Self) -> Bool { (a.kind.rawValue, a.value) < (b.kind.rawValue, b.value) }
 
