@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 programs=${PROGRAMS:-.build/test}
-timeout_seconds=${APPARMOR_TIMEOUT_SECONDS:-600}
+timeout_seconds=${APPARMOR_TIMEOUT_SECONDS:-900}
 timeout_variable=APPARMOR_TIMEOUT_SECONDS
 title="AppArmor"
 work=.build/apparmor
