@@ -242,7 +242,22 @@ def confined_binds_follow_no_links(bed: Testbed) -> None:
     bed.swarmctl("stack", "rm", "--detach", "binds")
 
 
-TESTS = [tasks_are_isolated_in_ingress, routes_admit_by_address_and_by_forward_auth, confined_binds_follow_no_links]
+def a_profile_outlasts_other_clients_until_it_is_removed(bed: Testbed) -> None:
+    def options() -> object:
+        spec = json.loads(bed.swarmctl("service", "inspect", "armor").stdout)[0]["Spec"]
+        return spec["TaskTemplate"]["ContainerSpec"].get("Privileges", {}).get("AppArmor")
+
+    words = ("--detach", "--no-resolve-image", "--security-opt")
+    bed.swarmctl("service", "create", "--name=armor", "--replicas=0", *words, "apparmor=unconfined", "box:1")
+    found = bed.get("/services/armor")
+    bed.call("POST", "/services/armor/update", found["Spec"], version=str(found["Version"]["Index"]))
+    expect("after another client's update", options(), {"Mode": "disabled"})
+    bed.swarmctl("service", "update", *words, "apparmor=", "armor")
+    expect("after its removal", options(), None)
+
+
+TESTS = [a_profile_outlasts_other_clients_until_it_is_removed]
+TESTS += [tasks_are_isolated_in_ingress, routes_admit_by_address_and_by_forward_auth, confined_binds_follow_no_links]
 
 
 def add_server(archive: str) -> None:

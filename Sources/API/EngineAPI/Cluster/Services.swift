@@ -125,7 +125,10 @@ extension Service: UpdatableKind {
         }
         ServiceChanges.keepPlatforms(of: current.spec, in: &spec)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
-        spec.spelling = exchange.isFromSwarmctl ? current.spec.spelling : SpecSpelling(body.value)
+        // A kept spelling would still show AppArmor as disabled, and Docker's next update would make that true.
+        let keepsProfile = spec.task.container.host.appArmorProfile == current.spec.task.container.host.appArmorProfile
+        let keptSpelling = keepsProfile ? current.spec.spelling : nil
+        spec.spelling = exchange.isFromSwarmctl ? keptSpelling : SpecSpelling(body.value)
         let now = api.cluster.now()
         let release = PortRelease(exchange.query)
         warnings += try api.check(spec, try release.applied(for: spec, to: tables, now: now))
