@@ -7,11 +7,12 @@ import Testing
 @Suite struct RouteRoleTests {
     /// The roles that a request about `shop` is not refused to.
     enum Level: Sendable {
-        case everyone, viewers, anyDeployer, deployer, admin
+        case everyone, users, viewers, anyDeployer, deployer, admin
 
         var roles: Set<TwoTeams.Role> {
             switch self {
             case .everyone: Set(TwoTeams.Role.allCases)
+            case .users: [.stranger, .viewer, .deployer, .admin]
             case .viewers: [.viewer, .observer, .deployer, .admin]
             case .anyDeployer: [.stranger, .deployer, .admin]
             case .deployer: [.deployer, .admin]
@@ -94,7 +95,8 @@ import Testing
 
     static var rows: [(String, Level)] {
         let levels: [([String], Level)] = [
-            (forEveryone, .everyone), (forViewers, .viewers), (forAnyDeployer, .anyDeployer), (forDeployer, .deployer),
+            (forEveryone, .everyone), (["GET /audit"], .users), (forViewers, .viewers), (forAnyDeployer, .anyDeployer),
+            (forDeployer, .deployer),
             (forAdmin, .admin),
         ]
         return levels.flatMap { requests, level in requests.map { ($0, level) } }

@@ -4,9 +4,12 @@
 Needs root. The tests build on each other."""
 
 import argparse
+import contextlib
+import http.client
 import json
 import select
 import socket
+import ssl
 import sys
 import tempfile
 import traceback
@@ -21,6 +24,7 @@ from testbed import Testbed, eventually, run  # noqa: E402
 
 PREFIX = "10.213.93"
 CLIENTS = HERE.parent.parent / ".build/docker-clients"
+USERS_PORT = 2374
 PASSWORD = "hunter2"
 REFUSED = "is refused to"
 
@@ -160,13 +164,14 @@ def builds_stay_in_their_stack(teams: Teams, client: str = "swarmctl") -> None:
     plain = teams.context("FROM box:1\nRUN true\n")
     for words in (("-t", "box:1"), ("-t", "bank/web:1"), ("--network", "host")):
         shop.is_refused(client, *build, *words, plain)
+    text = shop.run(client, *build, teams.context("FROM box:1\nRUN --network=host true\n"), must_succeed=False)
+    expect("a step has no more network than its build", "only if the build has it" in text, text)
     with socket.create_server((f"{PREFIX}.1", 0)) as server:
         address = f"{PREFIX}.1:{server.getsockname()[1]}"
         for text in (
             "FROM bank/web:1",
             "FROM box:1\nCOPY --from=bank/one /bin /copy",
             "FROM box:1\nRUN --mount=from=bank/web:1,target=/other true",
-            "FROM box:1\nRUN --network=host true",
             f"FROM box:1\nADD http://{address}/file /",
             f"FROM box:1\nADD http://{address}/repository.git /",
             f"FROM {address}/web",
@@ -177,6 +182,21 @@ def builds_stay_in_their_stack(teams: Teams, client: str = "swarmctl") -> None:
         expect("swarmd has not connected", not select.select([server], [], [], 0)[0])
     shop.is_refused(client, "save", "-o", teams.bed.work / "saved", "bank/web:1")
     shop.is_refused(client, "tag", "bank/web:1", "shop/taken")
+
+
+def builds_get_no_socket_of_the_node(teams: Teams) -> None:
+    """swarmctl offers its ssh agent only to a local daemon, so this sends the request itself."""
+    (keys,) = teams.shop.folder.glob("contexts/tls/*/docker")
+    context = ssl.create_default_context(cafile=keys / "ca.pem")
+    context.load_cert_chain(keys / "cert.pem", keys / "key.pem")
+    preface = {"Dockerfile": "FROM box:1\nRUN --mount=type=ssh true\n", "Agents": {"default": "/no/such/agent"}}
+    connection = http.client.HTTPSConnection(teams.bed.address("n1"), USERS_PORT, context=context, timeout=60)
+    with contextlib.closing(connection):
+        body = json.dumps(preface).encode() + b"\n" + bytes(1024)
+        connection.request("POST", "/build", body, {"Content-Type": "application/vnd.swarm.build"})
+        answer = connection.getresponse()
+        text = answer.read().decode()
+    expect("the agent is refused", answer.status == 403 and "ssh agent" in text, text)
 
 
 def builds_of_buildx_stay_in_their_stack(teams: Teams) -> None:
@@ -229,6 +249,7 @@ TESTS = [
     deployers_enter_their_tasks_on_another_node,
     viewers_get_no_secrets,
     builds_stay_in_their_stack,
+    builds_get_no_socket_of_the_node,
     builds_of_buildx_stay_in_their_stack,
     confined_tasks_can_only_view,
     dockers_client_deploys_and_removes,
