@@ -134,7 +134,9 @@ enum ServiceChanges {
         if profile == HostSettings.noAppArmorProfile, tables.cluster?.spec.protections.usesAppArmor != true {
             return []
         }
-        return ["for now, apparmor=\(profile) is ignored: \(refusal.message)"]
+        return [
+            "for now, apparmor=\(profile) is ignored: it\(refusal.message.trimmingPrefix(StoredFeature.access.description))"
+        ]
     }
 
     private static func removeUnreadLabels(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {

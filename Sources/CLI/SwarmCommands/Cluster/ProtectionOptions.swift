@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterModel
 import DockerSchema
 
 /// The options of `init` and `update` for the limits that nodes put on all containers.
@@ -18,12 +19,26 @@ struct ProtectionOptions: ParsableArguments {
             ? nil : Docker.Protections(IsolateIngress: isolateIngress, AppArmor: apparmor)
     }
 
-    /// Fails if a manager has not turned on what was asked for: one before 0.5.0 ignores these settings.
+    /// Fails if the manager has not applied the options: one before 0.5.0 ignores them.
     func confirm(_ engine: EngineClient) async throws {
-        guard isolateIngress == true || apparmor == true,
-            try await engine.get(["swarm"], as: Docker.Swarm.self).Spec.Protections == nil
-        else { return }
+        if wanted == nil { return }
+        let found = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec.shownProtections
+        if isolateIngress ?? found.isolatesIngress == found.isolatesIngress,
+            apparmor ?? found.usesAppArmor == found.usesAppArmor
+        {
+            return
+        }
         throw CommandFailure(
             "this manager does not know --isolate-ingress and --apparmor: upgrade it to 0.5.0 or later")
+    }
+}
+
+extension Docker.SwarmSpec {
+    /// A manager before 0.5.0 shows the settings as labels.
+    var shownProtections: ClusterModel.Protections {
+        var labels = Labels ?? [:]
+        guard let stated = Protections else { return ClusterModel.Protections(takenFrom: &labels) }
+        return ClusterModel.Protections(
+            isolatesIngress: stated.IsolateIngress == true, usesAppArmor: stated.AppArmor == true)
     }
 }

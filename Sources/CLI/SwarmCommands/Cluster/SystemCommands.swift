@@ -45,9 +45,9 @@ struct InfoCommand: EngineCommand {
                 " Root Rotation In Progress: true (`swarmctl node ls` shows which nodes have an old certificate)")
         }
         if !swarm.Error.isEmpty { lines.append(" Error: \(swarm.Error)") }
-        if let cluster = swarm.Cluster {
-            lines.append(" Isolate Ingress: \(cluster.Spec.Protections?.IsolateIngress ?? false)")
-            lines.append(" AppArmor by Default: \(cluster.Spec.Protections?.AppArmor ?? false)")
+        if let protections = swarm.Cluster?.Spec.shownProtections {
+            lines.append(" Isolate Ingress: \(protections.isolatesIngress)")
+            lines.append(" AppArmor by Default: \(protections.usesAppArmor)")
         }
         let peers = (swarm.RemoteManagers ?? []).map(\.Addr)
         if !peers.isEmpty { lines.append(" Manager Addresses: \(peers.joined(separator: ", "))") }
