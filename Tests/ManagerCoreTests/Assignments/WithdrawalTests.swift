@@ -215,6 +215,33 @@ import Testing
         #expect(stops(dispatcher.flush(tables: tables)))
     }
 
+    enum Absence: CaseIterable { case slow, disconnected, registeredAgain, newLeader }
+
+    /// Until it has applied that it left the network, the node routes clients by its former tables.
+    @Test(arguments: Absence.allCases) mutating func aNodeThatLeavesTheNetworkIsWaitedFor(absence: Absence) throws {
+        try begin(nodes: 3)
+        for number in nodes.indices { answerAll(register(number)) }
+        _ = dispatcher.flush(tables: tables)
+        let last = try #require(tables.tasks(on: nodes[2]).first)
+        try apply([.delete(.task(last.id), version: nil)])
+        var unanswered = dispatcher.flush(tables: tables)
+        switch absence {
+        case .slow, .registeredAgain: break
+        case .disconnected: dispatcher.onDisconnect(SessionID(value: 2))
+        case .newLeader:
+            dispatcher = Dispatcher()
+            _ = dispatcher.onLeadership(tables, now: start)
+            for number in 0...1 { answerAll(register(number)) }
+        }
+        if absence != .slow { unanswered = register(2, session: 5) }
+        try desire(.shutdown)
+        let told = dispatcher.flush(tables: tables)
+        answerAll(told)
+        #expect(!stops(told) && !stops(dispatcher.flush(tables: tables)))
+        answerAll(unanswered)
+        #expect(stops(dispatcher.flush(tables: tables)))
+    }
+
     /// Neither a permanently lost node nor one that never answers delays an update for long.
     @Test(arguments: [true, false]) mutating func theWaitForAcknowledgementsTimesOut(isConnected: Bool) throws {
         try begin(nodes: 2)

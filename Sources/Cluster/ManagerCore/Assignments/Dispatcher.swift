@@ -128,7 +128,7 @@ public struct Dispatcher: Sendable {
         if let refusal = refusal(of: id, stored, marks, address, tables, now: now) { return refusal }
         var directives: [Directive] = []
         if let old = sessionOfNode[node] {
-            sessions[old] = nil
+            withdrawals.onSilence(node, sessions.removeValue(forKey: old)?.own.networks)
             directives.append(.close(old, reason: "node \(node) has registered again"))
         }
         var session = Session(node: node, lastHeard: now, period: tables.heartbeatPeriod)
@@ -555,7 +555,9 @@ extension Dispatcher {
         let period = tables.heartbeatPeriod
         let protections = tables.cluster?.spec.protections
         // Ask even if nothing changed: earlier messages, which needed no answer, may not have arrived.
-        let isAsked = session.answers && withdrawals.concern(networks)
+        // A node that leaves a network hears of no later withdrawal there, so it acknowledges that it has left.
+        let left = own.networks.subtracting(networks)
+        let isAsked = session.answers && (withdrawals.concern(networks) || !left.isEmpty)
         guard
             isAsked || !updates.isEmpty || !removals.isEmpty || !delta.removedNodes.isEmpty
                 || managers != session.managers || role != session.role || period != session.period
@@ -573,18 +575,19 @@ extension Dispatcher {
             heartbeatDeadlines[session.node] = max(deadline, heartbeatDeadlines[session.node] ?? deadline)
         }
         let directives = messages(
-            .incremental, tables.withPlaces(updates), removals, removed: delta.removedNodes, isAsked: isAsked, &session,
-            id)
+            .incremental, tables.withPlaces(updates), removals, removed: delta.removedNodes, left: left,
+            isAsked: isAsked, &session, id)
         sessions[id] = session
         return directives
     }
 
     /// - Parameters:
     ///   - removed: revoked nodes that the agent does not know about yet.
+    ///   - left: the networks that the node leaves.
     ///   - isAsked: whether the agent must acknowledge the last message once its node routes clients accordingly.
     private mutating func messages(
         _ kind: AssignmentMessage.Kind, _ updates: [MeasuredItem], _ removals: [AssignmentKey], removed: [NodeID],
-        kept: [ViewDigest] = [], isAsked: Bool, _ session: inout Session, _ id: SessionID
+        kept: [ViewDigest] = [], left: Set<NetworkID> = [], isAsked: Bool, _ session: inout Session, _ id: SessionID
     ) -> [Directive] {
         let parts = MessageParts(updates, removals).parts
         let directives = parts.indices.map { index in
@@ -599,7 +602,9 @@ extension Dispatcher {
             message.protections = session.protections
             return Directive.send(id, message)
         }
-        if isAsked { withdrawals.onTold(session.node, session.own.networks, kind, sequence: session.sequence) }
+        if isAsked {
+            withdrawals.onTold(session.node, session.own.networks.union(left), kind, sequence: session.sequence)
+        }
         return directives
     }
 }

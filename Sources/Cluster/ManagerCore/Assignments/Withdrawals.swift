@@ -21,8 +21,8 @@ struct Withdrawals: Sendable {
 
     /// A node that may not have applied everything sent to it.
     private struct Laggard: Sendable {
-        /// The networks in which it may route clients; nil if unknown.
-        var networks: Set<NetworkID>?
+        /// The networks in which it may route clients, including those that it was told to leave; nil if unknown.
+        var networks: Set<NetworkID>? = []
         /// Unacknowledged messages with their rounds; empty while the node has no session.
         var unanswered: [(sequence: UInt64, round: UInt64)] = []
         /// When the wait began; if nil, the next tick sets it.
@@ -120,7 +120,7 @@ struct Withdrawals: Sendable {
     /// Records that a node was sent its complete assignments, or this round's changes.
     mutating func onTold(_ node: NodeID, _ networks: Set<NetworkID>, _ kind: AssignmentMessage.Kind, sequence: UInt64) {
         var laggard = laggards[node] ?? Laggard()
-        laggard.networks = networks.union(laggard.networks ?? [])
+        laggard.networks?.formUnion(networks)
         if kind == .complete {
             laggard.unanswered = [(sequence, 0)]
         } else if laggard.unanswered.count < AssignmentLimits.awaitedAnswers {
@@ -145,7 +145,7 @@ struct Withdrawals: Sendable {
     /// - Parameter networks: the networks sent to the node; nil if a previous leader sent them.
     mutating func onSilence(_ node: NodeID, _ networks: Set<NetworkID>?) {
         var laggard = laggards[node] ?? Laggard()
-        laggard.networks = networks
+        laggard.networks = networks.flatMap { laggard.networks?.union($0) }
         laggard.unanswered = []
         laggards[node] = laggard
     }
