@@ -103,4 +103,21 @@ import Testing
         #expect(export.remainders.first?.spec.ports == [port])
         #expect(export.notes.filter { $0.contains("without its login") }.count == 2)
     }
+
+    @Test func `A wildcard does not open a protected host below it`() throws {
+        let settings = """
+            deploy:
+              labels:
+                swarm.http: "*.example.com"
+                swarm.http.port: 80
+                swarm.http.2: admin.example.com
+                swarm.http.2.port: 80
+                swarm.http.2.auth: users
+            """
+        var spec = try web(settings).spec
+        spec.task.httpPorts = try HTTPRoute.all(in: spec.labels).map(\.port)
+        let export = KubernetesExport(stack: "app", services: [spec], in: KubernetesExport.Surroundings())
+        #expect(kinds(export) == ["Deployment", "Service"])
+        #expect(export.notes.filter { $0.contains("without its login") }.count == 2)
+    }
 }

@@ -64,7 +64,7 @@ struct KubernetesObjects {
     let surroundings: KubernetesExport.Surroundings
     /// The volumes that a global service mounts. One claim cannot give each node its own.
     let nodeVolumes: Set<String>
-    /// The hosts that have a login on one of their routes.
+    /// The hosts that have a login on one of their routes, and the wildcards that would serve them in its place.
     let protectedHosts: Set<HostName>
     /// Workloads, Services and Ingresses.
     var services = KubernetesNames()
@@ -82,7 +82,10 @@ struct KubernetesObjects {
             })
         protectedHosts = Set(
             specs.flatMap(\.httpRoutes).filter { $0.auth != nil || $0.forwardAuth != nil || !$0.allowed.isEmpty }
-                .flatMap(\.hosts))
+                .flatMap(\.hosts).flatMap { host -> [HostName] in
+                    let domain = String(host.description.drop { $0 != "." })
+                    return (try? HostName("*" + domain)).map { [host, $0] } ?? [host]
+                })
         // Valid names come first, so that no changed name or alias takes one.
         for key in specs.map({ short($0.name) }) { _ = services.claim(key) }
         for key in specs.map({ short($0.name) }) { _ = services.name(for: key) }
