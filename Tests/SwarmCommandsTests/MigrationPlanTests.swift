@@ -189,6 +189,14 @@ import Testing
         #expect(plan.obstacles.map { $0.hasPrefix("volume data is no longer on node n2") } == [true])
     }
 
+    @Test func anInterruptedReturnDoesNotOverwriteWhatDockerWritesAgain() throws {
+        var sides = try Self.shop()
+        let record = TakeOverPlan(["shop"], sides).record
+        #expect(ReturnPlan.overwrites(record, sides.docker).map { $0.hasPrefix("service shop_db was") } == [true])
+        sides.docker.tasks = [try Self.task(of: "shop_db", on: "d2", "shutdown")]
+        #expect(ReturnPlan.overwrites(record, sides.docker) == [])
+    }
+
     @Test func aNewerJournalIsRefusedWithBothVersions() throws {
         var config: Docker.Payload = try Self.decoded(
             #"{"Spec": {"Name": "m", "Labels": {"swarm.migration.phase": "moved"}}}"#)

@@ -188,7 +188,9 @@ extension KubernetesWorkload {
 
     private mutating func takeSecurity() -> ManifestValue? {
         var members: ManifestValue.Members = []
-        let ids = container.user.split(separator: ":", maxSplits: 1).map { Self.id($0) }
+        let ids = container.user.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map {
+            Self.id($0)
+        }
         if ids.allSatisfy({ $0 != nil }) {
             members += zip(["runAsUser", "runAsGroup"], ids).map { ($0, $1) }
             container.user = ""

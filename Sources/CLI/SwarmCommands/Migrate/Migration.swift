@@ -149,8 +149,12 @@ struct Migration {
         var sides = sides
         sides.renamedNodes = journal.record.renamedNodes
         let plan = ReturnPlan(journal.record, sides, companions: companions, splitsNetworks: splitsNetworks)
-        // A return that has begun has accepted its losses.
-        guard acceptsLosses || journal.phase == .returning else {
+        // A return that has begun has accepted the plan's losses.
+        if journal.phase == .returning, !acceptsLosses {
+            for loss in plan.losses { Console.error("WARNING: " + loss) }
+            return plan.obstacles + ReturnPlan.overwrites(journal.record, sides.docker)
+        }
+        guard acceptsLosses else {
             return plan.obstacles + plan.losses.map { "\($0): --force accepts that" }
         }
         for loss in plan.losses { Console.error("WARNING: " + loss) }

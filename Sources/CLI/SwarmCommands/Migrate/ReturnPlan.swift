@@ -35,6 +35,15 @@ struct ReturnPlan {
         }
     }
 
+    /// The reasons against finishing an interrupted return. Docker's data was copied aside when it began, so whatever
+    /// Docker's services have written since would be lost.
+    static func overwrites(_ record: MigrationRecord, _ docker: MigrationCluster) -> [String] {
+        record.services.filter { !$0.homes.isEmpty && !docker.liveTasks(of: $0.id).isEmpty }.map { entry in
+            "service \(entry.name) was started on Docker during the return, and its volumes would be overwritten: "
+                + "save what it has written, and repeat with --force"
+        }
+    }
+
     private mutating func check(_ volume: MigrationRecord.Volume, _ sides: SpecTranslation) {
         let (host, dockerHost) = (sides.here.hostname(volume.place.here), sides.docker.hostname(volume.place.docker))
         if sides.docker.machines[volume.place.docker] == nil {
