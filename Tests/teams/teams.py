@@ -267,11 +267,13 @@ def real_files_pass_after_stack_allow():
             # The images that a stack is given are refused to the others.
             run(*admin("stack", "allow", stack, "--remove-all"))
     everyday = {"--port", "--http-host", "--network", "--secret", "--config"}
+    of_machines = {"--bind", "--capability", "--device", "--setting", "--volume-driver", "--log-driver"}
     counts = {kind: sum(kind in kinds for kinds in needs.values()) for kind in sorted(set().union(*needs.values()))}
     print(
         f"  {len(needs)} of {len(files)} files pass for an administrator, and all of these after `stack allow`; "
         f"{sum(not kinds for kinds in needs.values())} need no exception, "
-        f"{sum(kinds <= everyday for kinds in needs.values())} at most ports, hosts and external objects; {counts}"
+        f"{sum(kinds <= everyday for kinds in needs.values())} at most ports, hosts and external objects, "
+        f"{sum(not kinds & of_machines for kinds in needs.values())} no binds or privileges; {counts}"
     )
     assert len(needs) > len(files) // 2
 
