@@ -178,6 +178,7 @@ def each_trap_is_refused():
     # An administrator can give each of these, here to a stack that nobody deploys.
     for _, _, needed in TRAPS:
         assert needed in run(*admin("stack", "allow", "idle", *needed.split()))
+    assert "'*.idle.test'" in run(*admin("stack", "allow", "idle", "--host", "*.idle.test"))
     run(*admin("stack", "allow", "idle", "--remove-all"))
     # Docker's CLI asks nothing beforehand, so these reach the check of the write itself.
     create = ("service", "create", "-d", "--no-resolve-image", "--label", f"{STACK_LABEL}=blue", "--name")

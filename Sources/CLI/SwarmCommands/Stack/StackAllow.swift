@@ -16,7 +16,7 @@ struct StackAllow: EngineCommand {
 
             EXAMPLES
               swarmctl stack allow shop
-              swarmctl stack allow shop --http-host '*.shop.example.com' --port 8443 --bind /srv/shop
+              swarmctl stack allow shop --host '*.shop.example.com' --port 8443 --bind /srv/shop
               swarmctl stack allow shop --as-it-runs
               swarmctl stack allow shop --replicas 20 --memory 8G
               swarmctl stack allow shop --remove --port 8443
@@ -30,10 +30,16 @@ struct StackAllow: EngineCommand {
     @Flag(help: "Take all exceptions and limits back") var removeAll = false
     @Flag(help: "Print JSON") var json = false
 
-    func validate() throws {
-        if let host = connection.host, host.contains("."), !host.contains(":"), !host.contains("/") {
-            throw ValidationError("--host is the daemon's address: allow a host name with --http-host \(host)")
+    /// After the command, `--host` names the daemon only with an address such as `tcp://…`, and else a host name.
+    static func withHostNames(_ arguments: [String]) -> [String] {
+        zip(arguments, arguments.dropFirst() + [""]).map { word, next in
+            if word == "--host", !next.contains("://") { return Allowance.Kind.host.option }
+            guard word.hasPrefix("--host="), !word.contains("://") else { return word }
+            return Allowance.Kind.host.option + word.dropFirst("--host".count)
         }
+    }
+
+    func validate() throws {
         let isEmpty = try options.allowances().isEmpty
         if remove, isEmpty { throw ValidationError("--remove needs what to take back, as in --remove --port 8443") }
         if remove, asItRuns { throw ValidationError("--remove and --as-it-runs cannot be used together") }
@@ -81,7 +87,8 @@ struct StackAllow: EngineCommand {
 struct AllowanceOptions: ParsableArguments {
     private static func help(_ text: String, _ value: String) -> ArgumentHelp { ArgumentHelp(text, valueName: value) }
 
-    @Option(help: help("A host name of routes; *.example.com covers all below it", "name")) var httpHost: [String] = []
+    @Option(help: help("A host name of routes, also as --host; *.example.com covers all below it", "name"))
+    var httpHost: [String] = []
     @Option(help: help("A published port: 8443, 53/udp, 9000-9010", "port")) var port: [String] = []
     @Option(help: help("A folder or file of the nodes, with all below it; PATH:ro only for reading", "path"))
     var bind: [String] = []
