@@ -14,7 +14,8 @@ joins_by_cloud_init() {
         --sha256 "$(sha256sum <first.deb | cut -d ' ' -f 1)" >$seed/user-data
     echo "instance-id: first" >$seed/meta-data
     # NoCloud reads the seed folder, and asks no metadata server.
-    printf '%s\n' "datasource_list: [NoCloud]" "network: {config: disabled}" "preserve_hostname: true" >/etc/cloud/cloud.cfg.d/99-test.cfg
+    printf '%s\n' "datasource_list: [NoCloud]" "network: {config: disabled}" "preserve_hostname: true" "locale: false" \
+        >/etc/cloud/cloud.cfg.d/99-test.cfg
     for stage in "init --local" init "modules --mode config" "modules --mode final"; do
         # shellcheck disable=SC2086 # a stage has several words
         does "cloud-init $stage" cloud-init $stage
