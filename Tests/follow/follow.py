@@ -91,7 +91,7 @@ class Story:
 
     def first_commit(self):
         self.ctl("git", "follow", "slow", self.forge.url("shop", "slow"))
-        self.lab.api("n1").call("POST", "/stacks/shop/policy", {"Add": {"port": [str(PORT)], "host": ["shop.test"]}})
+        self.ctl("stack", "allow", "shop", "--port", PORT, "--http-host", "shop.test")
         commit = self.shop.commit({"compose.yml": COMPOSE, "Dockerfile": DOCKERFILE} | serving("one"))
         url = self.forge.url("shop", "private")
         self.ctl("git", "follow", "shop", url, *self.options)
