@@ -43,6 +43,36 @@ import Testing
         }
     }
 
+    @Test func scalingKeepsTheTasksOfAnOlderServiceWithAppArmorDisabled() async throws {
+        try await FakeEngine.serve { engine in
+            func service() async throws -> Service {
+                try #require(try await engine.cluster.tables().service(named: "web"))
+            }
+            func spec(_ image: String, replicas: Int) -> String {
+                let container = #"{"Image":"\#(image)","Privileges":{"AppArmor":{"Mode":"disabled"}}}"#
+                let mode = #"{"Replicated":{"Replicas":\#(replicas)}}"#
+                return #"{"Name":"web","TaskTemplate":{"ContainerSpec":\#(container)},"Mode":\#(mode)}"#
+            }
+            func update(_ json: String) async throws -> Service {
+                let version = try await service().meta.specVersion
+                let answer = try await post("/services/web/update?version=\(version)", json, to: engine)
+                #expect(answer.status == 200, "\(answer.text)")
+                return try await service()
+            }
+            #expect(try await post("/services/create", spec("web:1", replicas: 1), to: engine).status == 201)
+            var older = try await service()
+            older.spec.task.container.host.appArmorProfile = ""
+            let changes: [Change] = [.update(.service(older), bySpec: true)]
+            _ = try await engine.cluster.propose(Transaction(changes, time: engine.cluster.now()))
+
+            let scaled = try await update(spec("web:1", replicas: 2))
+            #expect(scaled.spec.mode == .replicated(2))
+            #expect(scaled.spec.task.makesSameTask(as: older.spec.task))
+            let changed = try await update(spec("web:2", replicas: 2))
+            #expect(changed.spec.task.container.host.appArmorProfile == HostSettings.noAppArmorProfile)
+        }
+    }
+
     /// These bodies have a hand-written parser for the spelling of Docker's client; other spellings must work too.
     @Test func secretsAndConfigsAcceptLowercaseFieldNames() async throws {
         try await FakeEngine.serve { engine in

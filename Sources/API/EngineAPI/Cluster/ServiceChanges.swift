@@ -139,6 +139,21 @@ enum ServiceChanges {
         ]
     }
 
+    /// Older versions kept a disabled AppArmor only as a spelling, which Docker's clients send back with every update.
+    /// Storing it replaces the tasks, so that waits until they change anyway, or until it has an effect.
+    static func deferDisabledProfile(of service: Service, in spec: inout ServiceSpec, _ tables: ClusterTables) {
+        guard spec.task.container.host.appArmorProfile == HostSettings.noAppArmorProfile,
+            tables.cluster?.spec.protections.usesAppArmor != true
+        else { return }
+        var shown = Docker.Service(service, status: nil, update: nil) { tables.networks[$0] }
+        shown.restoreSpelling(of: service)
+        guard shown.Spec.TaskTemplate?.ContainerSpec?.Privileges?.AppArmor?.Mode == "disabled" else { return }
+        var without = spec
+        without.task.container.host.appArmorProfile = ""
+        nameSlots(in: &without, of: service.spec, in: tables)
+        if service.spec.task.makesSameTask(as: without.task) { spec.task.container.host.appArmorProfile = "" }
+    }
+
     private static func removeUnreadLabels(from spec: inout ServiceSpec, in tables: ClusterTables) -> [String] {
         guard let refusal = StoredFeature.refusal(of: [.volumeLabels], in: tables), spec.task.removeVolumeLabels()
         else {

@@ -125,6 +125,7 @@ extension Service: UpdatableKind {
         }
         ServiceChanges.keepPlatforms(of: current.spec, in: &spec)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
+        if !exchange.isFromSwarmctl { ServiceChanges.deferDisabledProfile(of: current, in: &spec, tables) }
         // A kept spelling would still show AppArmor as disabled, and Docker's next update would make that true.
         let keepsProfile = spec.task.container.host.appArmorProfile == current.spec.task.container.host.appArmorProfile
         let keptSpelling = keepsProfile ? current.spec.spelling : nil
