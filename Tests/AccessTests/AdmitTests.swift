@@ -128,6 +128,42 @@ import Testing
         #expect(teams.lifts(web.mounting(.path("/srv/shop{{.Task.Slot}}"))) == [Allowance(.bind, "/srv")])
     }
 
+    @Test func placeholdersDoNotLeaveAnAllowedExport() throws {
+        var teams = try TwoTeams()
+        try teams.allow(Allowance(.volumeDriver, "nfs:192.0.2.1:/shop/*"))
+        func lifts(_ device: String, at address: String = "192.0.2.1") -> [Allowance?] {
+            teams.lifts(
+                web.mounting(.named("shop_data", options: ["type": "nfs", "device": device, "o": "addr=" + address])))
+        }
+        #expect(lifts(":/shop/{{.Task.Slot}}") == [])
+        #expect(lifts(":/shop/{{.Task.Slot}}/../../blog/{{.Task.Slot}}") == [nil])
+        #expect(lifts(":/shop/a", at: "192.0.2.{{.Task.Slot}}") == [Allowance(.volumeDriver, "nfs:*:/shop/a")])
+    }
+
+    @Test func aBackupsCommandRunsOnlyWhereTheDeployerMayEnter() throws {
+        func backedUp(_ command: String, in service: String? = nil) -> ServiceSpec {
+            var labels = ["swarm.backup": "/mnt/backup", "swarm.backup.before": command]
+            labels["swarm.backup.service"] = service
+            return web.mounting(.named("shop_data", labels: labels))
+        }
+        var teams = try TwoTeams()
+        let agent = TwoTeams.spec("shop", "agent").mounting(.path("/var/run/docker.sock"))
+        try teams.write(agent, by: .root)
+        let service = try teams.write(backedUp("dump").with { $0.task.container.host.isPrivileged = true }, by: .root)
+        try teams.allow(Allowance(.backup, "/mnt/backup"))
+        #expect(teams.lifts(backedUp("other", in: agent.name)) == [nil])
+        try teams.write(agent)
+        #expect(teams.lifts(backedUp("other", in: agent.name)) == [])
+
+        #expect(teams.lifts(backedUp("other")) == [])
+        let task = ClusterTask(
+            id: TaskID(value: 1), serviceID: service.id, slot: 1, name: "t", serviceName: web.name, serviceVersion: 0,
+            spec: service.spec.task)
+        try teams.apply([.create(.task(task))])
+        #expect(teams.lifts(backedUp("other")) == [nil])
+        #expect(teams.lifts(backedUp("dump")) == [])
+    }
+
     @Test func aWildcardGivesNoHostOfAnotherStack() throws {
         var teams = try TwoTeams()
         try teams.write(TwoTeams.spec("blog").with { $0.route("blog.example.com,*.blog.example.com") }, by: .root)

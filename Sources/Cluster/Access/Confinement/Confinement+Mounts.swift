@@ -72,18 +72,22 @@ extension Confinement {
         }
         if definition.options.isEmpty { return }
         func option(_ name: String) -> TaskText { TaskText(definition.options[name] ?? "", of: spec) }
-        let flags = option("o").samples.0.split(separator: ",")
-        let names = flags.map { $0.prefix { $0 != "=" }.stripped }
+        func name(of flag: Substring) -> Substring { flag.prefix { $0 != "=" }.stripped }
+        func addresses(in flags: String) -> String {
+            flags.split(separator: ",").filter { ["addr", "ip"].contains(name(of: $0)) }
+                .map { $0.dropFirst(name(of: $0).count + 1) }.joined(separator: ",")
+        }
+        let flags = option("o").samples
+        let names = flags.0.split(separator: ",").map(name(of:))
         let type = names.contains { $0 == "bind" || $0 == "rbind" } ? "bind" : option("type").pattern
         if type == "tmpfs", names.allSatisfy(Self.plainTmpfsOptions.contains) { return }
-        let device = option("device").pattern
-        guard !device.split(separator: "/").contains("..") else {
-            return findings.refuse("the device \(device) of a volume has .. in its path")
-        }
-        let addresses = zip(names, flags).filter { $0.0 == "addr" || $0.0 == "ip" }.map {
-            $0.1.dropFirst($0.0.count + 1)
-        }
-        let mounted = "\(type):\(addresses.joined(separator: ","))\(device)"
+        let device = option("device")
+        // The pattern leaves out whatever is between two placeholders.
+        guard
+            !device.samples.0.utf8.split(separator: UInt8(ascii: "/")).contains(where: { $0.elementsEqual("..".utf8) })
+        else { return findings.refuse("the device \(device.pattern) of a volume has .. in its path") }
+        let server = addresses(in: flags.0) == addresses(in: flags.1) ? addresses(in: flags.0) : "*"
+        let mounted = "\(type):\(server)\(device.pattern)"
         findings.need(.volumeDriver, mounted, "the options of a volume make the node mount \(mounted)")
     }
 
@@ -114,7 +118,24 @@ extension Confinement {
                         "its backup's command would run in \(service), which has more than the stack may use")
                 }
             }
+            checkNewCommand(in: labels, of: spec, &findings)
         }
+    }
+
+    /// A backup's command is like an exec, also in tasks of earlier specs, which a stalled update leaves running.
+    private func checkNewCommand(in labels: [String: String], of spec: ServiceSpec, _ findings: inout Findings) {
+        let (command, service) = (BackupPolicy.Label.before.rawValue, BackupPolicy.Label.service.rawValue)
+        guard labels[command]?.isEmpty == false else { return }
+        let stored = tables.service(named: spec.name)?.spec.backupLabels.values.map { [$0[command], $0[service]] }
+        if stored?.contains([labels[command], labels[service]]) == true { return }
+        let name = labels[service].flatMap { $0.isEmpty ? nil : $0 } ?? spec.name
+        guard let runner = tables.service(named: name), runner.spec.stack == stack else { return }
+        let staysUnconfined = name != spec.name && !runner.spec.task.isConfined && !policy.allows(.unconfined)
+        let tasks = tables.tasks(of: runner.id).filter { !$0.status.state.isTerminal }
+        guard staysUnconfined || tasks.contains(where: { !Self.mayEnter($0, in: tables) }) else { return }
+        findings.refuse(
+            "its backup's new command would run in \(name), whose tasks deployers may not enter: update that service "
+                + "first, and change the command once its tasks are replaced")
     }
 
     /// Checks the data that a request gives to a service's slots: `volume use`, or the volumes of a renamed service.
