@@ -79,5 +79,5 @@ def all_pieces(root: Path) -> list[Piece]:
         # A folder of its own spares the cluster of `make demo`.
         Piece("demo", f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/demo.sh {PROGRAMS}", 120),
         Piece("dashboard", dashboard, 300, ("client-deps",)),
-        Piece("dashboard/people", f"{INSIDE} Tests/dashboard/people.sh {PROGRAMS}", 120, ("client-deps",)),
+        Piece("dashboard/people", f"{INSIDE} Tests/dashboard/people.sh {PROGRAMS}", 200, ("client-deps",)),
     ]

@@ -49,7 +49,7 @@ same "no log without users" "" "$(root audit -q 2>/dev/null)"
 for user in "ann --deploy shop --deploy blog*" "vic --view shop"; do
     read -ra words <<<"$user"
     invitation=$(root user add -q "${words[@]}")
-    on outside env DOCKER_CONFIG="$DOCKER_CONFIG" swarmctl context add "${words[0]}" "$invitation" >/dev/null
+    on outside env DOCKER_CONFIG="$DOCKER_CONFIG" swarmctl context add "${words[0]}" "$invitation" &>/dev/null
 done
 compose hunter1 | as ann stack deploy -q -c - shop
 compose hunter2 | as ann stack deploy -q -c - shop
@@ -114,11 +114,14 @@ wait "$browser"
 
 # MARK: A flood
 
-others() { root audit --format '{{.ID}} {{.Action}}' | grep -v 'user ticket'; }
+others() { root audit --format '{{.ID}} {{.Action}}' | grep -v 'config create'; }
 is_trimmed() { echo $(($(root audit -q --user root | wc -l) <= 2100)); }
 before=$(others)
-same "no change of the flood fails" 200 "$(on n1 curl -s --unix-socket /run/swarm/swarm.sock \
-    -X POST -w '\n%{http_code}\n' 'http://n1/users/ann/ticket?[1-2400]' | grep -Ex '[0-9]{3}' | sort -u)"
+for ((number = 0; number < 2400; number++)); do
+    printf '%s\n' next "url = http://n1/configs/create" "unix-socket = /run/swarm/swarm.sock" "output = /dev/null" \
+        "data = {\"Name\":\"flood$number\",\"Data\":\"YQ==\"}" 'write-out = "%{http_code}\n"'
+done | tail -n +2 >"$work/flood"
+same "no change of the flood fails" "2400 201" "$(on n1 curl -s -K "$work/flood" | sort | uniq -c | xargs)"
 await "the log is trimmed" 1 is_trimmed
 same "the flood has pushed out nothing else" "$before" "$(others)"
 echo "all checks have passed"
