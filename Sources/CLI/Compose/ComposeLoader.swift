@@ -46,6 +46,8 @@ public struct ComposeLoader: Sendable {
     public var checkout: String?
     /// Whether relative binds are shipped even without `x-ship-files`.
     public var shipsFiles = false
+    /// False while a node is too old for `allow` and `forward_auth`: a proxy's settings that need them give no routes.
+    public var translatesGuards = true
     /// Warnings about the `.env` files.
     private var diagnostics = Diagnostics()
     private(set) var keepsVariables = false

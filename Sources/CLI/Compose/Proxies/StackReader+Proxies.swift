@@ -78,6 +78,9 @@ extension StackReader {
                 candidate.translation = try settings.translate()
                 candidate.labels = try candidate.translation.labels(secret: secretName)
             } catch { candidate.refusal = error.message }
+            if !loader.translatesGuards, candidate.labels.keys.contains(where: HTTPRoute.isAccessLabel) {
+                candidate.refusal = "its middlewares need version \(StoredFeature.access.since) on all nodes"
+            }
             candidates.append(candidate)
         }
         return candidates

@@ -1,4 +1,6 @@
+import ClusterModel
 import Compose
+import DockerSchema
 
 /// Compose files that have been read, and all that a loader needs for them.
 struct ComposeInput {
@@ -33,10 +35,21 @@ struct ComposeInput {
 
     /// Loads the plan, and from then on keeps its decrypted values out of all messages and diffs.
     func plan(stack: String?, _ keyring: Keyring, _ engine: EngineClient) async throws -> StackPlan {
-        var (plan, clearText) = try await read(keyring, engine, stack: stack) { loader, files throws(ComposeError) in
-            var loader = loader
-            loader.stack = stack
-            return try loader.load(files)
+        func load(translatesGuards: Bool) async throws -> (StackPlan, ClearText) {
+            try await read(keyring, engine, stack: stack) { loader, files throws(ComposeError) in
+                var loader = loader
+                (loader.stack, loader.translatesGuards) = (stack, translatesGuards)
+                return try loader.load(files)
+            }
+        }
+        var (plan, clearText) = try await load(translatesGuards: true)
+        // Older versions deployed such a stack without these routes. The managers would now refuse all of it.
+        if plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isAccessLabel) }),
+            try await engine.get(["nodes"], as: [Docker.Node].self)
+                .compactMap({ EngineVersion($0.Description?.Engine.EngineVersion ?? "") })
+                .contains(where: { $0 < StoredFeature.access.since })
+        {
+            (plan, clearText) = try await load(translatesGuards: false)
         }
         plan.warnings = plan.warnings.map { clearText.masked($0) }
         // A value that the compose files spell out, such as a service's name, is no secret.
