@@ -105,7 +105,7 @@ enum MachineScripts {
             prefix=\(folder.dropLast("/bin".count)) root=
             \(placeArchive)
             systemd-sysusers swarmd.conf
-            [ ! -x /usr/local/lib/swarm/sshd-setup ] || /usr/local/lib/swarm/sshd-setup on || :
+            [ ! -x $prefix/lib/swarm/sshd-setup ] || $prefix/lib/swarm/sshd-setup on || :
             systemctl daemon-reload
             \(isFirst ? "systemctl restart systemd-sysctl || :" : "systemctl try-restart swarm-dashboard || :")
             """
