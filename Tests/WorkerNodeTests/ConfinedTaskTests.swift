@@ -22,7 +22,9 @@ import Testing
         #expect(choice(spec(isConfined: false, isPrivileged: true), isDefault: true) == nil)
         #expect(choice(spec(isConfined: false, profile: "unconfined"), isDefault: true) == nil)
         #expect(choice(spec(isConfined: false, profile: "docker-default"), isDefault: false) == "swarm-default")
-        #expect(choice(spec(isConfined: false, profile: "own", isPrivileged: true), isDefault: false) == "own!")
+        #expect(choice(spec(isConfined: false, profile: "own", isPrivileged: true), isDefault: true) == "own!")
+        #expect(choice(spec(isConfined: true, profile: "own"), isDefault: false) == "own!")
+        #expect(choice(spec(isConfined: false, profile: "own"), isDefault: false) == "own")
     }
 
     @Test func onlyTimeZonesAndDockersSocketMayBeLinks() {

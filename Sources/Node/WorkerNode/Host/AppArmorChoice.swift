@@ -23,7 +23,8 @@ struct AppArmorChoice: Hashable, Sendable {
             guard !host.isPrivileged, isDefault || spec.isConfined else { return nil }
             (profile, isRequired) = (AppArmor.defaultProfile, spec.isConfined)
         case Self.dockerProfile: (profile, isRequired) = (AppArmor.defaultProfile, spec.isConfined)
-        case let name: (profile, isRequired) = (name, true)
+        // Versions before 0.5.0 ignored a service's profile, so in their clusters it may be loaded nowhere.
+        case let name: (profile, isRequired) = (name, isDefault || spec.isConfined)
         }
     }
 }
@@ -49,7 +50,8 @@ extension ContainerHost {
             try await runtime.prepare(appArmorProfile: choice.profile)
             return choice.profile
         } catch {
-            if choice.isRequired { throw error }
+            let isNamedByPlainContainer = task.serviceID.value == 0 && choice.profile != AppArmor.defaultProfile
+            if choice.isRequired || isNamedByPlainContainer { throw error }
             log.warning("container \(task.name) runs without an AppArmor profile: \(error)")
             return ""
         }
