@@ -68,6 +68,9 @@ import Testing
                 $0.task.networks = [NetworkAttachmentSpec(network: foreign, aliases: ["web"])]
             },
             needs(.network, "host") { $0.task.networks = [NetworkAttachmentSpec(network: PredefinedNetwork.host.id)] },
+            needs(.network, "bridge") {
+                $0.task.networks = [NetworkAttachmentSpec(network: PredefinedNetwork.bridge.id)]
+            },
             free { $0.task.networks = [NetworkAttachmentSpec(network: PredefinedNetwork.loopback.id)] },
             free { $0.task.logDriver = LogDriver(name: "local", options: ["max-size": "1m"]) },
             needs(.logDriver, "default") {

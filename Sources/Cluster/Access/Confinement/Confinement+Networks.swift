@@ -31,7 +31,9 @@ extension Confinement {
         findings.check(all: task.networks)
         for attachment in task.networks {
             switch PredefinedNetwork(attachment.network) {
-            case .bridge, .loopback: break
+            case .loopback: break
+            case .bridge:
+                findings.need(.network, PredefinedNetwork.bridge.rawValue, "other containers share the network bridge")
             case .host: findings.need(.network, PredefinedNetwork.host.rawValue, "it uses the node's own network")
             case nil:
                 guard let network = tables.networks[attachment.network] else {
