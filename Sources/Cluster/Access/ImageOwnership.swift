@@ -34,8 +34,8 @@ public struct ImageOwnership {
     public init(_ tables: ClusterTables, mayDeploy: @escaping (String) -> Bool) {
         self.tables = tables
         self.mayDeploy = mayDeploy
-        teams = tables.users.sorted.filter { !$0.deploy.isEmpty }.map { Rights.limited(deploy: $0.deploy, view: []) }
-            .filter { !$0.viewsAll }
+        teams = tables.users.sorted.filter { !$0.deploy.isEmpty && !$0.deploy.contains("*") }
+            .map { Rights.limited(deploy: $0.deploy, view: []) }
         var stacks: Set<String> = []
         tables.services.forEachUnordered { if let stack = $0.spec.stack { stacks.insert(stack) } }
         for record in tables.stacks.sorted.sorted(by: { $0.name < $1.name }) {
