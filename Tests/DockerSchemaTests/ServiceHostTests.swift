@@ -24,6 +24,7 @@ import Testing
         var host = Samples.fullHost()
         // These settings conflict with a hostname and with a CPU limit, so the sample omits them.
         (host.sharesHostname, host.cpuQuota, host.cpuPeriod) = (true, -1, 50_000)
+        host.appArmorProfile = "own"
         #expect(FieldCoverage.differences(host, HostSettings()) == FieldCoverage.fields(of: host))
         #expect(try read(host) == host)
         #expect(try read(HostSettings()) == HostSettings())
