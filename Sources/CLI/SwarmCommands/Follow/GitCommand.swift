@@ -111,7 +111,7 @@ struct GitSync: EngineCommand {
 
             EXAMPLES
               swarmctl git sync shop
-              swarmctl git sync --deploy shop    # after a failure, or to undo changes by hand
+              swarmctl git sync --deploy shop    # after a failure, or a change by hand
             """)
 
     @OptionGroup var connection: ConnectionOptions

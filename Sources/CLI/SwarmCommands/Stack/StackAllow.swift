@@ -16,7 +16,7 @@ struct StackAllow: EngineCommand {
 
             EXAMPLES
               swarmctl stack allow shop
-              swarmctl stack allow shop --host '*.shop.example.com' --port 8443 --bind /srv/shop
+              swarmctl stack allow shop --host '*.shop.example.com' --port 8443
               swarmctl stack allow shop --as-it-runs
               swarmctl stack allow shop --replicas 20 --memory 8G
               swarmctl stack allow shop --remove --port 8443
