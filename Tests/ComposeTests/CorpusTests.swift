@@ -50,6 +50,9 @@ import Testing
                 // Line numbers differ in the merged file.
                 for (index, service) in plan.services.enumerated() where index < merged.count {
                     if let place = service.build?.place { merged[index].build?.place = place }
+                    // Its paths are absolute.
+                    #expect(merged[index].relativeBinds.isEmpty, "\(name)")
+                    merged[index].relativeBinds = service.relativeBinds
                 }
                 #expect(merged == plan.services, "\(name)")
             } catch {

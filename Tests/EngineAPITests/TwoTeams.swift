@@ -141,7 +141,9 @@ struct TwoTeams: Sendable {
             ]
             _ = try await cluster.propose(Transaction(objects.map { .create($0) }, time: cluster.now()))
             tasks.append(try #require(try await cluster.tables().tasks(of: service.id).first))
-            let definition = VolumeDefinition(options: ["o": "password=" + Self.password], labels: labels)
+            let definition = VolumeDefinition(
+                options: ["type": "cifs", "device": "//192.0.2.1/share", "o": "password=" + Self.password],
+                labels: labels)
             _ = try await volumes.create("\(stack)_data", definition)
             await images.addBuilt(
                 "\(stack)/web:1", digest: "sha256:" + String(repeating: "\(number / 1000)", count: 64))
