@@ -40,7 +40,8 @@ extension EngineAPI {
     /// Why the caller may not use the image with this name or id; nil if it may.
     func refusal(ofImage name: String) async throws -> String? {
         if caller.isAdministrator { return nil }
-        let (tables, local) = (try await managerTables(), try await localImage(name))
+        let tables = try await managerTables()
+        let local = try await localImage(name)
         let ownership = imageOwnership(in: tables)
         if ImageOwnership.isID(name), let local, shown(local, ownership) != nil { return nil }
         return ownership.refusal(ofUsing: name, isLocal: local?.isUnpushed ?? false)
