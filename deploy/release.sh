@@ -29,7 +29,7 @@ trap 'rm -rf "$work"' EXIT
 
 mkdir "$work/unpacked"
 tar -C "$work/unpacked" -xzf "$work"/*.tar.gz usr/local/bin usr/local/lib/swarm
-headers=$(objdump -p "$work"/unpacked/usr/local/{bin,lib/swarm}/*)
+headers=$(objdump -p "$work"/unpacked/usr/local/{bin/*,lib/swarm/*.so.*})
 rm -r "$work/unpacked"
 others=$(sed -n 's/^ *NEEDED *//p' <<<"$headers" | sort -u | grep -Ev "$allowed_libraries" || true)
 [ -z "$others" ] || fail "the programs need ${others//$'\n'/, }, which other systems lack: make build"
