@@ -42,6 +42,26 @@ import Testing
         #expect(try run(client, "$C exec far.1 nothing").status == 127)
     }
 
+    /// A pager, a slow disk, or a database that builds an index during a restore. The pause is longer than the time
+    /// after which a silent node counts as down. The small stream fits into the buffers on its way, and ends meanwhile.
+    @Test func aReaderThatPausesLosesNothing() throws {
+        try create("dump", "exec sleep 1000")
+        defer { _ = try? lab().on("n1", "service", "rm", "dump") }
+        let sizes = [1_000_000, 30_000_000]
+        let lines = RemoteContainerTests.clients.flatMap { client in
+            sizes.flatMap { size in
+                let exec = "timeout -k 5 120 \(client) exec"
+                return [
+                    "echo out $(\(exec) dump.1 head -c \(size) /dev/zero | (sleep 15; wc -c)) &",
+                    "echo in $(head -c \(size) /dev/zero | \(exec) -i dump.1 sh -c 'sleep 15; wc -c') &",
+                ]
+            }
+        }
+        let counts = try run("swarmctl", lines.joined(separator: " ") + " wait")
+        let expected = RemoteContainerTests.clients.flatMap { _ in sizes.flatMap { ["out \($0)", "in \($0)"] } }
+        #expect(counts.output.split(separator: "\n").map(String.init).sorted() == expected.sorted(), "\(counts)")
+    }
+
     /// A shell with no client attached to its terminal waits for one, and keeps running after the client detaches.
     @Test(arguments: clients) func aRemoteContainerKeepsRunningAfterAttachAndDetach(client: String) throws {
         try lab().on(

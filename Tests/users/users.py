@@ -269,8 +269,9 @@ def streams_and_builds():
         print(f"skipped: builds use the classic builder, because {BUILDX} is missing: make test-deps")
     for context in ("tls", "ssh"):
         for program in ("docker", "swarmctl"):
-            is_whole = run(*laptop(program, context, "exec", "-i", task, "/bin/busybox", "cat"), input=text) == text
-            assert is_whole, (program, context)
+            echo = run(*laptop(program, context, "exec", "-i", task, "/bin/busybox", "cat"), input=text)
+            is_whole = echo == text
+            assert is_whole, f"{program} by {context}: {len(echo)} of {len(text)} bytes"
         build = ("buildx", "build") if BUILDX.exists() else ("build",)
         run(*laptop("docker", context, *build, "-t", f"built:{context}", WORK / "image"))
         run(*admin("image", "inspect", f"built:{context}"))

@@ -36,6 +36,12 @@ public enum WireLimits {
     static let linkConnect = Duration.seconds(3)
     /// Timeout for a tunnel's handshake, once TCP is connected.
     static let tunnelHandshake = Duration.seconds(10)
+    /// Interval at which a tunnel checks whether its peer's host still answers.
+    static let silenceCheck = Duration.seconds(1)
+    /// TCP probes in a row without an answer, after which a tunnel's peer counts as down.
+    static let unansweredProbes = 3
+    /// Interval at which an ending tunnel checks whether the kernel has sent its last bytes.
+    static let unsentCheck = Duration.milliseconds(20)
     /// Reconnect backoff, which grows from the first value to the last.
     public static let connectBackoffFirst = Duration.milliseconds(100)
     public static let connectBackoffLast = Duration.seconds(2)

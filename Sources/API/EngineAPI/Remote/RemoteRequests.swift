@@ -95,7 +95,7 @@ final class RemoteRequests: ChannelDuplexHandler {
                 let place =
                     switch target.subject {
                     case .container(let name): await port.place(of: name)
-                    case .exec(let id): api.remoteExecs[id]
+                    case .exec(let id): try api.remoteExecs.place(of: id)
                     case .node(let id): await port.place(ofNode: id)
                     }
                 result = .success(
@@ -106,8 +106,7 @@ final class RemoteRequests: ChannelDuplexHandler {
                         let caller = try ForwardedCaller.text(of: api.caller)
                         return RemoteCall(
                             channel: try await port.connect(to: place, on: loop), place: place, caller: caller,
-                            isChunked: head.headers.contains(name: "Transfer-Encoding"), createsExec: target.createsExec
-                        )
+                            isChunked: head.headers.contains(name: "Transfer-Encoding"), target: target)
                     })
             } catch {
                 logger.info("\(head.method) \(head.uri): \(error)")
@@ -182,7 +181,8 @@ final class RemoteRequests: ChannelDuplexHandler {
         let pipeline = call.channel.pipeline.syncOperations
         let loss = Failure(.unavailable, "the connection to node \(call.place.node) was lost before it answered")
         try pipeline.addHandler(MissingAnswer(lastAnswer(loss)))
-        if call.createsExec { try pipeline.addHandler(ExecAnswerReader(api.remoteExecs, call.place)) }
+        if call.target.createsExec { try pipeline.addHandler(ExecAnswerReader(api.remoteExecs, call.place)) }
+        if let id = call.target.startedExec { try pipeline.addHandler(ExecLossReader(api.remoteExecs, id)) }
         try pipeline.addHandler(end)
         session.join([end])
         client.begin(session, head: ByteBuffer())
@@ -210,7 +210,7 @@ private struct RemoteCall: Sendable {
     let place: ContainerPlace
     let caller: String?
     let isChunked: Bool
-    let createsExec: Bool
+    let target: RemoteTarget
 
     func write(_ bytes: ByteBuffer) {
         if isChunked {
@@ -247,6 +247,23 @@ private final class ExecAnswerReader: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         execs.note(unwrapInboundIn(data), at: place)
         context.fireChannelRead(data)
+    }
+}
+
+/// Records that the tunnel with an exec's streams has broken.
+private final class ExecLossReader: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    private let execs: RemoteExecs
+    private let id: String
+
+    init(_ execs: RemoteExecs, _ id: String) {
+        self.execs = execs
+        self.id = id
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        execs.noteBrokenStreams(of: id)
+        context.fireErrorCaught(error)
     }
 }
 

@@ -35,6 +35,12 @@ struct RemoteTarget: Sendable {
         index = first + 1
     }
 
+    /// The id of the exec that the request starts.
+    var startedExec: String? {
+        guard case .exec(let id) = subject, segments.dropFirst(index + 1) == ["start"] else { return nil }
+        return id
+    }
+
     /// The request head for the other node, with the container's name replaced by its id.
     ///
     /// - Parameter caller: the text of a ``ForwardedCaller``.

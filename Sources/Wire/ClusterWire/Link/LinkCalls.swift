@@ -127,7 +127,7 @@ extension NodeConnections {
                         let security = try NIOSSLClientHandler(
                             context: context, serverHostname: nil, customVerificationCallbackWithMetadata: verification)
                         try channel.pipeline.syncOperations.addHandlers([security, TunnelReadBuffer()])
-                        channel.enableTCPKeepAlive()
+                        SilentHost.watch(channel)
                     }
                 }
                 .connect(host: host, port: port).get()

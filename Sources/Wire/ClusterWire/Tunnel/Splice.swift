@@ -1,3 +1,4 @@
+import Glibc
 internal import NIOCore
 
 /// Forwards bytes between two connections in both directions, with backpressure.
@@ -72,21 +73,36 @@ final class Splice: ChannelDuplexHandler {
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case .inputClosed? = event as? ChannelEvent {
-            partner?.context?.close(mode: .output, promise: nil)
+            partner?.closeOnceSent(.output)
         } else if event is ChannelShouldQuiesceEvent {
             context.close(promise: nil)
         }
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        partner?.closeAfterWrites()
+        partner?.closeOnceSent(.all)
         partner = nil
     }
 
-    private func closeAfterWrites() {
+    /// Waits however long the reader pauses. TLS turns the second half-close into a close that drops pending writes,
+    /// and the kernel gives up a closed socket's unsent bytes after about two minutes.
+    private func closeOnceSent(_ mode: CloseMode) {
         guard let context else { return }
         let channel = context.channel
-        context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in channel.close(promise: nil) }
+        context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in
+            channel.eventLoop.scheduleRepeatedTask(initialDelay: .zero, delay: .init(WireLimits.unsentCheck)) { check in
+                guard channel.withSocket(Splice.unsentBytes) ?? 0 == 0 else { return }
+                check.cancel()
+                channel.close(mode: mode, promise: nil)
+            }
+        }
+    }
+
+    /// Zero for a unix socket, whose bytes are with the receiver as soon as they are written.
+    private static func unsentBytes(on socket: Int32) -> Int32 {
+        let request: UInt = 0x894B  // SIOCOUTQNSD
+        var count: Int32 = 0
+        return ioctl(socket, request, &count) == 0 ? count : 0
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }

@@ -17,7 +17,7 @@ struct TunnelEnd {
     /// - Parameter first: bytes that were already received.
     func begin(with first: ByteBuffer) {
         try? channel.syncOptions?.setOption(ChannelOptions.allowRemoteHalfClosure, value: true)
-        channel.enableTCPKeepAlive()
+        SilentHost.watch(channel)
         let here = NIOLoopBound((other, channel), eventLoop: channel.eventLoop)
         ClientBootstrap(group: channel.eventLoop)
             .channelOption(ChannelOptions.allowRemoteHalfClosure, value: true)
