@@ -3,9 +3,11 @@
 
 It gets COMMITS (20) commits and RATE (50) requests per second. Every fourth commit does not start or never becomes
 healthy. During every fifth one, and the first broken one, the leader is killed once it has changed the web service.
+It starts again, as systemd would start it, once another manager leads.
 Exits with 1 if a request is lost, or if the last good commit does not run after each one.
 """
 
+import contextlib
 import json
 import shutil
 import signal
@@ -62,6 +64,13 @@ def prepare(lab, source, folder):
     return Repository(folder)
 
 
+def has_successor(lab, leader):
+    with contextlib.suppress(OSError, RuntimeError):
+        nodes = lab.api(next(node for node in lab.nodes if node != leader)).call("GET", "/nodes")
+        return any(n["ManagerStatus"].get("Leader") and n["Description"]["Hostname"] != leader for n in nodes)
+    return False
+
+
 def trial(lab, repository, diary):
     def web():
         return lab.api("n1").call("GET", "/services/shop_web")["Spec"]
@@ -77,11 +86,11 @@ def trial(lab, repository, diary):
             wait_for("the update begins", lambda before=before: web() != before, lab.sources)
             diary.say(f"kills the leader {leader}")
             lab.kill(leader)
+            wait_for("another manager leads", lambda leader=leader: has_successor(lab, leader), lab.sources)
+            lab.start(leader)
             kills += 1
         good = name if number % 4 else good
         view = lab.expect("shop", *(["deployed"] if number % 4 else ["failed", "commit-failed"]), commit=commit)
-        if leader:
-            lab.start(leader)
         page = (
             urllib.request.build_opener(urllib.request.ProxyHandler({}))
             .open(f"http://{lab.address('n1')}:{PORT}/")
