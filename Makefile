@@ -154,7 +154,7 @@ test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under
 	@Tests/scripts/shop.sh $(RELEASE) Tests/follow/shop.py
 
 .PHONY: test-teams
-test-teams: build ## Let two teams deploy the shop side by side, and count the exceptions that real compose files need.
+test-teams: test-deps build ## Let two teams deploy the shop side by side, and count the exceptions that real compose files need.
 	@Tests/scripts/inside.sh Tests/teams/teams.py $(RELEASE) real_files_pass_after_stack_allow
 	@Tests/scripts/shop.sh $(RELEASE) Tests/teams/shop.sh
 

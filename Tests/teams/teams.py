@@ -20,6 +20,7 @@ from pathlib import Path
 
 CORPUS = Path("../shared/compose-corpus").resolve()
 WORK = Path("/mnt/work")
+BUILDX = Path(".build/docker-clients/config/cli-plugins/docker-buildx")
 NETWORK = "10.66.52"
 WAIT_SECONDS = 120
 BUILD_SECONDS = 1200
@@ -280,6 +281,8 @@ def real_files_pass_after_stack_allow():
 
 
 def teams_deploy_the_shop(source):
+    (WORK / ".docker/cli-plugins").mkdir(parents=True)
+    (WORK / ".docker/cli-plugins/docker-buildx").symlink_to(BUILDX.resolve(strict=True))
     run(*admin("import", source / "debian12.tar", "debian:12"), timeout=BUILD_SECONDS)
     for team, port in (("red", 8081), ("blue", 8082)):
         shutil.copytree(source, WORK / team, ignore=shutil.ignore_patterns("*.tar"))
