@@ -65,6 +65,18 @@ extension [UInt8] {
         #expect(try YAMLFormat.read(text(open("app.yaml").bytes)) == YAMLFormat.read(wanted))
     }
 
+    @Test func yamlKeepsMergeKeysAndBinaryValues() throws {
+        #expect(
+            try text(open("merged.yaml").bytes) == text(sample("clear/merged.yaml")).replacing("!!merge ", with: ""))
+    }
+
+    @Test func aFileThatPowerShellHasRedirectedOpens() throws {
+        let units = ("\u{feff}" + text(try sample("encrypted/app.env")).replacing("\n", with: "\r\n")).utf16
+        let bytes: [UInt8] = units.flatMap { [UInt8($0 & 0xff), UInt8($0 >> 8)] }
+        let file = try #require(try SOPSFile(bytes, name: ".env"))
+        #expect(try file.decrypted(by: dataKey(of: "app.env")).bytes == sample("clear/app.env"))
+    }
+
     @Test func aMapBecomesVariablesWithLiteralValues() throws {
         var loader = ComposeLoader(stack: "app", environment: [:], folder: "/") { _ in [] }
         let file = ComposeFile(name: ".env", bytes: try open("variables.yaml", asVariables: true).bytes)

@@ -27,6 +27,9 @@ public struct SOPSFile: Sendable {
     /// - Parameter name: only tells a binary file from a JSON file whose one key is `data`.
     /// - Returns: nil if the file is not one of SOPS.
     public init?(_ bytes: [UInt8], name: String) throws(SOPSError) {
+        // PowerShell redirects output as UTF-16. A mark of UTF-8 stays, because SOPS takes it for a part of the first key.
+        let isWide = bytes.starts(with: [0xff, 0xfe]) || bytes.starts(with: [0xfe, 0xff])
+        let bytes = isWide ? FileText.decoded(bytes).map { Array($0.utf8) } ?? [] : bytes
         let mark = Array(Decryptor.prefix.utf8)
         guard bytes.indices.contains(where: { bytes[$0...].starts(with: mark) }),
             let text = String(validating: bytes, as: UTF8.self)

@@ -1,4 +1,5 @@
 import Compose
+import Foundation
 import Yams
 
 /// Reads and writes YAML. Comments are lost: the parser skips them, and the MAC does not cover them.
@@ -60,7 +61,10 @@ struct YAMLFormat {
     private static func lines(of tree: Tree) -> [String] {
         switch tree {
         case .null, .comment: return ["null"]
-        case .text: return [scalar(tree.string ?? "")]
+        case .text(let bytes):
+            return [
+                String(validating: bytes, as: UTF8.self).map(scalar) ?? "!!binary " + Data(bytes).base64EncodedString()
+            ]
         case .number(let text): return [["+Inf": ".inf", "-Inf": "-.inf", "NaN": ".nan"][text] ?? text]
         case .time, .flag: return [tree.string ?? ""]
         case .list(let items):
@@ -72,8 +76,10 @@ struct YAMLFormat {
             let found = entries.flatMap { entry -> [String] in
                 let value = lines(of: entry.value)
                 let isBlock = !entry.value.entries.isEmpty || entry.value.items.contains { !$0.isComment }
-                guard isBlock else { return ["\(scalar(entry.key)): \(value.joined())"] }
-                return [scalar(entry.key) + ":"] + value.map { "    " + $0 }
+                // In quotes, the merge key would be an ordinary one.
+                let key = entry.key == "<<" ? entry.key : scalar(entry.key)
+                guard isBlock else { return ["\(key): \(value.joined())"] }
+                return [key + ":"] + value.map { "    " + $0 }
             }
             return found.isEmpty ? ["{}"] : found
         }

@@ -70,6 +70,13 @@ two"""
 END
 printf '\0\377\376binary\n' | add key.bin
 echo '{"data": "not binary"}' | add data.json
+add merged.yaml <<'END'
+base: &base
+  password: correct-horse
+shop:
+  <<: *base
+  key: !!binary AP/+
+END
 add variables.yaml <<'END'
 PASSWORD: "a$b \"c\" \\n #d\n"
 PORT: 8080

@@ -1,0 +1,6 @@
+base:
+    password: correct-horse
+shop:
+    !!merge <<:
+        password: correct-horse
+    key: !!binary AP/+
