@@ -32,6 +32,8 @@ import Testing
         ("fatal: could not read Username for 'http://h': terminal prompts disabled", .accessRefused),
         ("Host key verification failed.", .serverUntrusted),
         ("fatal: repository 'http://h/a/' not found", .repositoryMissing),
+        ("fatal: unable to access 'https://h/a/': The requested URL returned error: 301", .repositoryMissing),
+        ("Gitea: Public (Deploy) Key: 1:k is not authorized to read acme/shop.", .accessRefused),
         ("fatal: unable to access 'http://h/': Operation too slow. Less than 1 bytes/sec", .serverSlow),
         ("ssh: connect to host h port 22: Connection refused", .serverUnreachable),
     ])
@@ -41,6 +43,13 @@ import Testing
             return
         }
         #expect(found == cause && !message.contains(where: \.isNewline))
+    }
+
+    @Test func aReasonIsTakenOutOfItsFrame() {
+        let reason = "remote: ERROR: The project you were looking for could not be found"
+        let rule = "remote: \nremote: ========\nremote: \n"
+        let outcome = PollOutcome(errors: "\(rule)\(reason)\n\(rule)fatal: Could not read from remote repository.\n")
+        #expect(outcome == .fault(.repositoryMissing, "the server has no such repository, or hides it: \(reason)"))
     }
 
     @Test(arguments: 0..<50 as Range<UInt64>)

@@ -112,7 +112,9 @@ public enum PollOutcome: Hashable, Sendable {
     /// Reads the errors of a git that has failed. git has one exit code for all causes, so its text decides.
     public init(errors: String) {
         let lines = errors.split(whereSeparator: \.isNewline).filter { line in
-            !line.hasPrefix("@") && !PollOutcome.boilerplate.contains { line.hasPrefix($0) }
+            // GitLab frames its reason with empty lines and rules.
+            let hasWords = line.dropFirst(line.hasPrefix("remote:") ? 7 : 0).contains { $0.isLetter }
+            return hasWords && !line.hasPrefix("@") && !PollOutcome.boilerplate.contains { line.hasPrefix($0) }
         }
         let said = lines.suffix(2).map { $0.hasPrefix("fatal: ") ? $0.dropFirst(7) : $0 }.joined(separator: " ")
         let text = errors.clipped(to: 4 * FollowLimits.messageBytes).lowercased()
@@ -134,14 +136,25 @@ public enum PollOutcome: Hashable, Sendable {
             .serverUntrusted, "the server's certificate is not trusted (see --ca-file of `git follow`)",
             ["certificate verification failed", "ssl certificate problem", "certificate subject name"]
         ),
-        (.accessRefused, "the server refuses the deploy key (`git key` prints it)", ["permission denied ("]),
+        (
+            .accessRefused, "the server refuses the deploy key (`git key` prints it)",
+            ["permission denied (", "is not authorized to read"]
+        ),
         (
             .accessRefused, "the server refuses access (see --token-stdin of `git follow`)",
             ["could not read username", "authentication failed", "error: 401", "error: 403"]
         ),
         (
             .repositoryMissing, "the server has no such repository, or hides it",
-            ["' not found", "repository not found", "does not appear to be a git repository", "not exported"]
+            [
+                "' not found", "repository not found", "does not appear to be a git repository", "not exported",
+                "could not be found", "cannot find repository", "repository does not exist",
+            ]
+        ),
+        (
+            .repositoryMissing,
+            "the server redirects, and a token follows no redirect: use the final URL, which may end in .git",
+            ["error: 301", "error: 302", "error: 307", "error: 308"]
         ),
         (.serverSlow, "the server is too slow", ["too slow", "timed out during banner"]),
     ]
