@@ -57,8 +57,15 @@ struct ComposeInput {
         let values = clearText.values
         let secrets = values.filter { value in !texts.contains { $0.contains(value) } }
         plan.labelEncryptedSettings(values: values, secrets: secrets)
-        Console.hide(secrets.filter { $0.utf8.count >= CommandLimits.hiddenValueBytes })
+        Console.hide(Self.hiddenTexts(of: secrets, spelledOutIn: texts))
         return plan
+    }
+
+    /// The values and each of their lines, because a failed task's last lines show a private key indented, or in part.
+    static func hiddenTexts(of secrets: [String], spelledOutIn texts: [String]) -> [String] {
+        let lines = secrets.filter { $0.contains(where: \.isNewline) }.flatMap { $0.split(whereSeparator: \.isNewline) }
+            .map { String($0.drop(while: \.isWhitespace)) }.filter { line in !texts.contains { $0.contains(line) } }
+        return (secrets + lines).filter { $0.utf8.count >= CommandLimits.hiddenValueBytes }
     }
 
     private func attempt<Value>(
