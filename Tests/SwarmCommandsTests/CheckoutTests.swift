@@ -27,10 +27,16 @@ import Testing
     deinit { try? FileManager.default.removeItem(atPath: folder) }
 
     /// Loading asks no daemon, because no file is encrypted.
-    private func plan(_ text: String) async throws -> StackPlan {
-        try text.write(toFile: checkout.root + "/compose.yml", atomically: false, encoding: .utf8)
+    private func plan(_ text: String, at path: String = "compose.yml", readsTop: Bool = false) async throws -> StackPlan
+    {
+        try write(text, to: path)
         let engine = try EngineClient(host: "unix://\(folder)/none.sock", environment: [:])
-        return try await StackFiles(checkout: checkout, composeFiles: ["compose.yml"]).plan(stack: "app", engine)
+        let files = StackFiles(checkout: checkout, composeFiles: [path], readsTopVariables: readsTop)
+        return try await files.plan(stack: "app", engine)
+    }
+
+    private func write(_ text: String, to path: String) throws {
+        try text.write(toFile: "\(checkout.root)/\(path)", atomically: false, encoding: .utf8)
     }
 
     @Test func aResolvedPathIsTheKernelsAndInside() {
@@ -80,6 +86,37 @@ import Testing
         let plan = try await plan(
             "services: {a: {image: a, environment: [PATH, 'B=${PATH:-none}'], env_file: in/file}}")
         #expect(plan.services[0].spec.task.container.environment == ["A=1", "B=none", "PATH"])
+    }
+
+    @Test func theTopVariablesReachTheComposeFileThatTheyName() async throws {
+        try write("COMPOSE_FILE=sub/compose.yml\nA=top\nB=top\n", to: ".env")
+        try write("B=sub\nC=sub\n", to: "sub/.env")
+        let text = "services: {a: {image: a, environment: [A, B, C]}}"
+        for (readsTop, wanted) in [(true, ["A=top", "B=top", "C=sub"]), (false, ["A", "B=sub", "C=sub"])] {
+            let found = try await plan(text, at: "sub/compose.yml", readsTop: readsTop)
+            #expect(found.services[0].spec.task.container.environment == wanted)
+        }
+    }
+
+    @Test func variablesThatCannotBeReadFailTheCommit() async throws {
+        func fault(_ text: String = "services: {a: {image: a}}") async -> String {
+            do { _ = try await plan(text) } catch { return "\(error)" }
+            return ""
+        }
+        let encrypted = "services: {a: {image: a, environment: {A: 'ENC[AES256_GCM,data:x]'}}}\nsops:\n  mac: x\n"
+        #expect(await fault(encrypted).contains("compose files are not decrypted"))
+        try write("PASSWORD=\"open\n", to: ".env")
+        #expect(await fault().contains("the quote is not closed"))
+        try FileManager.default.removeItem(atPath: checkout.root + "/.env")
+        try FileManager.default.createSymbolicLink(atPath: checkout.root + "/.env", withDestinationPath: "out/file")
+        #expect(await fault().contains("cannot read .env: it leads out of the repository"))
+    }
+
+    @Test func eachLineOfADecryptedValueIsMasked() {
+        let hidden = ComposeInput.hiddenTexts(
+            of: ["database:\n  first-line\r\nsecond-line\n}"], spelledOutIn: ["database:"])
+        let shown = ClearText.masking(hidden, in: "database:\n    first-line\n    second-line\n    }")
+        #expect(shown == "database:\n    ***\n    ***\n    }")
     }
 
     @Test func bindsBecomeImagesOfTheirContent() async throws {

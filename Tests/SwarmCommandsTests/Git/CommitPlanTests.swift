@@ -107,8 +107,9 @@ import Testing
         CommitBuilds.nameImages(in: &plan)
         func deployed(_ key: String, _ digest: String) -> Docker.ServiceSpec {
             let task = TaskSpec(container: ContainerSpec(image: "shop/\(key):latest@sha256:1"))
+            let stamp = CommitBuilds.stamp(inputs: digest, image: task.container.image)
             return Docker.ServiceSpec(
-                ServiceSpec(name: "shop_\(key)", labels: [CommitBuilds.label: digest], task: task))
+                ServiceSpec(name: "shop_\(key)", labels: [CommitBuilds.label: stamp], task: task))
         }
         CommitBuilds.reuseImages(
             in: &plan, digests: ["shop/api:latest": "new", "shop/web:latest": "same"],
@@ -118,6 +119,38 @@ import Testing
         #expect(plan.services.map { $0.build != nil } == [true, false, false])
         CommitBuilds.finish(&plan)
         #expect(plan.services[2].preDeploy?.image == kept)
+    }
+
+    @Test func anImageThatWasReplacedByHandIsBuiltAgain() throws {
+        var fresh = try plan("services: {web: {build: web}}")
+        CommitBuilds.nameImages(in: &fresh)
+        func next(over deployed: [ServiceSpec]) -> StackPlan {
+            var next = fresh
+            CommitBuilds.reuseImages(
+                in: &next, digests: ["shop/web:latest": "same"], deployed: deployed.map { Docker.ServiceSpec($0) })
+            return next
+        }
+        var first = next(over: [])
+        first.services[0].spec.task.container.image = "shop/web:latest@sha256:1"
+        CommitBuilds.finish(&first)
+        var running = first.services[0].spec
+        var second = next(over: [running])
+        #expect(second.services[0].build == nil)
+        CommitBuilds.finish(&second)
+        #expect(second.services[0].spec.labels == running.labels)
+        running.task.container.image = "shop/web:latest@sha256:2"
+        #expect(next(over: [running]).services[0].build != nil)
+    }
+
+    @Test func aDockerfileAloneRemovesNoServiceOrVolume() throws {
+        func fault(over text: String) throws -> String {
+            let deployed = try plan(text).services.map { Docker.ServiceSpec($0.spec) }
+            return refusal { try CommitFiles.checkOnlyService(replacing: deployed, of: "shop") }
+        }
+        #expect(try fault(over: "services: {web: {image: a, volumes: [/cache]}}").isEmpty)
+        #expect(try fault(over: "services: {web: {image: a}, db: {image: a}}").contains("lose service shop_db:"))
+        let stateful = "{services: {web: {image: a, volumes: ['data:/data']}}, volumes: {data: {}}}"
+        #expect(try fault(over: stateful).contains("lose volume shop_data:"))
     }
 
     // MARK: Previews

@@ -6,8 +6,8 @@ import Dockerfile
 
 /// Decides which images of a commit are built. Pure.
 ///
-/// A service's label has a digest of all that its build reads from the commit. It is the same on every manager, which
-/// the builder's cache is not.
+/// A service's label has a digest of all that its build reads from the commit, and of the resulting image. It is the
+/// same on every manager, which the builder's cache is not.
 enum CommitBuilds {
     static let label = "swarm.stack.build"
 
@@ -19,6 +19,11 @@ enum CommitBuilds {
 
     static func digest(of bytes: [UInt8]) -> String {
         SHA256.hash(bytes).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    }
+
+    /// The value of ``label``. It covers the image, because `service update --image` keeps the label.
+    static func stamp(inputs: String, image: String) -> String {
+        String(digest(of: Array("\(inputs) \(image)".utf8)).prefix(32))
     }
 
     /// - Parameter contexts: by name; the main one has the empty name.
@@ -76,8 +81,8 @@ enum CommitBuilds {
         }
     }
 
-    /// Labels the services that have a build. One whose deployed image came from the same inputs keeps that image, and
-    /// loses its build.
+    /// Labels the services that have a build with their inputs. One whose deployed image came from the same inputs keeps
+    /// that image, and loses its build.
     ///
     /// - Parameter digests: by image name. An image without one is always built.
     static func reuseImages(in plan: inout StackPlan, digests: [String: String], deployed: [Docker.ServiceSpec]) {
@@ -86,8 +91,10 @@ enum CommitBuilds {
             let name = spec.task.container.image
             spec.labels[label] = digests[name]
             let same = deployed.filter { other in
-                digests[name] != nil && other.Labels?[label] == digests[name]
-                    && other.TaskTemplate?.ContainerSpec?.Image?.hasPrefix(name + "@") == true
+                guard let inputs = digests[name], let image = other.TaskTemplate?.ContainerSpec?.Image else {
+                    return false
+                }
+                return image.hasPrefix(name + "@") && other.Labels?[label] == stamp(inputs: inputs, image: image)
             }
             let task = (same.first { $0.Name == spec.name } ?? same.first)?.TaskTemplate
             if let image = task?.ContainerSpec?.Image {
@@ -103,12 +110,16 @@ enum CommitBuilds {
         }
     }
 
-    /// Removes the builds, which have run. An `x-pre-deploy` with a built image gets its digest too, because the name
-    /// alone may mean the image of a commit that failed.
+    /// Removes the builds, which have run, and completes the labels. An `x-pre-deploy` with a built image gets its digest
+    /// too, because the name alone may mean the image of a commit that failed.
     static func finish(_ plan: inout StackPlan) {
         let built = plan.services.map(\.spec.task.container.image).filter { $0.hasPrefix(plan.name.lowercased() + "/") }
         for index in plan.services.indices {
             plan.services[index].build = nil
+            let spec = plan.services[index].spec
+            plan.services[index].spec.labels[label] = spec.labels[label].map {
+                stamp(inputs: $0, image: spec.task.container.image)
+            }
             guard let hook = plan.services[index].preDeploy?.image else { continue }
             plan.services[index].preDeploy?.image = built.first { $0.hasPrefix(hook + "@") } ?? hook
         }

@@ -116,7 +116,9 @@ struct CommitDeployment {
         files.variables["SWARM_COMMIT"] = commit.id
         files.variables["SWARM_BRANCH"] = job.Branch
         files.variables["SWARM_PREVIEW_HOST"] = job.Preview?.Host
+        files.readsTopVariables = job.Files?.isEmpty != false
         if names.isEmpty {
+            try CommitFiles.checkOnlyService(replacing: deployed, of: job.Stack)
             let own = deployed.first { $0.Name == "\(job.Stack)_\(CommitFiles.onlyService)" }
             files.generated = CommitFiles.generated(
                 host: try await host(), hasDotEnv: tree.has(".env"),

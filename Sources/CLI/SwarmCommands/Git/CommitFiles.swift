@@ -81,4 +81,20 @@ enum CommitFiles {
             allowed.filter { !$0.contains("*") } + allowed.filter { $0.hasPrefix("*.") }.map { label + $0.dropFirst() }
         return names.compactMap { try? HostName($0) }.first
     }
+
+    /// Refuses to deploy only the Dockerfile over a stack that has more: its compose file was renamed, or has an unusual
+    /// name, and pruning would remove the database.
+    static func checkOnlyService(replacing deployed: [Docker.ServiceSpec], of stack: String) throws {
+        let losses = deployed.filter { $0.Labels?[PreDeploy.label] == nil }.flatMap { spec -> [String] in
+            guard spec.Name == "\(stack)_\(onlyService)" else { return ["service \(spec.Name ?? "")"] }
+            let mounts = spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
+            return mounts.filter { $0.mountType == "volume" }.compactMap(\.Source).filter { !$0.isEmpty }
+                .map { "volume \($0)" }
+        }
+        guard !losses.isEmpty else { return }
+        throw CommandFailure(
+            "the commit has no compose.yml in its top folder, and with only its Dockerfile the stack would lose "
+                + "\(losses.sorted().joined(separator: ", ")): name the compose file with COMPOSE_FILE=… in .env, or take "
+                + "these from the stack first")
+    }
 }

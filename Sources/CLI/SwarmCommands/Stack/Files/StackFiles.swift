@@ -6,10 +6,11 @@ import SOPS
 /// process's environment.
 struct StackFiles {
     let checkout: Checkout
-    /// Relative to the checkout, like ``envFiles``.
+    /// Relative to the checkout.
     var composeFiles: [String]
-    var envFiles: [String] = []
-    var profiles: [String] = []
+    /// Whether the top folder's `.env` overrides the one next to the first compose file. As in Compose, it does if it
+    /// may have named that file.
+    var readsTopVariables = false
     /// Takes the place of the environment.
     var variables: [String: String] = [:]
     /// Whether an encrypted file gives way to the one at ``previewPath(of:)``.
@@ -21,11 +22,10 @@ struct StackFiles {
     func plan(stack: String, _ engine: EngineClient) async throws -> StackPlan {
         let folder = composeFiles.first.map { UnixPath.joined(checkout.root, $0 + "/..") } ?? checkout.root
         let input = ComposeInput(
-            files: try composeFiles.map(file) + [generated].compactMap { $0 }, envFiles: try envFiles.map(file)
+            files: try composeFiles.map(composeFile) + [generated].compactMap { $0 }, envFiles: try envFiles(in: folder)
         ) {
             var loader = ComposeLoader(stack: stack, environment: variables, folder: folder) { try bytes($0) }
             loader.checkout = checkout.root
-            loader.profiles = profiles
             return loader
         }
         return try await input.plan(stack: stack, Keyring(.required, isPreview: isPreview), engine)
@@ -38,10 +38,31 @@ struct StackFiles {
         return "\(path[..<start])preview\(name.hasPrefix(".") ? "" : ".")\(name)"
     }
 
-    private func file(_ path: String) throws -> ComposeFile {
-        do { return ComposeFile(name: path, bytes: try bytes(path)) } catch {
+    /// Finds the `.env` files, so that a fault in one fails the commit. The loader's own search only warns, and a
+    /// followed branch would be deployed with empty passwords.
+    private func envFiles(in folder: String) throws -> [ComposeFile] {
+        let folders = readsTopVariables && folder != checkout.root ? [folder, checkout.root] : [folder]
+        return try folders.compactMap { folder -> ComposeFile? in
+            let path = checkout.shown(folder + "/.env")
+            do throws(UnreadableFile) { return ComposeFile(name: path, bytes: try bytes(path)) } catch {
+                if error == .isMissing || error == .isFolder { return nil }
+                throw CommandFailure("cannot read \(path): \(error)")
+            }
+        }
+    }
+
+    /// Refuses an encrypted compose file, whose services would get the encrypted text as their passwords.
+    private func composeFile(_ path: String) throws -> ComposeFile {
+        let file: ComposeFile
+        do { file = ComposeFile(name: path, bytes: try bytes(path)) } catch {
             throw CommandFailure("cannot read \(path): \(error)")
         }
+        guard (try? SOPSFile(file.bytes, name: path)) == nil else {
+            throw CommandFailure(
+                "\(path) is encrypted by SOPS, but compose files are not decrypted: move its secrets to an encrypted .env"
+            )
+        }
+        return file
     }
 
     private func bytes(_ path: String) throws(UnreadableFile) -> [UInt8] {
