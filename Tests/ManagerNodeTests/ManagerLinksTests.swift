@@ -1,4 +1,5 @@
 import ClusterModel
+import Consensus
 import Primitives
 import Testing
 
@@ -17,5 +18,13 @@ struct ManagerLinksTests {
             return
         }
         #expect(failure.code == .permissionDenied)
+    }
+
+    @Test func votersLinkToEachOtherWhileThereIsALeader() {
+        let membership = Membership(voters: [1, 2, 3], learners: [4])
+        let led = Replica.View(status: RaftStatus(role: .follower, term: 2, leader: 1), membership: membership)
+        #expect(led.otherVoters(than: 2) == [1, 3])
+        #expect(led.otherVoters(than: 4).isEmpty)
+        #expect(Replica.View(membership: membership).otherVoters(than: 2).isEmpty)
     }
 }

@@ -159,6 +159,7 @@ public final class Manager: Sendable {
                 throw failure
             }
             if let leader = view.status.leader, let address = address(of: leader) { calls.follow(address) }
+            transport.open(to: view.otherVoters(than: settings.raftID))
             let leads = view.status.role == .leader
             if let current = term, !leads || current.number != view.status.term {
                 current.task.cancel()
@@ -331,6 +332,14 @@ public final class Manager: Sendable {
             until: Clock.now + ManagerLimits.proposeTimeout, orElse: readLate,
             whenLate: { [replica] in replica.endObservation($0.number) }
         ) { .watch(observer, $0) }
+    }
+}
+
+extension Replica.View {
+    /// The members that a voter would ask in an election; none while there is no leader, since the state may be old.
+    func otherVoters(than own: RaftID) -> [RaftID] {
+        guard status.leader != nil, membership.isVoter(own) else { return [] }
+        return membership.voters.filter { $0 != own && !roster.isRevoked(member: $0) }
     }
 }
 

@@ -51,22 +51,35 @@ final class PeerTransport: Sendable {
                 report(.unreachable(message.to))
                 continue
             }
-            let (peer, former) = peers.withLock { peers -> (Peer?, Peer?) in
-                let known = peers?[message.to]
-                if known?.address == address || peers == nil { return (known, nil) }
-                let peer = connect(message.to, address)
-                peers?[message.to] = peer
-                return (peer, known)
-            }
-            if let former {
-                former.end()
-                // The old address is unused now, or belongs to another member, which is then reconnected.
-                connections.drop(former.address)
-            }
-            guard let peer else { return }
+            guard let peer = peer(message.to, at: address) else { return }
             let lane = message.isHeartbeat ? peer.heartbeats : peer.messages
             if !lane.push(message) { report(.unreachable(message.to)) }
         }
+    }
+
+    /// Opens links to members before there is a message for them. Followers need each other only for an election, and
+    /// by then every node is connecting to them: a new link would wait behind thousands of handshakes.
+    func open(to members: [RaftID]) {
+        for member in members {
+            if let address = addressOf(member) { _ = peer(member, at: address) }
+        }
+    }
+
+    /// The links to a member, which are replaced if its address has changed; nil once the transport is closed.
+    private func peer(_ id: RaftID, at address: String) -> Peer? {
+        let (peer, former) = peers.withLock { peers -> (Peer?, Peer?) in
+            let known = peers?[id]
+            if known?.address == address || peers == nil { return (known, nil) }
+            let peer = connect(id, address)
+            peers?[id] = peer
+            return (peer, known)
+        }
+        if let former {
+            former.end()
+            // The old address is unused now, or belongs to another member, which is then reconnected.
+            connections.drop(former.address)
+        }
+        return peer
     }
 
     func sendSnapshot(_ transfer: SnapshotTransfer, _ source: any SnapshotSource) {
