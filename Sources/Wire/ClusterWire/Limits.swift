@@ -23,6 +23,12 @@ public enum WireLimits {
     static let linkReadTimeout = Duration.seconds(10)
     /// Timeout for a connection's first bytes, and for a link's hello.
     public static let firstBytes = Duration.seconds(10)
+    /// The reads of an accepted connection that wait for their turn: those of the handshake and of the first call.
+    static let pacedReads = 6
+    /// How many of them an event loop handles before it serves its other connections, and how long it pauses then. The
+    /// listener accepts four connections in a turn, so this does not limit the rate of new ones.
+    static let pacedReadsAtOnce = 32
+    static let pacedReadsPause = Duration.milliseconds(1)
     /// Maximum size of a link's frames until the caller is admitted.
     static let helloBytes = 1024
     /// A link flushes after this many bytes, to find out whether the peer keeps up.

@@ -56,6 +56,7 @@ public struct NodeListener: Sendable {
         credentials.whenDistrusting { connections.close() }
         let authorization = Authorization(clock: credentials.clock, standing: standing, period: callerCheck)
         let linkListener = LinkListener(links, tunnels, authorization, patience: patience)
+        let pacer = ConnectionPacer()
         let transport = HTTP2ServerTransport.Posix(
             listeningSocketDescriptor: Int(listener), transportSecurity: security,
             config: .defaults { config in
@@ -71,7 +72,7 @@ public struct NodeListener: Sendable {
                 // This hook is meant for debugging, but is the only access to a connection before gRPC takes it over.
                 config.channelDebuggingCallbacks.onAcceptTCPConnection = { channel in
                     connections.add(channel)
-                    return linkListener.watch(channel)
+                    return linkListener.watch(channel).flatMapThrowing { try pacer.pace(channel) }
                 }
             })
         return GRPCServer(
