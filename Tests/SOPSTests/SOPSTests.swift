@@ -54,7 +54,7 @@ extension [UInt8] {
         #expect(throws: SOPSError.self) { try open(name, change) }?.description ?? ""
     }
 
-    @Test(arguments: ["app.env", "app.ini", "key.bin", "data.json", "partial.yaml", "only.yaml"])
+    @Test(arguments: ["app.env", "windows.env", "app.ini", "key.bin", "data.json", "partial.yaml", "only.yaml"])
     func aFileOpensAsSOPSOpensIt(name: String) throws {
         #expect(try open(name).bytes == sample("clear/" + name))
     }

@@ -6,7 +6,13 @@ enum DotEnvFormat {
 
     static func read(_ text: String) throws(SOPSError) -> Tree {
         var entries: [Tree.Entry] = []
-        for (index, line) in text.lines.enumerated() where !line.isEmpty {
+        // SOPS takes a carriage return for a part of the value, and writes none after its metadata. If those lines have
+        // one, all line ends were converted later.
+        let exact = text.utf8.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).map {
+            Substring($0)
+        }
+        let isConverted = exact.contains { $0.hasPrefix(metadataPrefix) && $0.utf8.last == UInt8(ascii: "\r") }
+        for (index, line) in (isConverted ? text.lines : exact).enumerated() where !line.isEmpty {
             if line.hasPrefix("#") {
                 entries.append(Tree.Entry(key: "", value: .comment(Array(line.utf8.dropFirst()))))
                 continue

@@ -26,6 +26,7 @@ EMPTY=
 URL=postgres://db/shop?a=b
 COLOR_unencrypted=grün
 END
+printf 'PASSWORD=correct-horse\r\nTAG_unencrypted=2\r\n' | add windows.env
 add app.yaml <<'END'
 # a comment
 text: "a: \"b\" \\ $c"
