@@ -11,10 +11,11 @@ let programsOnly = Context.environment["PROGRAMS_ONLY"] == "1"
 let testKind = Context.environment["TESTS"]
 precondition([nil, "lab", "unit"].contains(testKind), "TESTS is lab or unit")
 
-// MUTANT=TARGET/NAME enables one deliberate bug (`#if MUTANT_NAME`) for `make simulate-mutants`. Only that target gets
+// MUTANT=TARGET,…/NAME enables one deliberate bug (`#if MUTANT_NAME`) for `make simulate-mutants`. Only these targets get
 // the flag, so the others are not rebuilt.
 let mutant = Context.environment["MUTANT"]?.split(separator: "/").map(String.init) ?? []
-precondition(mutant.isEmpty || mutant.count == 2, "MUTANT is TARGET/NAME")
+precondition(mutant.isEmpty || mutant.count == 2, "MUTANT is TARGET,…/NAME")
+let mutated = mutant.first?.split(separator: ",").map(String.init) ?? []
 
 let language: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
@@ -103,7 +104,9 @@ func folder(of target: String) -> String {
 func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: Optimization = .speed) -> Target {
     .target(
         name: name, dependencies: dependencies, path: folder(of: name),
-        swiftSettings: (mutant.first == name ? language + [.define("MUTANT_" + mutant[1])] : settings) + [goal.setting])
+        swiftSettings: (mutated.contains(name) ? language + [.define("MUTANT_" + mutant[1])] : settings) + [
+            goal.setting
+        ])
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared) -> Target {

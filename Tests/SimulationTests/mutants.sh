@@ -8,7 +8,7 @@ set -u
 cd "$(dirname "$0")/../.."
 seeds=${SEEDS:-1000}
 # Grouped by module, so that each module is rebuilt without a bug only once.
-mutants=${MUTANTS:-$(grep -rohE '#if !?MUTANT_[A-Z_]+' Sources | sed 's/.*MUTANT_//')}
+mutants=${MUTANTS:-$(grep -rohE '#if !?MUTANT_[A-Z_]+' Sources | sed 's/.*MUTANT_//' | awk '!seen[$0]++')}
 ledger=Tests/SimulationTests/testdata/ledger.txt
 folder=.build/mutants
 simulator=$folder/release/simulator
@@ -25,8 +25,8 @@ row() { printf '%-32s %-8s %-8s %s\n' "$@"; }
 build() {
     local target
     if [ -n "$1" ]; then
-        # Paths are Sources/SUBJECT/TARGET/... Rebuilding only that target takes seconds instead of minutes.
-        target=$(grep -rlw "MUTANT_$1" Sources | head -n 1 | cut -d / -f 3)
+        # Paths are Sources/SUBJECT/TARGET/... Rebuilding only the bug's targets takes seconds instead of minutes.
+        target=$(grep -rlw "MUTANT_$1" Sources | cut -d / -f 3 | sort -u | paste -sd ,)
         [ -n "$target" ] || { echo "error: no MUTANT_$1 in Sources" >"$log"; return 1; }
         export MUTANT=$target/$1
     else
