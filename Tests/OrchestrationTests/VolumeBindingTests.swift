@@ -278,6 +278,61 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(.runs(2, moved))
     }
 
+    @Test(arguments: [true, false]) mutating func aRemovedNodesBindingOutlastsTheWaitForLateNodes(isFound: Bool) throws
+    {
+        try startAnonymous()
+        var heir = try #require(world.tables.nodes[nodes[0]]?.volumes.first)
+        heir.data?.identity = moved
+        heir.usedBy = ""
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
+        try world.apply([.delete(.node(nodes[0]), version: nil)])
+        try expect(.waits(.volumeMissing))
+        try report(isFound ? [2: heir] : [:])
+        try expect(isFound ? .runs(2, moved) : .startsEmpty)
+    }
+
+    /// The reports are those that managers get whose backup is older than a `volume use --empty`.
+    @Test(arguments: [true, false]) mutating func aSlotWaitsIfAUserHasReplacedItsData(isReplaced: Bool) throws {
+        try start(on: volume(first))
+        let mount = try #require(SlotMount.all(of: try world.stored(db), in: world.tables).first)
+        var later = world
+        try later.apply(
+            VolumeUse(mount, in: world.tables, now: world.now).choose(nil, id: HandoverID(value: 50)).changes)
+        let chosen = try #require(try later.stored(db).volumeBindings.first).identity
+        // A user who returns to the former data gives it a new handover.
+        try report([0: volume(isReplaced ? first : moved), 1: volume(chosen)])
+        try end()
+        try expect(isReplaced ? .waits(.volumeMissing) : .runs(0, moved))
+    }
+
+    @Test(arguments: [true, false]) mutating func aLateReportOfWritesOutranksAnEmptyVolume(isChosen: Bool) throws {
+        let service = try world.stored(db)
+        let empty = isChosen ? foreign.after(HandoverID(value: 50)) : foreign
+        try world.task(of: service, on: nodes[0], .assigned) { $0.desiredState = .shutdown }
+        world.wait(.seconds(1))
+        try world.task(of: service, on: nodes[1], .ready) { $0.desiredState = .ready }
+        try report(1, [volume(empty, isWritten: false)])
+        try world.settle(.bindings)
+        #expect(try world.stored(db).volumeBindings.map(\.identity) == [empty])
+        world.wait(.seconds(1))
+        try report(0, [volume(first)])
+        try expect(isChosen ? .runs(1, empty) : .runs(0, first))
+    }
+
+    @Test mutating func aTaskWaitsForTheNodeOnWhichASharedVolumeIsToBeCreated() throws {
+        try world.update(db) { $0.labels[SlotHomes.label] = "true" }
+        let service = try world.stored(db)
+        try world.task(of: service, on: nodes[0], .assigned)
+        try world.apply([.observeNode(nodes[0], NodeStatus(state: .down, since: world.now), nil)])
+        db = try world.service("export") { $0.task.container.mounts = mounts("data") }
+        try world.settle(.replicas, .scheduling)
+        #expect(try newest().status.error.contains("shares a volume with service db"))
+        try world.apply([.observeNode(nodes[0], NodeStatus(state: .ready, since: world.now), nil)])
+        try world.settle(.scheduling)
+        #expect(try newest().nodeID == nodes[0])
+    }
+
     @Test mutating func aTaskOnOutdatedDataStopsBeforeItsSuccessorStarts() throws {
         let old = try start(on: volume(first))
         try report(1, [volume(moved)])

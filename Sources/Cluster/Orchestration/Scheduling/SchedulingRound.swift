@@ -296,11 +296,15 @@ struct SchedulingRound {
         guard let first = group.first else { return [] }
         func filtered(_ task: ClusterTask) -> ClusterTask { renumbers ? tables.withoutOpenPorts(task) : task }
         let demand = Demand(filtered(first))
-        if group.count == 1, let index = loads.position(of: tables.placeOfComingVolumes(of: first, comingVolumes)),
-            obstacle(to: demand, of: version.service, index) == nil
-        {
-            assign(first, to: index)
-            return []
+        if group.count == 1, let index = loads.position(of: tables.placeOfComingVolumes(of: first, comingVolumes)) {
+            if obstacle(to: demand, of: version.service, index) == nil {
+                assign(first, to: index)
+                return []
+            }
+            if let text = tables.reasonToWait(first, forComingVolumesOn: loads[index].node) {
+                batch.explain(first, text, now: now)
+                return []
+            }
         }
         loads.rank()
         var search = Search(version: version, demand: demand)

@@ -138,6 +138,23 @@ extension ClusterTables {
         return places.min()
     }
 
+    /// Why a service's only task waits for a node that is out of reach: another service's task stays there, and creates
+    /// a volume that both mount. Anywhere else, the task would get a second volume of that name for good.
+    func reasonToWait(_ task: ClusterTask, forComingVolumesOn node: Node) -> String? {
+        guard node.status.state != .ready, node.satisfies(task.spec.placement),
+            services[task.serviceID]?.spec.mode == .replicated(1)
+        else { return nil }
+        let names = task.spec.container.mounts.compactMap(\.folderName).filter { !$0.contains("{{") }
+        let creators = tasks(on: node.id).filter {
+            $0.serviceID != task.serviceID && $0.isActive && $0.mounts(anyOf: names)
+                && services[$0.serviceID]?.spec.volumeTie == .firm
+        }
+        return creators.map(\.serviceName).min().map {
+            "it shares a volume with service \($0), whose task waits for node \(node.hostname); "
+                + "`swarmctl node rm` gives that node up"
+        }
+    }
+
     func lastContainer(in slot: TaskSlot) -> ClusterTask? {
         tasks(in: slot).filter { $0.status.container != nil }
             .max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }

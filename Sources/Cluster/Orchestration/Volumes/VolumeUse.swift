@@ -264,7 +264,7 @@ public struct VolumeUse {
         for name in names.sorted() where shared == nil { try checkUnused(name, on: node, besides: slots) }
         let identity =
             shared?.identity ?? source?.volume.data?.identity.after(id)
-            ?? VolumeIdentity(lineage: LineageID(value: id.value))
+            ?? VolumeIdentity(lineage: LineageID(value: id.value)).after(mount.binding?.identity.replacementMark ?? id)
         for (_, own) in Dictionary(grouping: mounts, by: \.service.id).sorted(by: { $0.key < $1.key }) {
             var service = own[0].service
             for mount in own {

@@ -168,7 +168,7 @@ private struct BindingPass {
             where hasRun || node != nil || data.isShared || binding.kind == .proposed || isWrittenBySlot(binding) {
                 if !result.contains(where: { $0.volume == binding.volume }) { result.append(binding) }
             }
-            if let node, data.bindings.contains(where: { isOutdated($0, on: node) }),
+            if let node, data.bindings.contains(where: { isOutdated($0, for: task, on: node) }),
                 tables.transfer(leading: task) == nil
             {
                 changedTasks.append(task.dropped)
@@ -181,11 +181,14 @@ private struct BindingPass {
         return result
     }
 
-    private func isOutdated(_ binding: VolumeBinding, on node: Node) -> Bool {
+    private func isOutdated(_ binding: VolumeBinding, for task: ClusterTask, on node: Node) -> Bool {
         guard binding.node != node.id, let volume = node.volumes.named(binding.volume), volume.copy == nil,
             tables.isOwn(volume, of: node.id)
         else { return false }
-        return volume.data?.identity.relation(to: binding.identity) == .ancestor
+        let relation = volume.data?.identity.relation(to: binding.identity)
+        // The task was prepared on an empty volume before the slot's data was reported.
+        let isOnEmpty = relation == .unrelated && volume.data?.isWritten == false && task.desiredState < .running
+        return relation == .ancestor || isOnEmpty
     }
 
     /// Keeps a binding while the service has several replicas, which may go elsewhere. It ends once the slot has written

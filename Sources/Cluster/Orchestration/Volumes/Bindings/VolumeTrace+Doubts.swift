@@ -50,6 +50,41 @@ extension VolumeTrace {
         return last.meta.createdAt > restoredAt || last.nodeID == home && hasRunOn
     }
 
+    /// The volume that a user has chosen in place of this one. A slot is bound to a replaced volume only if the cluster
+    /// was restored from a backup that lacks the choice.
+    func replacement(of present: ReportedVolume) -> ReportedVolume? {
+        guard index != nil else { return nil }
+        return originals(named: present.volume.name).first {
+            $0.identity.lineage != present.identity.lineage
+                && $0.identity.handovers.contains(present.identity.replacementMark) && fits($0.node)
+                && !isOfOtherSlot($0, than: present)
+        }
+    }
+
+    /// The volume that an earlier task of the slot has written while its node could not report it. It outranks the
+    /// empty one that a successor was prepared on meanwhile, unless a user has chosen that, or a task may be writing there.
+    func writtenOriginal(insteadOf empty: ReportedVolume) -> ReportedVolume? {
+        guard !empty.data.isWritten, empty.identity.generation == 0, let home = tables.nodes[empty.node] else {
+            return nil
+        }
+        func hasWrites(on node: Node) -> Bool {
+            tables.volumeNames(of: task, on: node).contains { usable($0, on: node.id)?.data.isWritten == true }
+        }
+        let name = empty.volume.name
+        let tasks = tables.tasks(in: TaskSlot(of: task))
+        let creators = tasks.filter { $0.volumeBindings.isEmpty && !$0.isUnassigned }.compactMap(\.nodeID)
+        let written = Set(creators).subtracting([home.id]).sorted().compactMap { usable(name, on: $0) }.filter {
+            $0.volume.usedBy == slotName && fits($0.node) && tables.nodes[$0.node].map(hasWrites) == true
+        }
+        guard written.count == 1, !hasWrites(on: home),
+            !tasks.contains(where: { $0.volumeBindings.contains { $0.choice != nil } })
+        else { return nil }
+        let isInUse = tables.tasks(on: home.id).contains {
+            !$0.isGone && $0.desiredState >= .running && tables.volumeNames(of: $0, on: home).contains(name)
+        }
+        return isInUse ? nil : written.first
+    }
+
     /// The anonymous volumes that a new service would have inherited under its former name. A service counts as renamed
     /// if it appears while the tasks of a removed one, of the same stack and image, are still ending.
     func proposals(for service: Service) -> [VolumeBinding] {

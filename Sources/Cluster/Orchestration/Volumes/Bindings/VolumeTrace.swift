@@ -46,6 +46,8 @@ struct VolumeTrace {
                 return .found(binding.following(other))
             }
         }
+        if let written = writtenOriginal(insteadOf: present) { return .found(binding.following(written)) }
+        if let chosen = replacement(of: present) { return .wait(.branches([present.node, chosen.node].map(hostname))) }
         // The managers know of no handover after their backup. A volume restored next to the original replaces nothing.
         let newer = (index == nil ? [] : relatives(of: binding)).filter {
             $0.identity.relation(to: present.identity) == .descendant && $0.data.origin == .task
@@ -100,7 +102,9 @@ struct VolumeTrace {
         var left = relatives.filter { !isUsable($0) || !isOfOtherSlot($0, than: nil) }
         // No mount's name leads to the other data that an anonymous volume has had.
         if left.isEmpty, binding.kind == .inherited, namesakes.isEmpty { left = self.namesakes(binding.volume) }
-        return newest(of: earlier, for: binding) ?? leftover(among: left).map(Outcome.wait) ?? .released
+        if let outcome = newest(of: earlier, for: binding) ?? leftover(among: left).map(Outcome.wait) { return outcome }
+        // A node that is unheard since a restore may have the data. Without a mount's name, only the binding leads there.
+        return tables.services[task.serviceID].flatMap { doubt(about: [], of: $0) }.map(Outcome.wait) ?? .released
     }
 
     /// The volume that continues all others; nil if the list is empty.
@@ -170,6 +174,12 @@ struct VolumeTrace {
         }
         return found.sorted { ($0.node, $0.volume.name) < ($1.node, $1.volume.name) }
     }
+}
+
+extension VolumeIdentity {
+    /// The first handover of an empty volume that a user chooses in place of this data. It is derived, so that managers
+    /// whose backup lacks the choice can tell it from the nodes' reports.
+    var replacementMark: HandoverID { HandoverID(value: lineage.value &+ (handovers.last?.value ?? 0) &+ 2) }
 }
 
 extension VolumeBinding {
