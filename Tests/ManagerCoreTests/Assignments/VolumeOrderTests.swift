@@ -85,6 +85,25 @@ import Testing
         #expect(orders(0).count == 1)
     }
 
+    @Test(arguments: [(nil, false), ("s4", false), ("agent", true)] as [(String?, Bool)])
+    mutating func aConfinedServicesCommandForAnotherOneIsMarked(runner: String?, isMarked: Bool) throws {
+        func marks(_ orders: [VolumeOrder]) -> [Bool] {
+            orders.map {
+                if case .backup(let order) = $0 { order.labels[ClusterTask.stackLabel] != nil } else { false }
+            }
+        }
+        var labels = ["swarm.backup": "/mnt/backup", "swarm.backup.before": "dump"]
+        labels["swarm.backup.service"] = runner
+        let task = try run("data", labels)
+        try #require(task.serviceName == "s4")
+        #expect(marks(orders(0)) == [false])
+        var service = try #require(tables.services[task.serviceID])
+        service.spec.task.isConfined = true
+        let affected = try apply(.update(.service(service), bySpec: true))
+        #expect(marks(orders(0)) == [isMarked])
+        #expect(!isMarked || affected == [.some([nodes[0]])])
+    }
+
     @Test mutating func bothEndsOfATransferLearnOfEachOther() throws {
         let transfer = try keepStandby(for: [])
         for (node, peer) in [(0, 1), (1, 0)] {

@@ -172,11 +172,12 @@ extension ClusterTables {
             return name.hasPrefix(template[..<start]) && name.hasSuffix(template[end...].dropFirst())
         }
         let found: [(service: ServiceID, labels: [String: String])] = services(naming: volume, on: node).compactMap {
-            let all = $0.spec.backupLabels
+            let all = $0.spec.orderedBackupLabels
             guard let labels = all[name] ?? all.keys.filter(fits).max().flatMap({ all[$0] }) else { return nil }
             return ($0.id, labels)
         }
-        return found.first { $0.labels[BackupPolicy.Label.before.rawValue] != nil } ?? found.first
+        let commands = found.filter { $0.labels[BackupPolicy.Label.before.rawValue] != nil }
+        return commands.first { $0.labels[ClusterTask.stackLabel] == nil } ?? commands.first ?? found.first
     }
 }
 

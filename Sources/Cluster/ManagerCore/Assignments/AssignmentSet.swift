@@ -132,7 +132,8 @@ extension ClusterTables {
     /// The backups of the task's volumes, by its service's current spec. A task that has ended counts too, as long as
     /// it is kept: a job's volumes are saved between its runs.
     fileprivate func backupOrders(for task: ClusterTask) -> [BackupOrder] {
-        guard let volumes = services[task.serviceID]?.spec.backupLabels, !volumes.isEmpty, let node = task.nodeID else {
+        guard let volumes = services[task.serviceID]?.spec.orderedBackupLabels, !volumes.isEmpty, let node = task.nodeID
+        else {
             return []
         }
         return volumes.sorted { $0.key < $1.key }.compactMap { name, labels in
@@ -200,7 +201,7 @@ extension ClusterTables {
             if !isSameFence, !transfers.isEmpty { return .everybody }
             let isTold =
                 isSameFence
-                && before.spec.backupLabels == after.spec.backupLabels
+                && before.spec.orderedBackupLabels == after.spec.orderedBackupLabels
                 && before.spec.task.container.registryAuth == after.spec.task.container.registryAuth
                 && before.spec.handsOnVolumes == after.spec.handsOnVolumes
                 && before.spec.awaitsFormerWriter == after.spec.awaitsFormerWriter

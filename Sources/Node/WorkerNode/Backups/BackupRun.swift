@@ -103,11 +103,14 @@ struct BackupRun: Sendable {
         let running = await tasks.freezer.runningContainers(of: [name])
         let chosen = running.first { user, _ in
             guard let task = tasks.record(ofContainer: user.id)?.task else { return false }
-            return policy.service.isEmpty ? task.serviceID == source.order.service : task.serviceName == policy.service
+            return source.order.runsCommand(in: task)
         }
         guard let (user, container) = chosen else {
             let service = policy.service.isEmpty ? "" : " of \(policy.service)"
-            let text = "the command before the backup cannot run, because no running task\(service) mounts \(name)"
+            var text = "the command before the backup cannot run, because no running task\(service) mounts \(name)"
+            if source.order.isCommandWithheld {
+                text += " with the backup's labels, which a confined service needs to run a command in another one"
+            }
             if running.isEmpty, !isScheduled { return text }
             throw Failure(.failedPrecondition, text)
         }

@@ -95,7 +95,7 @@ public final class VolumeBackups: Sendable {
     /// One plan for each ordered volume that this node has. Of several services' orders, one with a command is preferred.
     private func plans(for orders: [BackupOrder]) -> [BackupSchedule.Plan] {
         var plans: [String: BackupSchedule.Plan] = [:]
-        for order in orders where plans[order.volume]?.policy.before.isEmpty ?? true {
+        for order in orders where plans[order.volume].map({ order.replaces($0.order) }) ?? true {
             guard let policy = try? BackupPolicy(labels: order.labels),
                 (try? volumes.folders.find(order.volume)) != nil,
                 (try? volumes.checkUsable(order.volume)) != nil
