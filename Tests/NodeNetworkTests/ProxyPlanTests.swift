@@ -25,6 +25,29 @@ import Testing
         #expect(plan.waitingHosts.map(\.description) == ["*.b.test", "www.b.test"])
     }
 
+    @Test(
+        arguments: [
+            (nil, nil, true), (nil, "blog", true), ("shop", "shop", true), ("shop", nil, false),
+            ("shop", "blog", false),
+        ]
+            as [(String?, String?, Bool)], [false, true])
+    func aConfinedWildcardGetsNoPathsOfAnotherStacksHost(
+        stacks: (wildcard: String?, host: String?, inherits: Bool), redirects: Bool
+    ) throws {
+        var wildcard = SiteOrder(
+            name: "any",
+            labels: redirects
+                ? ["swarm.http": "c.test", "swarm.http.redirect-from": "*.b.test"] : ["swarm.http": "*.b.test"])
+        var host = SiteOrder(name: "api", labels: ["swarm.http": "www.b.test", "swarm.http.path": "/api"])
+        wildcard.labels[ClusterTask.stackLabel] = stacks.wildcard
+        host.labels[ClusterTask.stackLabel] = stacks.host
+        let plan = try ProxyPlan.sample(others: [wildcard, host])
+        try #require(plan.faults == [])
+        let paths = try #require(ProxyConfiguration(plan, name: "").files["paths.map"])
+        #expect(paths.contains("www.b.test/api/ api.1") && paths.contains("*.b.test/ any.1"), "\(paths)")
+        #expect(paths.contains("www.b.test/ any.1") == stacks.inherits, "\(paths)")
+    }
+
     @Test func otherTasksNeedNoReload() throws {
         let (before, after) = (
             ProxyConfiguration(try .sample(), name: ""), ProxyConfiguration(try .sample(tasks: [1]), name: "")

@@ -12,7 +12,7 @@ extension ProxyPlan {
     ///   - canaries: the ids of those that are canaries, by that number.
     static func sample(
         _ labels: [String: String] = [:], tasks: [Int] = [2, 3], canaries: [Int: Int] = [:], isMeasured: Bool = false,
-        isEntry: Bool = true, unreachable: Set<NodeID> = [], settings: FrontDoor = FrontDoor()
+        isEntry: Bool = true, unreachable: Set<NodeID> = [], settings: FrontDoor = FrontDoor(), others: [SiteOrder] = []
     ) throws -> ProxyPlan {
         let nodes = sampleNodes
         let subnet = try #require(IPv4Network("10.0.0.0/20"))
@@ -35,6 +35,7 @@ extension ProxyPlan {
                     isAsleep: isMeasured && tasks.isEmpty)),
         ]
         let view = NetworkView(networks: [ingress], endpoints: endpoints, peers: [])
-        return try #require(try ProxyPlan(orders, view, node: nodes[0], unreachable: unreachable))
+        return try #require(
+            try ProxyPlan(orders + others.map { .site($0) }, view, node: nodes[0], unreachable: unreachable))
     }
 }

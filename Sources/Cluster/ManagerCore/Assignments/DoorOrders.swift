@@ -25,7 +25,13 @@ struct DoorOrders: Hashable, Sendable {
             else { continue }
             content.append(.certificate(CertificateOrder(host: host.description, pem: pem)))
         }
-        content += services.map { .site(SiteOrder($0, tables)) }
+        let confined = Set(services.filter(\.spec.task.isConfined).compactMap(\.spec.stack))
+        content += services.map { service in
+            var site = SiteOrder(service, tables)
+            // Entry nodes keep the wildcards of these stacks off the hosts of others.
+            if let stack = service.spec.stack, confined.contains(stack) { site.labels[ClusterTask.stackLabel] = stack }
+            return .site(site)
+        }
         var acme = ACMESettings()
         (acme.directory, acme.thumbprint) = (settings.acme.directory, settings.acme.thumbprint)
         settings.acme = acme

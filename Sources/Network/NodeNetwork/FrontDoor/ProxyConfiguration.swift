@@ -155,6 +155,7 @@ struct ProxyConfiguration: Sendable {
 extension ProxyConfiguration {
     /// The value in the map of hosts for one whose routes differ by path.
     private static let byPath = "paths"
+    private static let redirectSuffix = ".redirect"
 
     private var hasProxies: Bool { !plan.door.settings.trustedProxies.isEmpty }
 
@@ -234,12 +235,21 @@ extension ProxyConfiguration {
         var found: [HostName: [String: String]] = [:]
         for route in plan.routes.reversed() {
             for host in route.settings.hosts { found[host, default: [:]][route.settings.path] = route.backend }
-            for host in route.settings.redirectedHosts { found[host, default: [:]][""] = route.backend + ".redirect" }
+            for host in route.settings.redirectedHosts {
+                found[host, default: [:]][""] = route.backend + Self.redirectSuffix
+            }
         }
-        // A host that has only some paths leaves the others to its wildcard.
+        let stacks = Dictionary(plan.routes.map { ($0.backend, $0.confinedStack) }) { first, _ in first }
+        func stack(of backend: String) -> String? {
+            (stacks[backend] ?? stacks[String(backend.dropLast(Self.redirectSuffix.count))]).flatMap { $0 }
+        }
+        // A host that has only some paths leaves the others to its wildcard. A confined stack would get the host's
+        // cookies with them, so it takes them only on hosts where it has a route.
         for (host, paths) in found where paths[""] == nil {
             guard let wildcard = try? HostName("*" + host.description.drop { $0 != "." }) else { continue }
-            found[host] = paths.merging(found[wildcard] ?? [:]) { own, _ in own }
+            let present = Set(paths.values.map(stack(of:)) + [nil])
+            let inherited = (found[wildcard] ?? [:]).filter { present.contains(stack(of: $0.value)) }
+            found[host] = paths.merging(inherited) { own, _ in own }
         }
         return found
     }

@@ -13,6 +13,8 @@ struct ProxyPlan: Hashable, Sendable {
         var canary: CanaryRule?
         /// The service's routes that may lead to the same port, with a login or an `allow` that this one lacks.
         var otherLogins: [HTTPRoute] = []
+        /// The service's stack, if that is confined.
+        var confinedStack: String?
 
         var isGuarded: Bool { settings.hasLogin || !settings.allowed.isEmpty || settings.rate != nil }
         var backend: String { "\(service).\(settings.number)" }
@@ -143,7 +145,7 @@ struct ProxyPlan: Hashable, Sendable {
             }
             let route = Route(
                 service: site.name, settings: settings, users: users, holds: !site.isStopped, canary: canary,
-                otherLogins: otherLogins)
+                otherLogins: otherLogins, confinedStack: site.labels[ClusterTask.stackLabel])
             routes.append(route)
             if let name = settings.auth, users == nil {
                 faults.append("\(settings.hosts[0]) refuses all requests: the secret \(name) is no password file")
