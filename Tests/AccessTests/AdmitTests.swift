@@ -201,6 +201,52 @@ import Testing
         #expect(lifts("web", alias: "web", hostname: "example.com") == [Allowance(.alias, "example.com")])
     }
 
+    @Test func aHostNameIsCheckedForAllTasks() throws {
+        var teams = try TwoTeams()
+        try teams.allow(Allowance(.network, "blog_net"))
+        try teams.write(TwoTeams.spec("blog", "db2").joining(TwoTeams.foreign, as: "db2"), by: .root)
+        func named(_ hostname: String) -> ServiceSpec {
+            web.joining(TwoTeams.foreign, as: "web").with { $0.task.container.hostname = hostname }
+        }
+        for hostname in ["DB{{.Task.Slot}}", "{{.Node.Hostname}}", "a{{.Task.Slot}}.example.com"] {
+            #expect(teams.lifts(named(hostname)) == [Allowance(.alias, hostname)])
+            try teams.allow(Allowance(.alias, hostname))
+            #expect(teams.lifts(named(hostname)) == [])
+        }
+        #expect(teams.lifts(named("{{.Task.Name}}")) == [])
+        #expect(teams.lifts(named("example.com")) == [Allowance(.alias, "example.com")])
+    }
+
+    @Test func aStacksOwnNetworkGivesNoNamesOfItsGuests() throws {
+        var teams = try TwoTeams()
+        func lifts(_ alias: String) -> [Allowance?] { teams.lifts(web.joining(TwoTeams.own, as: alias)) }
+        let names = ["api.example.com", "blog_new", "proxy"]
+        #expect(names.flatMap(lifts) == [])
+        try teams.write(TwoTeams.spec("blog").joining(TwoTeams.own, as: "web"), by: .root)
+        let proxy = web.joining(TwoTeams.own, as: "door").with { ($0.name, $0.labels) = ("proxy", [:]) }
+        try teams.write(proxy, by: .root)
+        #expect((names + ["door"]).flatMap(lifts) == (names + ["door"]).map { Allowance(.alias, $0) })
+        #expect(["web", "postgres"].flatMap(lifts) == [])
+    }
+
+    @Test func aGuestIsWarnedOfTheNamesThatADeployerTookBefore() throws {
+        var teams = try TwoTeams()
+        let guest = TwoTeams.spec("blog").joining(TwoTeams.own, as: "web")
+        func warnings(_ former: ServiceSpec? = nil) -> [String] {
+            Confinement.warnings(ofJoining: guest, former: former, in: teams.tables)
+        }
+        let host = web.joining(TwoTeams.own, as: "api.example.com")
+        try teams.write(host, by: .root)
+        #expect(warnings() == [])
+        try teams.write(host)
+        #expect(
+            warnings() == ["in the network shop_net, the confined service shop_web answers to the name api.example.com"]
+        )
+        #expect(warnings(guest) == [])
+        try teams.allow(Allowance(.alias, "*.example.com"))
+        #expect(warnings() == [])
+    }
+
     @Test func labelsForAnotherStacksProxyNeedAnException() throws {
         var teams = try TwoTeams()
         let labelled = web.with { $0.labels["traefik.http.routers.a.rule"] = "Host(`blog.example.com`)" }

@@ -115,6 +115,10 @@ extension ServiceSpec {
         with { $0.task.container.mounts.append(Mount(source: source, target: "/m", readOnly: readOnly)) }
     }
 
+    func joining(_ network: UInt128, as alias: String) -> ServiceSpec {
+        with { $0.task.networks.append(NetworkAttachmentSpec(network: NetworkID(value: network), aliases: [alias])) }
+    }
+
     mutating func route(_ host: String, _ keys: [String: String] = [:]) {
         labels[HTTPRoute.label] = host
         for (key, value) in keys { labels["\(HTTPRoute.label).\(key)"] = value }

@@ -134,6 +134,7 @@ extension Service: UpdatableKind {
         let release = PortRelease(exchange.query)
         warnings += try api.check(spec, try release.applied(for: spec, to: tables, now: now))
         warnings += try OwnCertificate.check(spec, in: tables, now: now)
+        warnings += Confinement.warnings(ofJoining: spec, former: current.spec, in: tables)
         if spec.task.container.imageNames != current.spec.task.container.imageNames {
             warnings += await api.shareImages(of: spec)
         }
@@ -212,6 +213,7 @@ extension EngineAPI {
         let release = PortRelease(exchange.query)
         warnings += try check(spec, try release.applied(for: spec, to: tables, now: now))
         warnings += try OwnCertificate.check(spec, in: tables, now: now)
+        warnings += Confinement.warnings(ofJoining: spec, former: nil, in: tables)
         var service = ServiceUpdates.created(
             ServiceID(value: cluster.freshID()), spec, now: tables.startOfRun(of: spec, at: now))
         if let text = exchange.query["former-volumes"] {

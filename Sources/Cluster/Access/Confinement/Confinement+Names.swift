@@ -28,6 +28,8 @@ struct TaskText {
 
     private init(samples: (String, String)) { self.samples = samples }
 
+    var lowercased: TaskText { TaskText(samples: (samples.0.lowercased(), samples.1.lowercased())) }
+
     var isExact: Bool { samples.0 == samples.1 }
 
     /// The beginning that is the same for all tasks.

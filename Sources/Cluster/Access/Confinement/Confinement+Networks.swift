@@ -1,5 +1,5 @@
 public import ClusterModel
-import ClusterState
+public import ClusterState
 import Primitives
 
 extension Confinement {
@@ -46,40 +46,86 @@ extension Confinement {
         }
     }
 
-    /// In a network of others, an alias or host name would answer their lookups: those of their services, or of the
-    /// internet. Only the service's own names are free.
+    /// In a network with others, an alias or host name would answer their lookups: those of their services, or of the
+    /// internet. In another stack's network only the service's own names are free.
     func checkNames(inSharedNetworksOf spec: ServiceSpec, _ findings: inout Findings) {
         for attachment in spec.task.networks {
-            guard let network = tables.networks[attachment.network], !owns(network) else { continue }
-            let stacks = otherStacks.map { $0.lowercased() + "_" }
-            let taken = names(ofOwnerOf: network)
-            func isFree(_ name: String) -> Bool {
-                !taken.contains(name) && !stacks.contains { name.hasPrefix($0) && !prefix.lowercased().hasPrefix($0) }
+            guard let network = tables.networks[attachment.network] else { continue }
+            let others = names(ofOthersIn: network)
+            guard others != nil || !owns(network) else { continue }
+            for name in unfreeNames(of: spec, in: network, taken: others ?? []) {
+                findings.refuse(
+                    "the name \(name) would answer others in the network \(network.spec.name)",
+                    lift: Allowance(.alias, name))
             }
-            func refuse(_ name: String) {
-                findings.need(.alias, name, "the name \(name) would answer others in the network \(network.spec.name)")
-            }
-            for alias in attachment.aliases {
-                let name = alias.lowercased()
-                let isOwn = prefix + alias == spec.name || alias.hasPrefix(prefix)
-                if !isOwn || name.contains(".") || !isFree(name) { refuse(alias) }
-            }
-            let hostname = TaskText(spec.taskWithLabels.value.container.hostname, of: spec)
-            let name = hostname.samples.0.lowercased()
-            let isOwn = hostname.start.hasPrefix(spec.name + ".") || hostname.start == "tasks." + spec.name
-            if !isOwn, name.contains(".") || !isFree(name) { refuse(hostname.pattern) }
         }
     }
 
-    /// The names, in lower case, of the services that belong with the network: those of its stack, or of none.
-    private func names(ofOwnerOf network: Network) -> Set<String> {
-        var names: Set<String> = []
-        tables.services.forEachUnordered { service in
-            guard service.spec.stack == nil || service.spec.stack == network.spec.labels[ClusterTask.stackLabel],
-                let attachment = service.spec.task.networks.first(where: { $0.network == network.id })
-            else { return }
-            names.formUnion(([service.spec.name] + attachment.aliases).map { $0.lowercased() })
+    /// Warns a service that joins networks of the names that deployers chose there while they were alone.
+    ///
+    /// - Parameter former: the stored spec; nil for a new service.
+    public static func warnings(ofJoining spec: ServiceSpec, former: ServiceSpec?, in tables: ClusterTables) -> [String]
+    {
+        let known = former?.task.networks.map(\.network) ?? []
+        return spec.task.networks.filter { !known.contains($0.network) }.flatMap { attachment -> [String] in
+            guard let network = tables.networks[attachment.network],
+                let owner = network.spec.labels[ClusterTask.stackLabel], owner != spec.stack
+            else { return [] }
+            let hosts = tables.services(ofStack: owner).map(\.spec).filter(\.task.isConfined)
+            if hosts.isEmpty { return [] }
+            let confinement = Confinement(of: owner, in: tables)
+            let joining = ([spec.name] + (spec.stack == nil ? attachment.aliases : [])).map { $0.lowercased() }
+            let taken = (confinement.names(ofOthersIn: network) ?? []).union(joining)
+            return hosts.flatMap { host in
+                confinement.unfreeNames(of: host, in: network, taken: taken).map {
+                    "in the network \(network.spec.name), the confined service \(host.name) answers to the name \($0)"
+                }
+            }
         }
-        return names
+    }
+
+    /// The service's aliases and host name in the network that need an exception which the stack lacks.
+    private func unfreeNames(of spec: ServiceSpec, in network: Network, taken: Set<String>) -> [String] {
+        let attachments = spec.task.networks.filter { $0.network == network.id }
+        if attachments.isEmpty { return [] }
+        let prefixes = otherStacks.map { $0.lowercased() + "_" }.filter { !prefix.lowercased().hasPrefix($0) }
+        func isFree(_ text: TaskText) -> Bool {
+            let name = text.lowercased
+            return !name.samples.0.utf8.contains(UInt8(ascii: ".")) && !prefixes.contains(where: name.mayBegin(with:))
+                && !taken.contains { name.mayEqual(TaskText(exactly: $0)) }
+        }
+        var found = attachments.flatMap(\.aliases).filter { alias in
+            let isOwn = owns(network) || prefix + alias == spec.name || alias.hasPrefix(prefix)
+            return !isOwn || !isFree(TaskText(exactly: alias))
+        }
+        let template = spec.taskWithLabels.value.container.hostname
+        let hostname = TaskText(template, of: spec)
+        let isOwn =
+            template.isEmpty || hostname.start.hasPrefix(spec.name + ".") || hostname.start == "tasks." + spec.name
+        if !isOwn, !isFree(hostname), !policy.allows(.alias, hostname.pattern) {
+            // The pattern of a lone placeholder would allow every name.
+            found.append(hostname.isExact ? hostname.pattern : template)
+        }
+        return found.filter { !policy.allows(.alias, $0) }
+    }
+
+    /// The names, in lower case, that others rely on in the network; nil if the stack is alone there.
+    ///
+    /// The aliases of other guests are left out: their own stack finds them first, and all others use full names.
+    private func names(ofOthersIn network: Network) -> Set<String>? {
+        var names: [String] = []
+        tables.services.forEachUnordered { service in
+            guard let attachment = service.spec.task.networks.first(where: { $0.network == network.id }),
+                service.spec.stack != stack
+            else { return }
+            names.append(service.spec.name)
+            if service.spec.stack == nil || service.spec.stack == network.spec.labels[ClusterTask.stackLabel] {
+                names += attachment.aliases
+            }
+        }
+        tables.nodes.forEachUnordered { node in
+            for attachment in node.attachments where attachment.network == network.id { names += attachment.names }
+        }
+        return names.isEmpty ? nil : Set(names.map { $0.lowercased() })
     }
 }
