@@ -87,7 +87,6 @@ import Testing
             free { $0.task.container.image = "shop/web:2" },
             needs(.image, "blog/web") { $0.task.container.image = "blog/web:1" },
             never { $0.task.container.image = "sha256:b" },
-            never { $0.task.container.image = "shop/web@sha256:b" },
             free { $0.task.container.labels["team"] = "red" },
             never { $0.task.container.labels = TwoTeams.labels("blog") },
             never { $0.task.container.labels["com.docker.swarm.service.name"] = "blog_db" },

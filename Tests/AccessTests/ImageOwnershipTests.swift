@@ -38,11 +38,31 @@ import Testing
     @Test(arguments: [
         ("postgres:16", true), ("grafana/loki:3", true), ("ghcr.io/any/thing", true), ("shop/web:1", true),
         ("bank/web:1", false), ("docker.io/bank/web:9", false), ("registry.test/bank/web", false),
-        ("localhost:5000/web", false), ("shop/web@\(digest)", false), (digest, false), ("bbbb", false),
+        ("localhost:5000/web", false), ("bank/web@\(digest)", false), ("shop/same@\(digest)", true), (digest, false),
+        ("bbbb", false),
     ])
     func imagesOfOtherStacksAreNotUsable(image: String, isAllowed: Bool) {
         let refusal = ImageOwnership(tables) { $0 == "shop" }.refusal(ofUsing: image)
         #expect((refusal == nil) == isAllowed, "\(refusal ?? "")")
+    }
+
+    /// The state has forgotten `sha256:old`, and knows `sha256:past` only from revisions.
+    @Test(arguments: [
+        ("shop/web:1", false), ("shop/web@\(digest)", true), ("postgres@\(digest)", true),
+        ("shop/web@sha256:old", true),
+        ("docker.io/library/shop-web@sha256:old", true), ("bank/web@sha256:old", true), ("postgres@sha256:old", false),
+        ("postgres@sha256:past", true), ("shop/db@sha256:past", true), ("shop/files@sha256:past", false),
+    ])
+    func digestsThatMayBeAnotherStacksNeedEvidence(image: String, isDoubtful: Bool) {
+        let specs = ["bank/web@sha256:past", "shop/files@sha256:past"].map {
+            ServiceSpec(name: "web", task: TaskSpec(container: ContainerSpec(image: $0)))
+        }
+        var tables = tables
+        tables.restore([
+            .revision(
+                Revision(id: RevisionID(value: 9), subject: .stack("a"), number: 1, since: .zero, services: specs))
+        ])
+        #expect(ImageOwnership(tables) { $0 == "shop" }.needsEvidence(image) == isDoubtful)
     }
 
     @Test func usersKeepTheNamesOfStacksThatDoNotExistYet() {

@@ -125,6 +125,35 @@ import Testing
         }
     }
 
+    /// The state knows none of these digests. The images of `shop` and `bank` have those of the digits 1 and 2.
+    @Test func aDigestNeedsEvidenceThatItIsTheStacks() async throws {
+        try await TwoTeams.serve { teams async throws in
+            func digest(_ digit: String) -> String { "sha256:" + String(repeating: digit, count: 64) }
+            func create(_ name: String, _ digest: String, by role: TwoTeams.Role = .deployer) async throws -> Int {
+                let body = """
+                    {"Name":"shop_\(name)","Labels":{"com.docker.stack.namespace":"shop"},
+                    "TaskTemplate":{"ContainerSpec":{"Image":"shop/app@\(digest)"}}}
+                    """
+                return try await teams.status(role, "POST /services/create", body)
+            }
+            #expect(try await create("a", digest("2")) == 403)
+            #expect(try await create("a", digest("3")) == 403)
+            #expect(
+                try await teams.status(.deployer, "POST /images/create?fromImage=shop/app&tag=" + digest("2")) == 403)
+
+            #expect(try await create("local", digest("1")) == 201)
+            // The fake registry has this digest under every name.
+            #expect(try await create("remote", digest("d")) == 201)
+            let manifest = StoredManifest(bytes: [1], mediaType: "application/json")
+            await teams.registry.addManifest(manifest, parts: [], to: "bank/files")
+            #expect(try await create("kept", FakeRegistry.digest([1])) == 403)
+            await teams.registry.addManifest(manifest, parts: [], to: "shop/app")
+            #expect(try await create("kept", FakeRegistry.digest([1])) == 201)
+            #expect(try await create("given", digest("3"), by: .admin) == 201)
+            #expect(try await create("again", digest("3")) == 201)
+        }
+    }
+
     @Test func theRegistryKeepsTheBlobsOfStacksApart() async throws {
         try await TwoTeams.serve { teams async throws in
             let digest = FakeRegistry.digest(Array("layer".utf8))

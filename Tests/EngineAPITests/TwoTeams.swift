@@ -53,28 +53,37 @@ struct TwoTeams: Sendable {
     let images = FakeImages()
     let volumes = FakeVolumes()
     let builds = FakeBuilds()
+    let registry = FakeRegistry()
     let containers: FakeContainers
     let farContainers: FakeContainers
+    private let metrics: (any MetricsPort)?
+    /// The manager's; samples only when a test calls it.
+    let curves: CurveRecorder
     /// The ids of the task of `shop`, and of execs in `box` and `far`.
     private(set) var (task, exec, farExec) = ("", "", "")
 
     var workerSocket: String { "\(folder)/worker.sock" }
     func socket(_ role: Role) -> String { "\(folder)/\(role.rawValue).sock" }
 
-    private init() throws {
+    private init(metrics: (any MetricsPort)?) throws {
         folder = FileManager.default.temporaryDirectory.path + "/teams-\(UUID().uuidString)"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         (containers, farContainers) = (FakeContainers(images: images), FakeContainers(images: images))
+        self.metrics = metrics
+        curves = CurveRecorder(containers: containers, metrics: metrics)
     }
 
-    static func serve(workerKnowsCallers: Bool = true, _ body: @Sendable (TwoTeams) async throws -> Void) async throws {
-        var teams = try TwoTeams()
+    static func serve(
+        workerKnowsCallers: Bool = true, metrics: (any MetricsPort)? = nil,
+        _ body: @Sendable (TwoTeams) async throws -> Void
+    ) async throws {
+        var teams = try TwoTeams(metrics: metrics)
         defer { try? FileManager.default.removeItem(atPath: teams.folder) }
         let task = try await teams.fill()
         var place = ContainerPlace(containerID: "far", address: teams.workerSocket, node: workerID.description)
         (place.standing, place.knowsCallers) = (ContainerStanding(task), workerKnowsCallers)
         var manager = teams.api(teams.cluster, teams.containers, remote: Worker(far: place))
-        (manager.buildKit, manager.backups) = (FakeBuildKit(), FakeBackups())
+        (manager.buildKit, manager.backups, manager.curves) = (FakeBuildKit(), FakeBackups(), teams.curves)
         manager.remoteExecs.note(ByteBuffer(string: "{\"Id\":\"\(teams.farExec)\"}"), at: place)
         let worker = teams.api(
             FakeCluster(member: SwarmMembership(nodeID: workerID, state: .active)), teams.farContainers)
@@ -99,7 +108,8 @@ struct TwoTeams: Sendable {
     private func api(_ cluster: FakeCluster, _ containers: FakeContainers, remote: Worker? = nil) -> EngineAPI {
         EngineAPI(
             cluster: cluster, images: images, volumes: volumes, node: FakeNode(), containers: containers,
-            files: FakeFiles(), networks: FakeNetworks(), remote: remote, builds: builds, registry: FakeRegistry(),
+            files: FakeFiles(), networks: FakeNetworks(), remote: remote, builds: builds, metrics: metrics,
+            registry: registry,
             endContainers: { [] })
     }
 

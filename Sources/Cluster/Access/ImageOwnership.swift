@@ -122,7 +122,7 @@ public struct ImageOwnership {
 
     // MARK: Decisions
 
-    /// Why the caller may not run, read or build on the image; nil if it may.
+    /// Why the caller may not run, read or build on the image; nil if it may. A digest is left to ``needsEvidence(_:)``.
     ///
     /// - Parameter isLocal: the image was built or loaded on this node, and never pushed.
     public func refusal(ofUsing image: String, isLocal: Bool = false) -> String? {
@@ -131,31 +131,27 @@ public struct ImageOwnership {
         if let stack = otherStack(of: repository, isLocal: isLocal) {
             return "the image \(repository) belongs to the stack \(stack)"
         }
-        if let at = image.lastIndex(of: "@"), let stack = otherStack(ofDigest: String(image[at...].dropFirst())) {
-            return "the digest of \(image) is that of an image of the stack \(stack)"
-        }
         return ownStack(of: repository) == nil ? refusal(ofRegistry: RegistryLogin.registry(ofImage: image)) : nil
     }
 
-    /// Nodes hand out images by digest, whatever the name before it is.
-    private func otherStack(ofDigest digest: String) -> String? {
-        var repositories = Set((tables.cluster?.images ?? []).filter { $0.digest == digest }.map(\.repository))
-        let ending = "@" + digest
-        tables.services.forEachUnordered { service in
-            for spec in [service.spec, service.previousSpec] {
-                for name in spec?.task.container.imageNames ?? [] where name.hasSuffix(ending) {
-                    // The spec that is being checked may be among these, and proves nothing about its own image.
-                    let repository = Self.repository(of: name)
-                    if ownStack(of: repository) == nil { repositories.insert(repository) }
-                }
+    /// Whether the name has a digest that may be another stack's. Nodes hand out images by digest, whatever the name
+    /// before it is. The state cannot decide: it forgets old digests, and two stacks may have the same image.
+    public func needsEvidence(_ image: String) -> Bool {
+        guard let at = image.lastIndex(of: "@") else { return false }
+        let (repository, ending) = (Self.repository(of: image), String(image[at...]))
+        var recorded = Set((tables.cluster?.images ?? []).filter { "@" + $0.digest == ending }.map(\.repository))
+        func note(_ spec: ServiceSpec?) {
+            for name in spec?.task.container.imageNames ?? [] where name.hasSuffix(ending) {
+                recorded.insert(Self.repository(of: name))
             }
         }
-        let owners = repositories.sorted().map { otherStack(of: $0, isLocal: false) }
-        // Two stacks may have built the same image.
-        let isAlsoOwn = (tables.cluster?.images ?? []).contains {
-            $0.digest == digest && otherStack(of: $0.repository, isLocal: false) == nil
-        }
-        return isAlsoOwn ? nil : owners.compactMap(\.self).first
+        tables.services.forEachUnordered { for spec in [$0.spec, $0.previousSpec] { note(spec) } }
+        tables.revisions.forEachUnordered { for spec in $0.services { note(spec) } }
+        if recorded.contains(repository) { return false }
+        // Nodes ask each other first once the repository is in the cluster, where a stack can push it later.
+        let isOfStack = namesake(of: repository) != nil || !assignees(of: repository).isEmpty
+        return tables.cluster?.hasImages(of: repository) == true || Self.isHostless(repository) && isOfStack
+            || recorded.contains { otherStack(of: $0, isLocal: false) != nil }
     }
 
     /// Why swarmd does not connect to the registry for the caller; nil if it does.

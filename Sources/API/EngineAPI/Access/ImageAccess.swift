@@ -44,14 +44,45 @@ extension EngineAPI {
         let local = try await localImage(name)
         let ownership = imageOwnership(in: tables)
         if ImageOwnership.isID(name), let local, shown(local, ownership) != nil { return nil }
-        return ownership.refusal(ofUsing: name, isLocal: local?.isUnpushed ?? false)
+        if let reason = ownership.refusal(ofUsing: name, isLocal: local?.isUnpushed ?? false) { return reason }
+        return try await refusal(ofDigestIn: name, accounts: [], in: tables)
+    }
+
+    /// Refuses a digest unless this node or the registry has its image under a name that the caller may use.
+    ///
+    /// - Parameter accounts: for the registry, besides the cluster's login.
+    private func refusal(
+        ofDigestIn name: String, accounts: [RegistryAuth], in tables: ClusterTables
+    ) async throws -> String? {
+        guard let at = name.lastIndex(of: "@") else { return nil }
+        let ownership = imageOwnership(in: tables)
+        guard ownership.needsEvidence(name) else { return nil }
+        let (repository, digest) = (ImageOwnership.repository(of: name), String(name[at...].dropFirst()))
+        if let local = try await localImage(digest), shown(local, ownership) != nil { return nil }
+        if HostlessImageName(name) != nil,
+            (try? await registry.manifest(digest, of: repository, isListed: false)) != nil
+        {
+            return nil
+        }
+        // The daemon contacts no registry for a name that is refused anyway.
+        if let reason = ownership.refusal(ofUsing: name) { return reason }
+        var fault = ""
+        for account in accounts.map(Optional.some) + [tables.cluster?.login(ofImage: name)?.auth] {
+            do {
+                let found = try await images.resolveDigest(name, credentials: account.map { APICredentials($0) })
+                if found.digest == digest { return nil }
+            } catch { fault = " (\(error))" }
+        }
+        return "neither this manager nor the registry knows \(digest) as an image of \(repository), so it may be "
+            + "another stack's\(fault): use a tag, or push the image again"
     }
 
     func require(image name: String, _ what: @autoclosure () -> String) async throws {
         guard let reason = try await refusal(ofImage: name) else { return }
         let repository = ImageOwnership.repository(of: name)
         let remedy = "; an administrator can allow it: swarmctl stack allow STACK --image \(repository)"
-        throw refuse(what(), reason: reason + (ImageOwnership.isID(name) ? "" : remedy))
+        let isByDigest = ImageOwnership.isID(name) || name.contains("@")
+        throw refuse(what(), reason: reason + (isByDigest ? "" : remedy))
     }
 
     func require(imageName name: String, _ what: @autoclosure () -> String) async throws {
@@ -69,11 +100,16 @@ extension EngineAPI {
         throw refuse(what, reason: reason)
     }
 
-    /// Refuses another stack's image that exists only on this node. Admission checks all others, but reads only the
-    /// cluster's state.
+    /// Refuses another stack's image that exists only on this node, or only by its digest. Admission checks all others,
+    /// but reads only the cluster's state.
     func checkLocalImages(of spec: ServiceSpec, replacing former: ServiceSpec? = nil) async throws {
         if caller.isAdministrator { return }
         for name in spec.task.container.imageNames where former?.task.container.imageNames.contains(name) != true {
+            let accounts = spec.task.container.ownAccount(for: name).map { [$0] } ?? []
+            let tables = try await managerTables()
+            if let reason = try await refusal(ofDigestIn: name, accounts: accounts, in: tables) {
+                throw refuse("the service \(spec.name)", stack: spec.stack, reason: reason)
+            }
             guard try await localImage(name)?.isUnpushed == true, !ImageOwnership.isID(name) else { continue }
             try await require(image: name, "the service \(spec.name)")
         }
