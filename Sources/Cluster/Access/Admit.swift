@@ -29,6 +29,8 @@ public func admit(_ changes: [Change], _ tables: ClusterTables, _ caller: Caller
         let review = ChangeReview(tables: tables, rights: caller.rights)
         for change in changes { try review.check(change) }
         try review.checkLimits(after: changes)
+        let created = changes.compactMap { if case .create(let object) = $0 { object } else { nil } }
+        if let refusal = Holdings.refusal(ofCreating: created, by: caller.rights, in: tables) { throw refusal }
     }
     return changes.map { change in
         switch change {

@@ -104,6 +104,16 @@ enum PolicyLimits {
     static let defaultReplicas: UInt64 = 100
     /// A deployer's network has at most 65,536 addresses, so that it cannot take the whole pool.
     static let leastPrefixLength: UInt8 = 16
+    /// Per stack; a higher limit of tasks raises it.
+    static let services = 200
+    /// Per stack.
+    static let networks = 50
+    static let secretsAndConfigs = 1000
+    static let secretAndConfigBytes = 32 << 20
+    /// All stacks of a deployer together hold this many times the limits of one.
+    static let fullStacksOfDeployer = 10
+    /// The networks of a deployer's stacks take one of this many equal parts of the address pools.
+    static let poolShares = 4
 }
 
 /// The values of `--setting`: keys of a compose file that reach beyond the container.
