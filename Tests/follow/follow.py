@@ -82,11 +82,14 @@ class Story:
     def page(self):
         return ask(self.lab.address("n1"), PORT)[1]
 
+    def expect_page(self, text):
+        wait_for(f"the page is {text}", lambda: self.page() == text, self.page)
+
     def deploy(self, text, *options):
         commit = self.shop.commit(serving(text), *options)
         self.ctl("git", "sync", "shop")
         self.expect("shop", "deployed", commit=commit)
-        wait_for(f"the page is {text}", lambda: self.page() == text, self.page)
+        self.expect_page(text)
         return commit
 
     def first_commit(self):
@@ -103,7 +106,7 @@ class Story:
         has(status, "Uid:\t606", "CapEff:\t0000000000000000", "NoNewPrivs:\t1")
         assert b"SWARM_CLOCK" not in Path(f"/proc/{child}/environ").read_bytes()
         self.expect("shop", "deployed", commit=commit)
-        assert self.page() == "one"
+        self.expect_page("one")
         has(self.ctl("git", "ls"), commit[:7], "Ann", "deployed")
         assert "Basic" not in (shown := self.ctl("git", "inspect", "shop")) and TOKEN not in shown
 
@@ -151,9 +154,10 @@ class Story:
         self.expect("shop", "paused", "rolled-back")
         commit = self.shop.commit(serving("four"))
         has(self.ctl("git", "sync", "shop", status=1), "git resume")
-        assert self.page() == "two"
+        self.expect_page("two")
         self.ctl("git", "resume", "shop")
         self.expect("shop", "deployed", commit=commit)
+        self.expect_page("four")
 
     def killed_leader(self):
         load = Load(
@@ -164,14 +168,19 @@ class Story:
             Diary(),
         )
         leader, version = self.lab.leader(), self.ctl("service", "inspect", "--format", "{{.Spec}}", "shop_web")
-        bad = self.shop.commit({"start.sh": "sleep 2; " + BROKEN["start.sh"]})
+        # The task fails only after the kill.
+        gate = f"until wget -qO- http://{self.forge.address}:{HTTP_PORT}/gate; do sleep 0.2; done; "
+        bad = self.shop.commit({"start.sh": gate + BROKEN["start.sh"]})
         self.ctl("git", "sync", "shop")
         wait_for("the update", lambda: self.ctl("service", "inspect", "--format", "{{.Spec}}", "shop_web") != version)
         children = self.lab.children()
         self.lab.kill(leader)
+        self.forge.is_gate_open = True
         wait_for("the child ends with its daemon", lambda: not set(children) & set(self.lab.children()))
-        view = self.expect("shop", "failed", "commit-failed", bad)
+        # The node returns before it is down and loses its task.
+        self.lab.leader(other_than=leader)
         self.lab.start(leader)
+        view = self.expect("shop", "failed", "commit-failed", bad)
         assert children and view["Attempt"]["Runs"] > 1 and view["Drift"] == [] and self.page() == "four", view
         assert sum(lane["lost"] for lane in load.end()) == 0
         self.shop.git("reset", "-q", "--hard", "HEAD~")
@@ -191,8 +200,9 @@ class Story:
         has(self.ctl("git", "unfollow", "shop--feature-login", status=1), "ends with its branch")
         self.shop.git("branch", "-D", "feature/$(Login)", "feature/more")
         self.ctl("git", "sync", "shop")
-        wait_for("the preview ends", lambda: "shop--feature-login" not in self.lab.sources(), self.lab.sources)
-        assert "shop--" not in self.ctl("service", "ls") + self.ctl("network", "ls") and self.page() == "four"
+        wait_for("the preview ends", lambda: (views := self.lab.sources()) and "shop--feature-login" not in views)
+        wait_for("its objects are gone", lambda: "shop--" not in self.ctl("service", "ls") + self.ctl("network", "ls"))
+        assert self.page() == "four"
 
     def server_faults(self):
         self.expect("slow", "unreachable", "server-slow")

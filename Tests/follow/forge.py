@@ -43,7 +43,10 @@ def digest(data):
 
 
 class Handler(BaseHTTPRequestHandler):
-    """Below /open/ everybody reads, below /private/ the token does, and /slow/ never answers."""
+    """Below /open/ everybody reads, below /private/ the token does, and /slow/ never answers.
+
+    /gate succeeds once the test has opened it.
+    """
 
     def log_message(self, *_):
         pass
@@ -65,6 +68,8 @@ class Handler(BaseHTTPRequestHandler):
             self.answer(204)
         elif area == "v2":
             self.registry(rest[-1])
+        elif area == "gate":
+            self.answer(200 if forge.is_gate_open else 503)
         elif area == "slow":
             self.rfile.read()
         elif (
@@ -124,6 +129,7 @@ class Forge:
         self.folder, self.address = Path(folder), address
         self.notices, self.blobs, self.polls = [], {}, 0
         self.web = self.sshd = None
+        self.is_gate_open = False
 
     def __enter__(self):
         self.folder.mkdir()
@@ -208,12 +214,26 @@ class Cluster(Lab):
     def address(self, node):
         return f"{self.prefix}.{10 + int(node[1:])}"
 
-    def sources(self):
-        """The sources by stack, from the first manager that answers; None if none does."""
+    def get(self, path):
+        """The list from the first manager that answers; None if none does."""
         for node in self.nodes:
             with contextlib.suppress(OSError, RuntimeError):
-                return {view["Stack"]: view for view in self.api(node).call("GET", "/sources")}
+                return self.api(node).call("GET", path)
         return None
+
+    def leader(self, other_than=None):
+        """Waits until a manager leads."""
+
+        def found():
+            rows = (row for row in self.get("/nodes") or [] if row.get("ManagerStatus", {}).get("Leader"))
+            return next((name for row in rows if (name := row["Description"]["Hostname"]) != other_than), None)
+
+        return wait_for("a manager leads", found)
+
+    def sources(self):
+        """The sources by stack; None if no manager answers."""
+        views = self.get("/sources")
+        return None if views is None else {view["Stack"]: view for view in views}
 
     def expect(self, stack, state, cause=None, commit=None):
         """Waits for a state, of the commit if one is given, and returns the stack's source."""

@@ -114,8 +114,12 @@ def tasks_are_isolated_in_ingress(bed: Testbed) -> None:
     gateway = bed.get("/networks/ingress")["IPAM"]["Config"][0]["Gateway"]
     unused = gateway.rsplit(".", 1)[0] + ".250"
     bed.swarmctl("exec", one.container, "ip", "address", "add", f"{unused}/32", "dev", "eth1", node=one.node)
-    expect("a ping from its own address", one.succeeds(f"ping -c 1 -W 10 -I {one.address()} {gateway}"), True)
-    expect("a ping from another address", one.succeeds(f"ping -c 1 -W 1 -I {unused} {gateway}"), False)
+
+    def expect_ping(source: str, wanted: bool) -> None:
+        expect(f"a ping from {source}", one.succeeds(f"ping -c 1 -W 1 -I {source} {gateway}"), wanted)
+
+    eventually(lambda: expect_ping(one.address(), True))
+    expect_ping(unused, False)
 
     # The setting outlasts an update by a client that does not know it, and a restart while no manager answers.
     swarm = bed.get("/swarm")
@@ -130,7 +134,7 @@ def tasks_are_isolated_in_ingress(bed: Testbed) -> None:
     bed.control("start", "n1")
     eventually(lambda: bed.swarmctl("update", "--isolate-ingress", "false"))
     check(is_open=True)
-    expect("a ping from another address, not isolated", one.succeeds(f"ping -c 1 -W 10 -I {unused} {gateway}"), True)
+    eventually(lambda: expect_ping(unused, True))
 
     confine(bed, "team", "--port", "8004")
     bed.deploy("team", {"services": {"web": published("n2", 8004)}})
@@ -139,10 +143,12 @@ def tasks_are_isolated_in_ingress(bed: Testbed) -> None:
     for other in (one, far):
         confined.expect_reach(other, False)
         other.expect_reach(confined, False)
-    one.expect_reach(near, True)
+    eventually(lambda: one.expect_reach(near, True))
     bed.swarmctl("update", "--isolate-ingress", "true")
     eventually(lambda: one.expect_reach(near, False))
-    bed.swarmctl("network", "check")
+    # The check may find differences during a change. A periodic repair must not be what ends them.
+    check_words = ("network", "check", "--format", "{{range .Repairs}}{{.Difference}}{{end}}")
+    eventually(lambda: expect("the repairs of n1's network", bed.swarmctl(*check_words).stdout.strip(), ""))
 
 
 def routes_admit_by_address_and_by_forward_auth(bed: Testbed) -> None:

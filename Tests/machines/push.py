@@ -58,6 +58,11 @@ def page(machine, host, path="/index.html"):
         connection.close()
 
 
+def expect_page(machine, host, text):
+    """A node's front door may learn of a task later than the manager that reports the deployment."""
+    wait_for(f"{host} says {text} at {machine.name}", lambda: page(machine, host) == text)
+
+
 class Clone:
     """A repository on the laptop, of the user `dev`."""
 
@@ -162,7 +167,7 @@ def tasks(lab, service):
 def pushes(lab, package):
     shop = set_up(lab, package)
     has(shop.push("a"), "Building shop/web", "Stack shop runs", "http://shop.test", "[new branch]")
-    assert page(lab["b"], "shop.test") == "first"
+    expect_page(lab["b"], "shop.test", "first")
     has(shop.push("a"), "Everything up-to-date")
     side = tasks(lab, "shop_side")
     behind = shop.copy("behind")
@@ -170,7 +175,8 @@ def pushes(lab, package):
     # The other manager has neither the repository nor the builder's cache.
     good = shop.commit("Say second", {"web/start.sh": serving("second")})
     output = shop.push("b")
-    assert "Building shop/side" not in output and page(lab["a"], "shop.test") == "second", output
+    assert "Building shop/side" not in output, output
+    expect_page(lab["a"], "shop.test", "second")
     has(shop.state(), good, "Dev Eloper", "deployed")
 
     behind.commit("Lose a commit")
@@ -235,7 +241,8 @@ def rivals(lab, shop):
     last = later.commit("Say fourth", {"web/start.sh": serving("fourth")})
     first = shop.start("b")
     read_until(first, "Deploying")
-    server = lab["b"].sh("pgrep --newest -u swarm-git -x swarmctl")
+    # A child has its parent's name until it executes git.
+    server = lab["b"].sh("pgrep --oldest -u swarm-git -x swarmctl")
     lab["b"].sh(f"kill -STOP {server}")
     os.killpg(first.pid, 9)
     first.wait()
@@ -245,7 +252,7 @@ def rivals(lab, shop):
     lab["b"].sh(f"kill -CONT {server}")
     for process in others:
         finish(process)
-    assert page(lab["a"], "shop.test") == "fourth"
+    expect_page(lab["a"], "shop.test", "fourth")
     has(shop.state(), last, "deployed")
     has(lab.swarmctl("git", "inspect", "shop"), "Say third")
 
@@ -263,10 +270,10 @@ def interruption(lab, shop):
     read_until(process, "Updating service")
     lab["a"].sh("kill -KILL $(pgrep --newest -u swarm-git -x swarmctl)")
     finish(process, works=False)
-    wait_for("the interrupted commit", lambda: page(lab["a"], "shop.test") == "fifth")
+    expect_page(lab["a"], "shop.test", "fifth")
     shop.commit("Spoil the file", {"compose.yml": "services: ["})
     has(shop.push("b", works=False), "compose.yml", "The stack was rolled back")
-    assert page(lab["a"], "shop.test") == before
+    expect_page(lab["a"], "shop.test", before)
 
 
 def only_a_dockerfile(lab):
@@ -276,7 +283,7 @@ def only_a_dockerfile(lab):
     has(tiny.push("a", works=False), "failed 3 times", "the database is on fire", "did not exist before")
     tiny.commit("Greet", {"start.sh": serving("$WORD"), ".env": "WORD=hello\n"})
     has(tiny.push("a"), "http://tiny.test")
-    assert page(lab["b"], "tiny.test") == "hello"
+    expect_page(lab["b"], "tiny.test", "hello")
 
 
 def twenty_pushes(lab, package, seed, leader):

@@ -202,7 +202,8 @@ def each_trap_is_refused():
 def a_rollback_is_checked_like_an_update():
     bind = ("--mount-add", "type=bind,src=/mnt/work/red,dst=/v")
     assert lift(*red("service", "update", "-d", *bind, "red_web")) == "stack allow red --bind /mnt/work/red"
-    run(*red("service", "update", "-d", *bind, "red_web"))
+    # A revision that is replaced before its task serves may count as failed, and a rollback would skip it.
+    run(*red("service", "update", "--update-monitor", "1s", *bind, "red_web"))
     run(*red("stack", "deploy", "-d", "-c", WORK / "red/compose.yml", "red"))
     run(*admin("stack", "allow", "red", "--remove", "--bind", "/mnt/work/red"))
     refused("--bind /mnt/work/red", *red("service", "rollback", "-d", "red_web"))

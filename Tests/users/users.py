@@ -72,6 +72,10 @@ def listens(node):
     return bool(run(*on(node, "ss", "-Hltn", f"sport = {PORT}")))
 
 
+def wait_for_closed_listeners():
+    wait_for("the listeners close", lambda: not listens("n1") and not listens("n2"))
+
+
 def enrol(name, *role, node="n1"):
     invitation = run(*admin("user", "add", name, "-q", *role, node=node))
     wait_for("both managers listen", lambda: listens("n1") and listens("n2"))
@@ -181,7 +185,7 @@ def certificates():
     run(*admin("user", "update", "ci", "--deploy-add", "blog", node="n2"))
     assert run(*laptop("swarmctl", "ci", "whoami")).startswith("ci: deploy blog,shop*; view *")
     run(*admin("user", "rm", "ci"))
-    wait_for("the listeners close", lambda: not listens("n1") and not listens("n2"))
+    wait_for_closed_listeners()
 
     invitation = enrol("next", "--admin", "--address", address("n2"))
     assert invitation.split("-")[2] != parts[2], "an authority without users is replaced"
@@ -428,6 +432,8 @@ def main():
 def result_of(test):
     start = time.monotonic()
     try:
+        # A listener that is still open presents the authority of the previous test's users.
+        wait_for_closed_listeners()
         test()
     except Exception:
         print(f"✘ {test.__name__} recorded an issue:\n{traceback.format_exc()}", flush=True)
