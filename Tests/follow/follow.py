@@ -311,7 +311,11 @@ def main():
     # sshd needs a folder there.
     run("mount", "-t", "tmpfs", "tmpfs", "/run")
     marks = []
-    with tempfile.TemporaryDirectory() as folder, Cluster(options.programs, folder="/run/lab", prefix=PREFIX) as lab:
+    # The name of a lab's folder gives its cgroups theirs, which all runs on the machine share.
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Cluster(options.programs, folder=f"/run/{Path(folder).name}", prefix=PREFIX) as lab,
+    ):
         lab.import_image()
         with Forge(f"{folder}/forge", f"{PREFIX}.1") as forge:
             story = Story(lab, forge)
