@@ -66,6 +66,10 @@ extension EngineAPI {
         }
         // The daemon contacts no registry for a name that is refused anyway.
         if let reason = ownership.refusal(ofUsing: name) { return reason }
+        let advice = "use a tag, or push the image again"
+        if tables.cluster?.hasImages(of: repository) == true {
+            return "this manager does not know \(digest) as an image of \(repository): \(advice)"
+        }
         var fault = ""
         for account in accounts.map(Optional.some) + [tables.cluster?.login(ofImage: name)?.auth] {
             do {
@@ -74,7 +78,7 @@ extension EngineAPI {
             } catch { fault = " (\(error))" }
         }
         return "neither this manager nor the registry knows \(digest) as an image of \(repository), so it may be "
-            + "another stack's\(fault): use a tag, or push the image again"
+            + "another stack's\(fault): \(advice)"
     }
 
     func require(image name: String, _ what: @autoclosure () -> String) async throws {
