@@ -12,9 +12,23 @@ import Testing
         ("homepage.widget.key", "x", true), ("swarm.http.2.request-headers", "X-Key: x", true),
         ("swarm.http", "a.test", false), ("swarm.readiness.exec", "check x", true), ("note", "ann:$apr1$x$y", true),
         ("note", "rest:https://ann:x@a.test/repository", true), ("note", "https://a.test:8443/@ann", false),
+        ("traefik.http.middlewares.cors.headers.accessControlAllowCredentials", "True", false),
+        ("backup.encryption_key", "x", true),
     ])
     func labelsWithPasswordsAreHidden(name: String, value: String, isHidden: Bool) {
         #expect([name: value].outline == [name: isHidden ? HiddenLabels.value : value])
+    }
+
+    @Test func aPluginDoesNotGetThePlaceholderAsItsKey() {
+        let kept = [
+            "traefik.http.routers.web.middlewares": "Login,login2",
+            "traefik.http.middlewares.login2.plugin.geo.country": "fi",
+        ]
+        let plugin = [
+            "traefik.http.middlewares.Login.plugin.jwt.secret": "hunter2",
+            "traefik.http.middlewares.Login.plugin.jwt.header": "X-Login",
+        ]
+        #expect(kept.merging(plugin) { $1 }.outline == kept)
     }
 
     @Test func probesAndVolumeOptionsAreLeftOut() {

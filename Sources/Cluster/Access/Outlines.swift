@@ -63,8 +63,14 @@ extension [String: String] {
     public var outline: [String: String] {
         var labels = self
         labels[ServiceSpec.spellingLabel] = nil
-        for (name, value) in labels where HiddenLabels.isHidden(name, value) { labels[name] = HiddenLabels.value }
-        return labels
+        var plugins: [String] = []
+        for (name, value) in labels where HiddenLabels.isHidden(name, value) {
+            labels[name] = HiddenLabels.value
+            if let prefix = HiddenLabels.pluginPrefix(of: name) { plugins.append(prefix) }
+        }
+        if plugins.isEmpty { return labels }
+        // A plugin would take the placeholder as its key. Traefik refuses a route whose middleware is missing.
+        return labels.filter { label in !plugins.contains { label.key.lowercased().hasPrefix($0) } }
     }
 }
 
@@ -77,19 +83,31 @@ public enum HiddenLabels {
         "password", "passwd", "secret", "token", "credential", "authorization", "apikey", "api-key", "api_key",
         "request-headers",
     ]
+    /// Values of switches, such as Traefik's `accessControlAllowCredentials`. A proxy that cannot parse one drops all
+    /// routes of the service.
+    private static let switches: Set = ["true", "false"]
     private static let loginKinds: Set<Substring> = ["basicauth", "basic_auth", "basic-auth", "digestauth"]
     private static let loginSettings: Set<Substring> = ["usersfile", "realm", "removeheader", "headerfield"]
     private static let hashMarks = ["$apr1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$argon2", "{SHA}"]
 
     public static func isHidden(_ name: String, _ value: String) -> Bool {
         let parts = name.lowercased().split(separator: ".")
-        guard let last = parts.last else { return false }
-        if ["key", "pass"].contains(last) || words.contains(where: { last.contains($0) }) { return true }
+        guard let last = parts.last, !switches.contains(value.lowercased()) else { return false }
+        if last == "pass" || last.hasSuffix("key") || words.contains(where: { last.contains($0) }) { return true }
         if parts.suffix(2).contains(where: loginKinds.contains), !loginSettings.contains(last) { return true }
         if Readiness.isLabel(name), parts.contains("exec") || parts.contains(where: { $0.hasPrefix("header") }) {
             return true
         }
         return hashMarks.contains { value.contains($0) } || hasAccount(value)
+    }
+
+    /// The lower-case prefix of the labels that configure the same Traefik plugin; nil for other labels.
+    fileprivate static func pluginPrefix(of name: String) -> String? {
+        let parts = name.lowercased().split(separator: ".")
+        guard parts.count > 5, parts[0] == "traefik", parts[2] == "middlewares", parts[4] == "plugin" else {
+            return nil
+        }
+        return parts.prefix(5).joined(separator: ".") + "."
     }
 
     /// Whether the text has an address such as `https://user:password@host`.
