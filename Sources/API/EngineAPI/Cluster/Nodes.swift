@@ -40,6 +40,7 @@ extension ClusterModel.Node: UpdatableKind {
             var node = try Lookup.node(name, in: tables)
             try EngineAPI.checkVersion(version, node.meta, "node \(name)")
             if node.spec.role == .manager, spec.role == .worker { try Self.checkDemotion(of: node, tables) }
+            if node.spec.role == .worker, spec.role == .manager { try Self.checkPromotion(of: node, tables) }
             if spec.labels[FrontDoor.entryLabel] != node.spec.labels[FrontDoor.entryLabel] {
                 try FrontDoor.checkEntryLabel(in: spec.labels)
                 try Self.checkEntryNodes(giving: node, spec, tables, now: api.cluster.now())
@@ -97,6 +98,21 @@ extension ClusterModel.Node: UpdatableKind {
             guard node.spec.role == .worker, node.manager != nil else { return }
             try await Task.sleep(for: EngineLimits.demotionPollInterval)
         }
+    }
+
+    private static let namedServices = 10
+
+    /// Refuses a promotion that would end confined services, which do not run on managers.
+    private static func checkPromotion(of node: ClusterModel.Node, _ tables: ClusterTables) throws(Failure) {
+        let names = tables.servicesStranded(byPromoting: node).map(\.spec.name)
+        if names.isEmpty { return }
+        let rest = names.count > namedServices ? " and \(names.count - namedServices) more" : ""
+        throw Failure(
+            .failedPrecondition,
+            "promoting \(node.hostname) would stop \(names.prefix(namedServices).joined(separator: ", "))\(rest): confined "
+                + "tasks do not run on managers, and these have their volumes on this node or no other worker. Move them "
+                + "to another worker, or let them run on managers with `swarmctl stack allow STACK --managers` and "
+                + "`swarmctl service update --force SERVICE`. To promote it anyway, drain it first")
     }
 
     /// Rejects demoting the last manager. The leader checks whether the remaining managers have a quorum, since it
