@@ -137,13 +137,14 @@ class Story:
         path = self.ctl("git", "inspect", "--format", "{{.Webhook}}", "shop")
         self.ctl("git", "follow", "shop", self.forge.url("shop", "private"), "--interval", "24h", *self.options)
 
-        def call(path, method="POST"):
-            return ask(self.lab.address(node), WEBHOOK_PORT, method, path, "no JSON")[0]
+        def call(path, method="POST", body="no JSON", headers=None):
+            return ask(self.lab.address(node), WEBHOOK_PORT, method, path, body, headers)[0]
 
         wait_for("the listener", lambda: call(path, "GET") == 405)
         assert [call(path + "0"), call(path.replace("shop", "slow")), call("/services")] == [404] * 3
         commit = self.shop.commit(serving("three"))
-        wait_for("the call is taken", lambda: call(path) == 202)
+        # GitHub's largest body, which no socket's buffer holds.
+        wait_for("the call is taken", lambda: call(path, "POST", bytes(25_000_000), {"Connection": "close"}) == 202)
         self.expect("shop", "deployed", commit=commit)
 
     def by_hand(self):

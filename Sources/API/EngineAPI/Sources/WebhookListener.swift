@@ -65,6 +65,8 @@ final class Webhooks: Sendable {
         else { return Webhooks.text(.notFound, "no such webhook on this node: `swarmctl git inspect` has its path") }
         guard request.method == .post else { return Response(status: .methodNotAllowed, headers: [.allow: "POST"]) }
         do {
+            // After `Connection: close`, the server reads no further, and the sender of a large body would time out.
+            for try await _ in request.body {}
             if let pause = turn(of: Hook(stack: path[1], deploys: deploys)) {
                 try await Task.sleep(for: pause)
                 try await api.changeFollowed(path[1]) { $0.requestPoll(deploys: deploys, now: $1) }
