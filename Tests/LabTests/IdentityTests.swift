@@ -123,6 +123,8 @@ import Testing
         try lab.keepSteady()
         let ids = try lab.nodeIDs()
         let processes = try lab.processes(of: "steady")
+        // n3 must return before it is down and loses its task, also on a busy machine.
+        try lab.setHeartbeat(seconds: 30)
         try lab.lab("kill", "n3")
         try FileManager.default.removeItem(atPath: "\(lab.folder)/n3/lib/raft")
         try lab.start("n3", at: lab.today())
@@ -139,6 +141,7 @@ import Testing
         try lab.waitUntil("three managers decide") { try managers() == 3 }
         #expect(try lab.nodeIDs() == ids)
         #expect(try lab.processes(of: "steady") == processes)
+        try lab.setHeartbeat(seconds: 5)
         // n3 votes again: the quorum survives the loss of another manager.
         try lab.lab("kill", "n1")
         try lab.waitUntil("the other two decide") {
@@ -173,23 +176,33 @@ import Testing
         let ids = try lab.nodeIDs()
         let log = "\(lab.folder)/n3/lib/raft"
         let process = try lab.processID(of: "steady", on: "n3")
-        try lab.lab("kill", "n3")
-        try FileManager.default.copyItem(atPath: log, toPath: log + ".old")
-        // A different leader would not know what n3 acknowledged, and would just resend the entries.
-        let leader = try lab.leader(isOneOf: ["n1", "n2"])
-        try lab.start("n3", at: lab.today())
-        try lab.waitUntilReady("n3")
-        try lab.waitUntil("three managers decide") { try managers() == 3 }
-        for number in 1...3 { try lab.createConfig("acknowledged-\(number)", on: "n3") }
-        try lab.lab("kill", "n3")
-        try FileManager.default.removeItem(atPath: log)
-        try FileManager.default.moveItem(atPath: log + ".old", toPath: log)
-        try lab.start("n3", at: lab.today())
-        try lab.waitUntil("it says what is wrong") {
+        try lab.setHeartbeat(seconds: 30)
+        func elections() throws -> Int {
+            try (lab.log("n1") + lab.log("n2")).ranges(of: "leading the cluster in term").count
+        }
+        func isReported() throws -> Bool {
             let info = try lab.exec("n3", ["swarmctl", "info"]).output
             return info.contains("has lost what it had acknowledged") && info.contains("swarmctl join --renew TOKEN")
         }
-        #expect(try lab.leader(among: ["n1", "n2"]) == leader)
+        // A busy machine may cause an election. The new leader does not know what n3 acknowledged, and resends the entries.
+        for attempt in 1...3 where try !isReported() {
+            try lab.lab("kill", "n3")
+            try FileManager.default.copyItem(atPath: log, toPath: log + ".old")
+            try lab.leader(isOneOf: ["n1", "n2"])
+            try lab.start("n3", at: lab.today())
+            try lab.waitUntilReady("n3")
+            try lab.waitUntil("three managers decide") { try managers() == 3 }
+            let before = try elections()
+            for number in 1...3 { try lab.createConfig("acknowledged-\(attempt)-\(number)", on: "n3") }
+            try lab.lab("kill", "n3")
+            try FileManager.default.removeItem(atPath: log)
+            try FileManager.default.moveItem(atPath: log + ".old", toPath: log)
+            try lab.start("n3", at: lab.today())
+            try lab.waitUntil("it says what is wrong") {
+                try isReported() || elections() != before && lab.exec("n3", ["swarmctl", "node", "ls"]).status == 0
+            }
+        }
+        try #require(try isReported())
         try lab.waitUntil("its log is set aside") { FileManager.default.fileExists(atPath: log + ".aside") }
         #expect(try lab.exec("n3", ["kill", "-0", process]).status == 0)
         let output = try lab.on("n3", "join", "--renew", try lab.on("n1", "token", "manager", "--quiet"))
@@ -200,6 +213,7 @@ import Testing
         #expect(FileManager.default.fileExists(atPath: log + ".aside"))
         #expect(try lab.nodeIDs() == ids)
         #expect(try lab.processID(of: "steady", on: "n3") == process)
+        try lab.setHeartbeat(seconds: 5)
     }
 
     /// A manager with a rolled-back disk may help elect a leader that lacks entries which a third manager knows are
@@ -213,6 +227,7 @@ import Testing
         let (back, absent) = (others[0], others[1])
         let log = "\(lab.folder)/\(back)/lib/raft"
         let process = try lab.processID(of: "steady", on: right)
+        try lab.setHeartbeat(seconds: 30)
         try lab.lab("kill", back)
         try FileManager.default.copyItem(atPath: log, toPath: log + ".old")
         try lab.start(back, at: lab.today())
@@ -245,6 +260,7 @@ import Testing
         #expect(try lab.nodeIDs() == ids)
         try lab.waitUntil("all are ready") { try lab.readyNodes() == lab.nodes }
         #expect(try lab.processID(of: "steady", on: right) == process)
+        try lab.setHeartbeat(seconds: 5)
     }
 
     /// The number of managers that are leader or reachable.
