@@ -26,6 +26,8 @@ public final class BuildKitServer: BuildKitPort {
     let deployers = DeployerBuilders()
     /// Announced once clients can connect.
     let listening = Announcement<Void>()
+    /// The error that has ended a deployer's builder.
+    let fault = Mutex<(any Error)?>(nil)
     /// The running builds that were requested with `POST /build` instead of gRPC, by build id.
     let cancellable = Mutex<[String: Task<String?, any Error>]>([:])
 

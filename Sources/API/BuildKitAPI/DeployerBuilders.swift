@@ -66,7 +66,7 @@ final class DeployerBuilders: Sendable {
             ) { try await newest.api.push($0, progress: $1) }
             // A builder that has failed is started anew by the next request.
             let run = Task { [self] in
-                try? await server.run()
+                do { try await server.run() } catch { server.fault.withLock { $0 = error } }
                 self.builders.withLock { $0.removeAll { $0.server === server } }
             }
             builders.append(
@@ -81,9 +81,11 @@ final class DeployerBuilders: Sendable {
 extension BuildKitServer {
     public func serving(_ api: EngineAPI) async throws -> any BuildKitPort {
         let server = deployers.server(for: api, beside: self)
-        try await server.listening.value(
-            within: BuildKitLimits.relatedCallTimeout, orSay: "the builder of \(api.caller.author.name) has not started"
-        )
+        do {
+            try await server.listening.value(
+                within: BuildKitLimits.relatedCallTimeout,
+                orSay: "the builder of \(api.caller.author.name) has not started")
+        } catch { throw server.fault.withLock { $0 } ?? error }
         return server
     }
 }

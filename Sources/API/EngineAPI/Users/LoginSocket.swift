@@ -54,8 +54,9 @@ final class LoginSocket: Sendable {
                 var input = inbound.makeAsyncIterator()
                 do {
                     try await self.serve(peer, connection.channel, &input, outbound)
-                } catch let failure as Failure {
-                    try await LoginSocket.send(AccessJSON.LoginAnswer(Refusal: "\(failure)"), to: outbound)
+                } catch {
+                    let reason = error is Failure ? "\(error)" : "this manager cannot open a session: \(error)"
+                    try await LoginSocket.send(AccessJSON.LoginAnswer(Refusal: reason), to: outbound)
                 }
             }
         }

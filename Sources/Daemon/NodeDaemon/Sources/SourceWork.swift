@@ -34,7 +34,13 @@ struct SourceWork: Sendable {
     /// Removes the checkouts that a killed swarmd has left.
     func clear() async {
         guard File.exists(stateFolder) else { return }
-        try? await OwnThread.run("git") { try File.removeTree(stateFolder) }
+        await removeCheckouts(in: stateFolder)
+    }
+
+    private func removeCheckouts(in folder: String) async {
+        do { try await OwnThread.run("git") { try File.removeTree(folder) } } catch {
+            log.warning("git: cannot remove \(folder): \(error)")
+        }
     }
 
     private func sandbox(user: UInt32) throws -> GitSandbox {
@@ -108,7 +114,11 @@ struct SourceWork: Sendable {
         try socket.listen(waiting: SOMAXCONN)
         let server = EngineServer(api: api.acting(as: caller), socket: socket, logger: log)
         let result = await withTaskGroup(of: Void.self) { [sandbox] group -> Result<GitSandbox.Ending, any Error> in
-            group.addTask { try? await server.run() }
+            group.addTask {
+                do { try await server.run() } catch {
+                    if !Task.isCancelled { log.error("stack \(stack): the socket for its deployment failed: \(error)") }
+                }
+            }
             defer { group.cancelAll() }
             let arguments = command + ["-H", "unix://" + GitSandbox.socketPath]
             do {
@@ -117,7 +127,7 @@ struct SourceWork: Sendable {
             } catch { return .failure(error) }
         }
         try? File.remove(path)
-        try? await OwnThread.run("git") { try File.removeTree(folder) }
+        await removeCheckouts(in: folder)
         return try result.get()
     }
 
