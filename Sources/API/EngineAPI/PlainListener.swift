@@ -10,7 +10,7 @@ import Primitives
 struct PlainListener: Sendable {
     let host: String
     let port: Int
-    /// What it serves, in the plural; its path; and swarmd's option for the address. All are for messages.
+    /// The words for messages: the subject in the plural, its path, and swarmd's option for the address.
     private let subject: String
     private let path: String
     private let option: String

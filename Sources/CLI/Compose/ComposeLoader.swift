@@ -39,7 +39,7 @@ public struct ComposeLoader: Sendable {
     public var readFile: @Sendable (String) throws -> [UInt8]
     /// Decrypts an env file, a secret or a config.
     public var decrypt: @Sendable (OfferedFile) throws -> Decryption = { _ in .plain }
-    /// What ``decrypt`` has returned. The caller masks the loader's errors and warnings with it.
+    /// The results of ``decrypt``. The caller masks the loader's errors and warnings with it.
     public let clearText = ClearText()
     /// The root of the checkout that the files belong to. ``readFile`` must refuse paths that lead out of it, and the
     /// loader refuses the settings that would leave it without reading a file. Relative binds are then shipped.

@@ -1,7 +1,7 @@
-/// What a caller may do. Stacks are named by patterns, in which `*` stands for any text.
+/// A caller's rights. Stacks are named by patterns, in which `*` stands for any text.
 public enum Rights: Hashable, Sendable {
     case administrator
-    /// Whoever may deploy a stack may view it, too.
+    /// The right to deploy a stack includes the right to view it.
     case limited(deploy: [String], view: [String])
 
     /// - Parameter stack: nil for an object outside of stacks, which only administrators change.

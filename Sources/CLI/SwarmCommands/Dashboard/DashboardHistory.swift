@@ -57,7 +57,7 @@ struct DashboardHistory: Codable, Hashable {
     }
 }
 
-/// What users can do to a whole stack, besides deploying it.
+/// The actions on a whole stack, except for deploying it.
 enum DashboardStackAction: Hashable {
     case rollBack(to: UInt64)
     case remove, pause, resume
