@@ -246,6 +246,8 @@ struct CommandFailure: Error, Hashable, CustomStringConvertible {
     var description: String { message }
     /// The HTTP status, if the daemon rejected the request.
     var httpStatus: Int?
+    /// Whether a proxy that passes only some of the API's routes has rejected the request.
+    var isBlockedByProxy = false
     /// The requested names of services that the daemon does not know.
     var missingServices: [String] = []
     /// Whether another command has overwritten this one's change, so that a rollback would undo the other's work.

@@ -1,4 +1,5 @@
 import AsyncHTTPClient
+import ClusterModel
 import DockerSchema
 import Foundation
 import NIOCore
@@ -282,6 +283,7 @@ extension CommandFailure {
             ?? (try? DockerJSON.decode(Docker.ErrorBody.self, from: body).message)
         var failure = CommandFailure(message ?? "the daemon answered with HTTP status \(httpStatus)")
         failure.httpStatus = httpStatus
+        failure.isBlockedByProxy = message == nil && [403, 404].contains(httpStatus)
         return failure
     }
 }
@@ -309,6 +311,11 @@ extension EngineClient {
     func nodeNames() async throws -> [String: String] {
         let nodes = try await get(["nodes"], as: [Docker.Node].self)
         return Dictionary(nodes.map { ($0.ID, $0.Description?.Hostname ?? $0.ID) }) { first, _ in first }
+    }
+
+    func hasNode(before version: EngineVersion) async throws -> Bool {
+        try await get(["nodes"], as: [Docker.Node].self)
+            .compactMap { EngineVersion($0.Description?.Engine.EngineVersion ?? "") }.contains { $0 < version }
     }
 
     /// IDs of services with anonymous volumes on some node.

@@ -5,7 +5,7 @@ import Compose
 import DockerSchema
 import Primitives
 
-/// What the managers refuse a deployer of a stack's plan.
+/// The parts of a stack's plan that the managers refuse its deployer.
 struct PolicyVerdict: Hashable {
     var stack: String
     var findings: [PolicyFinding]
@@ -42,7 +42,10 @@ extension StackDeployment {
         let view: PolicyView
         do {
             view = try await engine.get(["stacks", plan.name, "policy"])
-        } catch let failure as CommandFailure where failure.isUnknownRoute { return nil }
+        } catch let failure as CommandFailure where failure.isUnknownRoute || failure.isBlockedByProxy {
+            // The managers check each write in any case.
+            return nil
+        }
         guard view.Applies else { return nil }
         var trial = PolicyTrial()
         trial.Networks = plan.networks.compactMap { network in
@@ -53,6 +56,15 @@ extension StackDeployment {
         trial.Removed = prunesServices ? surplusServices.compactMap(\.Spec.Name) : []
         return PolicyVerdict(
             stack: plan.name, findings: try await findings(of: plan.services.flatMap(specsByName), trial))
+    }
+
+    /// See ``StackObjects/idleProfiles``. A deployer's tasks are confined, so every profile has an effect on them.
+    func idleProfiles() async throws -> Set<String> {
+        let profiles = Set(plan.services.map(\.spec.task.container.host.appArmorProfile)).subtracting([""])
+        guard !profiles.isEmpty, verdict == nil else { return [] }
+        if try await engine.hasNode(before: StoredFeature.access.since) { return profiles }
+        let protections = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec.shownProtections
+        return protections.usesAppArmor ? [] : [HostSettings.noAppArmorProfile]
     }
 
     /// Divides a request that is too large. The managers check the stack's limits again with each write.

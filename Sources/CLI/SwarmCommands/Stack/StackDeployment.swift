@@ -131,6 +131,7 @@ struct StackDeployment {
         objects.services = try await engine.get(["services"], as: [Docker.Service].self)
         try checkFolder()
         verdict = try await policyVerdict()
+        objects.idleProfiles = try await idleProfiles()
         do { try objects.checkExternal(plan) } catch var failure as CommandFailure {
             // A deployer does not see the objects of other stacks until it is allowed to use them.
             failure.message = ([failure.message] + (verdict?.lines ?? [])).joined(separator: "\n")

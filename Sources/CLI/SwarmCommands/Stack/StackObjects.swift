@@ -24,6 +24,8 @@ struct StackObjects {
     var secrets: [Docker.Payload] = []
     var configs: [Docker.Payload] = []
     var services: [Docker.Service] = []
+    /// The plan's AppArmor profiles that would have no effect in the cluster as it is now.
+    var idleProfiles: Set<String> = []
     /// Placeholder IDs of objects that a preview would create, by keys such as `networks/app_default`.
     private var expected: [String: String] = [:]
 
@@ -158,6 +160,12 @@ struct StackObjects {
         // Nor do other inputs of a build that led to the same image.
         if kept.task.container.image == existing.Spec.TaskTemplate?.ContainerSpec?.Image {
             kept.labels[CommitBuilds.label] = existing.Spec.Labels?[CommitBuilds.label]
+        }
+        // Nor does a profile without effect, which older versions did not store.
+        if existing.Spec.TaskTemplate?.ContainerSpec?.Privileges?.AppArmor == nil,
+            idleProfiles.contains(kept.task.container.host.appArmorProfile)
+        {
+            kept.task.container.host.appArmorProfile = ""
         }
         return existing.isPaused || !holds(existing, kept)
             ? .update(existing, desired) : .keep(existing, kept)

@@ -1,6 +1,5 @@
 import ClusterModel
 import Compose
-import DockerSchema
 
 /// Compose files that have been read, and all that a loader needs for them.
 struct ComposeInput {
@@ -45,9 +44,7 @@ struct ComposeInput {
         var (plan, clearText) = try await load(translatesGuards: true)
         // Older versions deployed such a stack without these routes. The managers would now refuse all of it.
         if plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isAccessLabel) }),
-            try await engine.get(["nodes"], as: [Docker.Node].self)
-                .compactMap({ EngineVersion($0.Description?.Engine.EngineVersion ?? "") })
-                .contains(where: { $0 < StoredFeature.access.since })
+            try await engine.hasNode(before: StoredFeature.access.since)
         {
             (plan, clearText) = try await load(translatesGuards: false)
         }

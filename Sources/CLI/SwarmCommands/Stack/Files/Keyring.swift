@@ -26,6 +26,8 @@ final class Keyring: Sendable {
         var questions: Set<Recipients> = []
         /// Read once, because their file may be a pipe.
         var ownKeys: [AgeKey]?
+        /// Set if the file of `SOPS_AGE_KEY_FILE` cannot be read.
+        var keyFileFault: String?
     }
 
     private let policy: Policy
@@ -88,8 +90,8 @@ final class Keyring: Sendable {
                     WrappedKeys: Dictionary(recipients.map { ($0.name, $0.wrappedKey) }) { first, _ in first })
                 do {
                     answer = try await engine.post(["stacks", stack, "key", "unwrap"], [], request)
-                } catch let failure as CommandFailure where failure.isUnknownRoute {
-                    // An older daemon has no keys.
+                } catch let failure as CommandFailure where failure.isUnknownRoute || failure.isBlockedByProxy {
+                    // An older daemon has no keys, and a proxy may keep them out of reach.
                 }
             }
             state.withLock { [answer] in $0.answers[recipients] = answer }
@@ -100,6 +102,7 @@ final class Keyring: Sendable {
         if hasOwnKey {
             return "write x-sops: true to decrypt it with your key, or x-sops: false if its container decrypts it"
         }
+        if let fault = state.withLock({ $0.keyFileFault }) { return fault }
         let command = "`swarmctl stack key\(isPreview ? " --previews" : "")`"
         let key = recipient.map { "the key \($0)" } ?? "the key that \(command) prints"
         if isPreview {
@@ -126,8 +129,15 @@ final class Keyring: Sendable {
     /// A file that cannot be read has no keys: the variable may name a path in a container.
     private func readOwnKeys() -> [AgeKey] {
         let settings = environment["XDG_CONFIG_HOME"] ?? environment["HOME"].map { $0 + "/.config" }
-        let paths = [environment["SOPS_AGE_KEY_FILE"], settings.map { $0 + "/sops/age/keys.txt" }].compactMap { $0 }
-        let files = paths.compactMap { try? InputFile.bytes($0, limit: ComposeLoader.fileBytes) }
+        let named = environment["SOPS_AGE_KEY_FILE"]
+        var files: [[UInt8]] = []
+        for path in [named, settings.map { $0 + "/sops/age/keys.txt" }].compactMap({ $0 }) where !path.isEmpty {
+            do { files.append(try InputFile.bytes(path, limit: ComposeLoader.fileBytes)) } catch {
+                guard path == named else { continue }
+                let fault = "it is not encrypted for this stack, and SOPS_AGE_KEY_FILE \(path) cannot be read: \(error)"
+                state.withLock { $0.keyFileFault = fault }
+            }
+        }
         let texts = [environment["SOPS_AGE_KEY"] ?? ""] + files.map { String(decoding: $0, as: UTF8.self) }
         return texts.flatMap { AgeKey.all(in: $0) }
     }
