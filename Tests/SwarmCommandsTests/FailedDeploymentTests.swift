@@ -86,6 +86,45 @@ import Testing
         #expect("\(verdict)".hasPrefix(expected))
     }
 
+    /// Polls of the services `db` and `web`, each as the states of its tasks; the age of running tasks in seconds; and
+    /// the services that have failed at the last poll. The timeout is 300 s.
+    private static let crashes: [([String], Int, String)] = [
+        (["running|", "running|failed failed"], 60, ""),
+        (["running|", "running|failed failed failed"], 60, "web"),
+        (["running|", "running|failed failed failed"], 59, ""),
+        (["healthy|", "healthy|failed failed failed"], 1, "web"),
+        (["healthy|", "healthy|failed failed failed running"], 60, ""),
+        (["starting|", "starting|failed failed failed"], 60, ""),
+        (["starting|failed failed starting", "healthy|failed failed starting", "healthy|failed failed failed"], 1, ""),
+        (["starting|failed failed", "healthy|failed failed", "healthy|failed failed failed"], 1, "web"),
+        (["|", "failed failed failed|failed failed failed"], 1, "db web"),
+        (["|", "failed failed|failed failed failed"], 1, ""),
+    ]
+
+    @Test(arguments: crashes, [true, false])
+    func aNewServiceFailsWhenItHasNothingToWaitFor(story: ([String], Int, String), isNew: Bool) throws {
+        let (polls, age, expected) = story
+        var watch = CrashWatch(created: isNew ? ["db", "web"] : [], timeout: .seconds(300))
+        var failed: [String] = []
+        for poll in polls {
+            var (services, all): ([StackProgress.Service], [Docker.Task]) = ([], [])
+            for (name, states) in zip(["db", "web"], poll.split(separator: "|", omittingEmptySubsequences: false)) {
+                let tasks = try states.split(separator: " ").enumerated().map { number, state -> Docker.Task in
+                    var made = try task("\(name)\(number)", state == "healthy" ? "running" : String(state))
+                    made.ServiceID = name
+                    made.Status.ContainerStatus?.Ready = nil
+                    made.Status.ContainerStatus?.Health = state == "healthy" ? "healthy" : nil
+                    return made
+                }
+                let progress = ServiceProgress(try service(), tasks: tasks, current: Set(tasks.map(\.ID)))
+                services.append(StackProgress.Service(id: name, name: name, progress: progress))
+                all += tasks
+            }
+            failed = watch.verdicts(of: services, tasks: all, date: .zero + .seconds(1 + age)).keys.sorted()
+        }
+        #expect(failed.joined(separator: " ") == (isNew ? expected : ""))
+    }
+
     @Test(arguments: [(3_300, true), (4_200, false), (5_300, false)])
     func aProgramThatWorksBeforeItExitsMayBeRestarted(milliseconds: Int, isFailure: Bool) throws {
         var service = try service()

@@ -44,6 +44,8 @@ enum CommandLimits {
     static let briefRunSeconds = settleMilliseconds / 1000
     /// Failures of a watched replica, each after it came up, before its first deployment fails.
     static let earlyFailures = 3
+    /// A task without a health check counts as starting for the deployment's timeout divided by this.
+    static let startTimesPerTimeout = 5
     /// How long after a failure, besides the monitoring period, another deployment still watches the replica.
     static let recentFailureSeconds = 60
     /// How long a command waits unless `--timeout` says otherwise.

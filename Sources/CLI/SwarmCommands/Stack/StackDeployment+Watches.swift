@@ -17,4 +17,10 @@ extension StackDeployment {
         }
         return watches
     }
+
+    /// Nil for a single service, which its ``FirstStartWatch`` judges.
+    func crashWatch() throws -> CrashWatch? {
+        guard countsAllFailures, plan.services.count > 1, let timeout = try wait.limit() else { return nil }
+        return CrashWatch(created: Set(made.map(\.id)), timeout: timeout)
+    }
 }

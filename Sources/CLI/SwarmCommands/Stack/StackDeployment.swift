@@ -18,7 +18,7 @@ struct StackDeployment {
     var buildsAll = false
     /// Whether new services are watched for failures even if their file has no `monitor`.
     var watchesAll = false
-    /// See ``FirstStartWatch/countsAllFailures``.
+    /// See ``FirstStartWatch/countsAllFailures`` and ``CrashWatch``.
     var countsAllFailures = false
     var overrides = DeploymentReview.Overrides()
     /// Whether an external volume that no node has refuses the deployment.
@@ -70,7 +70,7 @@ struct StackDeployment {
             guard !wait.detach else { return }
             try await StackWait(
                 engine: engine, stack: plan.name, options: wait, requested: requested, notes: notes,
-                beginning: beginning, watches: try watches()
+                beginning: beginning, watches: try watches(), crashes: try crashWatch()
             ).run()
             if undoes { try await finish(prunes: prunes) }
         } catch let failure as CommandFailure where undoes {

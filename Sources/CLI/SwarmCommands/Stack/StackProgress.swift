@@ -46,6 +46,13 @@ struct StackProgress {
         }
     }
 
+    /// - Parameter reasons: by service ID. A service that has failed already keeps its reason.
+    mutating func fail(_ reasons: [String: String]) {
+        for index in services.indices where services[index].progress.verdict == .working {
+            if let reason = reasons[services[index].id] { services[index].progress.verdict = .failed(reason) }
+        }
+    }
+
     var failures: [String] {
         services.compactMap { service in
             if case .failed(let reason) = service.progress.verdict { return "\(service.name): \(reason)" }

@@ -14,6 +14,7 @@ struct StackWait {
     var beginning: ContinuousClock.Instant?
     /// By service ID.
     var watches: [String: FirstStartWatch] = [:]
+    var crashes: CrashWatch?
 
     /// - Throws: ``CommandFailure`` naming every service that failed, that was not done in time, or that another command has changed.
     func run() async throws {
@@ -24,7 +25,7 @@ struct StackWait {
         var since: ContinuousClock.Instant?
         var failedSince: ContinuousClock.Instant?
         var canaryTime = Duration.zero
-        var watches = watches
+        var (watches, crashes) = (watches, crashes)
         var data = DataWait()
         while true {
             let look = try await look()
@@ -35,6 +36,7 @@ struct StackWait {
             }
             var progress = StackProgress(look, requested)
             progress.apply(&watches, to: look, at: clock.now, date: LocalTime.now)
+            progress.fail(crashes?.verdicts(of: progress.services, tasks: look.tasks, date: LocalTime.now) ?? [:])
             notes?.show(complete: progress.complete, open: progress.incomplete)
             if progress.isWorking {
                 printer.show(
