@@ -4,6 +4,7 @@ import DockerSchema
 import EngineAPI
 import EngineFakes
 import Primitives
+import SourceSchema
 import Testing
 
 /// Revisions of services and stacks, and rollbacks to them.
@@ -64,6 +65,26 @@ import Testing
             #expect(try await send("POST", "rollback?to=1&forget=1").text == "{\"Number\":1}\n")
             #expect(try await numbers("/stacks/shop/revisions", client) == [1])
             #expect(try await images(engine) == ["a v1", "b v1"])
+        }
+    }
+
+    @Test(arguments: [("", 1), ("an update", 2), ("a removal", 0)] as [(String, UInt64)])
+    func aPushAfterAnInterruptedOneKeepsChangesByHand(change: String, returnTo: UInt64) async throws {
+        try await FakeEngine.serve { engine in
+            let client = TestClient(engine: engine)
+            func push(_ id: String, _ report: CommitReport? = nil) async throws -> UInt64? {
+                let commit = String(repeating: id, count: 40)
+                let update = PushUpdate(ID: id, Branch: "main", Commit: commit, Author: "", Subject: "", Report: report)
+                return try await client.send("POST", "/stacks/shop/source/push", update).decoded(PushAnswer.self)
+                    .ReturnTo
+            }
+            try await deploy("a", image: "v1", client)
+            #expect(try await push("1") == 1)
+            try await deploy("a", image: "pushed", client)
+            _ = try await push("1", CommitReport(Outcome: .interrupted))
+            if change == "an update" { try await deploy("a", image: "mended", client) }
+            if change == "a removal" { #expect(try await client.send("DELETE", "/services/a").status == 200) }
+            #expect(try await push("2") == returnTo)
         }
     }
 

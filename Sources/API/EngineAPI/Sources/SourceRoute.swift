@@ -189,13 +189,26 @@ extension EngineAPI {
         let isSkipped = isRenewal || push.Report?.Outcome == .interrupted
         let revision = isSkipped ? nil : try await rememberRevision(ofStack: name)
         var answer = PushAnswer()
-        try await changeSource(name) { stored, _ in
+        try await changeSource(name) { stored, tables in
             var source = stored ?? StackSource()
+            // A failure of this push undoes an interrupted one too, but not what a user has made of the stack since.
+            if source.attempt?.runID != push.ID, source.returnRevision != nil, wasChangedByHand(name, tables) {
+                source.returnRevision = nil
+            }
             try source.apply(push, by: caller.author.name, revision: revision, now: cluster.now())
             answer = PushAnswer(DeployedCommit: source.deployed?.commit, ReturnTo: source.returnRevision)
             stored = source
         }
         return try Reply.json(answer)
+    }
+
+    /// Whether the stack has been removed, or its last change is a user's and comes from no commit.
+    private func wasChangedByHand(_ name: String, _ tables: ClusterTables) -> Bool {
+        guard let last = RevisionHistory(ofStack: name, in: tables, now: cluster.now()).entries.last else {
+            return true
+        }
+        // The managers' own names, as of an automatic rollback, are in parentheses.
+        return last.author.map { $0.commit.isEmpty && !$0.name.hasPrefix("(") } ?? false
     }
 
     /// Pauses following after a rollback by hand. Otherwise the next commit would bring back what the user has undone.
