@@ -159,6 +159,30 @@ import Testing
         #expect(world.running == ["shop": commit(1)] && world.tables.stacks.count == 1)
     }
 
+    @Test(arguments: [false, true])
+    mutating func previewsThatHangDoNotHoldProductionUp(areEnding: Bool) throws {
+        try deployFirst { $0.Previews = ["f/*"] }
+        world.serve(["main": 1, "f/a": 2, "f/b": 2, "f/c": 2])
+        if areEnding {
+            world.run(seconds: 61)
+            world.serve(["main": 1])
+        }
+        func pollWithoutEndingChildren() throws -> [String] {
+            try requestPoll()
+            for _ in 0..<10 {
+                world.now = world.now + .seconds(1)
+                world.pass()
+                while let index = world.pending.firstIndex(where: { $0.child == nil }) { world.carryOut(at: index) }
+            }
+            return world.pending.compactMap(\.child)
+        }
+        let hanging = try pollWithoutEndingChildren()
+        #expect(hanging.count == FollowLimits.concurrentRuns)
+        world.serve(areEnding ? ["main": 3] : ["main": 3, "f/a": 2, "f/b": 2, "f/c": 2])
+        let running = try pollWithoutEndingChildren()
+        #expect(running == hanging + ["shop"])
+    }
+
     @Test mutating func aPreviewNeverTakesAnotherStacksName() throws {
         var spec = ServiceSpec(name: "shop--f_web", task: TaskSpec(container: ContainerSpec(image: "v1")))
         spec.labels[ClusterTask.stackLabel] = "shop--f"
@@ -238,6 +262,17 @@ import Testing
             #expect(world.running[stack] ?? "" == source.deployed?.commit ?? "")
             #expect((isGood ? source.deployed : source.attempt)?.commit == commit(number))
             #expect(try world.view(stack).State == (isGood ? .deployed : .failed))
+        }
+    }
+}
+
+extension Follower.Directive {
+    /// The stack that a deployment or a removal is for.
+    fileprivate var child: String? {
+        switch self {
+        case .deploy(let job, _): job.Stack
+        case .remove(let stack): stack
+        case .write, .poll, .cancel, .notify: nil
         }
     }
 }

@@ -33,7 +33,9 @@ public struct Follower: Sendable {
     struct Run: Sendable {
         var id: String
         var commit = ""
+        /// Nil for a removal.
         var remote: GitRemote?
+        var isPreview = false
         /// Whether the stack had no return revision before this run.
         var wasWhole = false
         var isStarted = false
@@ -231,14 +233,21 @@ public struct Follower: Sendable {
         guard stack.source.pause == nil, let answer, answer.knownHosts == remote.knownHosts,
             let head = answer.heads?[stack.source.branch],
             var next = stack.nextRun(of: head, request: answer.deployRequests, now: now, &pass),
-            runs.count < FollowLimits.concurrentRuns
+            hasRoom(forPreview: stack.isPreview)
         else { return nil }
         runCount += 1
         (next.runID, next.runner) = ("\(String(tenure, radix: 16))-\(runCount)", runner)
         let isWhole = stack.source.returnRevision == nil
-        runs[stack.name] = Run(id: next.runID, commit: head, remote: remote, wasWhole: isWhole)
+        runs[stack.name] = Run(
+            id: next.runID, commit: head, remote: remote, isPreview: stack.isPreview, wasWhole: isWhole)
         stack.source.attempt = next
         return isWhole ? .returnPoint : nil
+    }
+
+    /// Whether another deployment may start. Previews alone never hold production up, because each may wait for minutes.
+    private func hasRoom(forPreview isPreview: Bool) -> Bool {
+        let deployments = runs.values.filter { $0.remote != nil }
+        return deployments.count < FollowLimits.concurrentRuns || !isPreview && deployments.allSatisfy(\.isPreview)
     }
 
     /// Removes a preview's objects, and then its record.
@@ -252,7 +261,8 @@ public struct Follower: Sendable {
             removals[stack.name, default: Retry()].fail(now: now)
         }
         if let time = removals[stack.name]?.time, time > now { return pass.wake(at: time) }
-        guard runs.count < FollowLimits.concurrentRuns else { return }
+        // A removal waits for the tasks of a node that is down, so it takes no deployment's place.
+        guard runs.values.count(where: { $0.remote == nil }) < FollowLimits.concurrentRuns else { return }
         runs[stack.name] = Run(id: "", isStarted: true)
         pass.directives.append(.remove(stack: stack.name))
     }

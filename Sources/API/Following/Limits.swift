@@ -16,7 +16,7 @@ public enum FollowLimits {
     /// Consecutive failed polls after which a notice is sent.
     public static let pollFailuresBeforeNotice = 3
 
-    /// Deployments and removals of previews.
+    /// Deployments at a time, and as many removals of previews. Production may start one more if all are previews.
     public static let concurrentRuns = 2
     public static let runTimeout = Duration.seconds(3600)
     /// The pause after a first run that could not deploy. It doubles up to ``longestRunRetry``.
