@@ -203,3 +203,14 @@ struct DotEnvironment {
         return outcome.text
     }
 }
+
+extension ComposeLoader {
+    /// The variables of an env file, for settings that are needed before loading. Nothing is decrypted, and invalid
+    /// lines are skipped, because loading reports them.
+    public static func settings(inEnvironmentFile bytes: [UInt8]) -> [String: String] {
+        var diagnostics = Diagnostics()
+        let found = try? DotEnvironment.parse(
+            FileText.decoded(bytes) ?? "", file: ".env", environment: [:], diagnostics: &diagnostics, skipsFaults: true)
+        return found ?? [:]
+    }
+}

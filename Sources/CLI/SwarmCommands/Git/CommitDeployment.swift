@@ -62,7 +62,7 @@ struct CommitDeployment {
     private func prepared(returningTo revision: UInt64?) async throws -> StackDeployment {
         let tree = try await repository.checkOut(commit.id, to: folder)
         let checkout = try Checkout(folder)
-        let timeout = try CommitFiles.timeout(variables: job.Variables ?? [:], dotEnv: text(".env", in: checkout))
+        let timeout = try CommitFiles.timeout(variables: job.Variables ?? [:], dotEnv: bytes(".env", in: checkout))
         let deployed = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
         ).map(\.Spec)
@@ -98,18 +98,18 @@ struct CommitDeployment {
     // MARK: The plan
 
     /// Empty for a file that cannot be read.
-    private func text(_ path: String, in checkout: Checkout) -> String {
-        String(decoding: (try? checkout.bytes(path, limit: ComposeLoader.fileBytes)) ?? [], as: UTF8.self)
+    private func bytes(_ path: String, in checkout: Checkout) -> [UInt8] {
+        (try? checkout.bytes(path, limit: ComposeLoader.fileBytes)) ?? []
     }
 
     private func plan(of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec]) async throws
         -> StackPlan
     {
-        if text(".gitattributes", in: checkout).contains("filter=lfs") {
+        if String(decoding: bytes(".gitattributes", in: checkout), as: UTF8.self).contains("filter=lfs") {
             Console.error("WARNING: files in Git LFS are not fetched: builds and containers get their pointer files")
         }
         let names = try CommitFiles.names(
-            in: tree, given: job.Files, dotEnv: text(".env", in: checkout), isPreview: job.Preview != nil)
+            in: tree, given: job.Files, dotEnv: bytes(".env", in: checkout), isPreview: job.Preview != nil)
         var files = StackFiles(checkout: checkout, composeFiles: names)
         files.isPreview = job.Preview != nil
         files.variables = job.Variables ?? [:]

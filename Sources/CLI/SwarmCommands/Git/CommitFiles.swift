@@ -13,9 +13,9 @@ enum CommitFiles {
 
     /// - Parameters:
     ///   - given: the files that the stack's source names.
-    ///   - dotEnv: the text of the repository's `.env`.
+    ///   - dotEnv: the content of the repository's `.env`.
     /// - Returns: no file for a repository that has only a Dockerfile.
-    static func names(in tree: CommitTree, given: [String]?, dotEnv: String, isPreview: Bool) throws -> [String] {
+    static func names(in tree: CommitTree, given: [String]?, dotEnv: [UInt8], isPreview: Bool) throws -> [String] {
         var names =
             try given.flatMap { $0.isEmpty ? nil : $0 }
             ?? (value(of: "COMPOSE_FILE", in: dotEnv) ?? "").split(separator: ":").map(String.init)
@@ -28,7 +28,7 @@ enum CommitFiles {
     }
 
     /// The value for `--timeout`, from the source's variables or else from `.env`; nil for the default.
-    static func timeout(variables: [String: String], dotEnv: String) throws -> String? {
+    static func timeout(variables: [String: String], dotEnv: [UInt8]) throws -> String? {
         let name = "SWARM_DEPLOY_TIMEOUT"
         guard let text = try variables[name] ?? value(of: name, in: dotEnv) else { return nil }
         let allowed = Duration.seconds(1)...Duration.seconds(CommitLimits.longestTimeoutSeconds)
@@ -40,25 +40,15 @@ enum CommitFiles {
         return text
     }
 
-    /// Reads a setting that is needed before the loader runs, from the last line with that name.
-    private static func value(of name: String, in dotEnv: String) throws -> String? {
-        let key = name + "="
-        let lines = dotEnv.split(whereSeparator: \.isNewline).map {
-            $0.drop(while: \.isWhitespace).trimmingPrefix("export ")
-        }
-        guard let line = lines.last(where: { $0.hasPrefix(key) }) else { return nil }
-        var value = line.dropFirst(key.count).drop(while: \.isWhitespace)
-        if let quote = value.first, "\"'".contains(quote) {
-            value = value.dropFirst().prefix { $0 != quote }
-        } else {
-            value = value.prefix { !$0.isWhitespace }
-        }
-        guard !value.hasPrefix("ENC[") else {
+    /// Reads a setting that is needed before the loader runs.
+    private static func value(of name: String, in dotEnv: [UInt8]) throws -> String? {
+        guard let value = ComposeLoader.settings(inEnvironmentFile: dotEnv)[name] else { return nil }
+        guard !value.contains("ENC[") else {
             throw CommandFailure(
                 "\(name) in .env is encrypted, but is read before any file is decrypted: encrypt with "
                     + "`sops --unencrypted-regex '^\(name)$'`")
         }
-        return String(value)
+        return value
     }
 
     /// The compose file of a repository that has only a Dockerfile.
