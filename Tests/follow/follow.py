@@ -85,6 +85,9 @@ class Story:
     def expect_page(self, text):
         wait_for(f"the page is {text}", lambda: self.page() == text, self.page)
 
+    def volumes(self):
+        return self.ctl("volume", "ls", "--cluster")
+
     def deploy(self, text, *options):
         commit = self.shop.commit(serving(text), *options)
         self.ctl("git", "sync", "shop")
@@ -190,13 +193,15 @@ class Story:
 
     def previews(self):
         self.shop.git("checkout", "-q", "-b", "feature/$(Login)")
-        commit = self.shop.commit(serving("login"))
+        with_data = COMPOSE + "    volumes: [data:/data]\nvolumes: {data: {}}\n"
+        commit = self.shop.commit(serving("login") | {"compose.yml": with_data})
         self.shop.git("branch", "feature/more")
         self.shop.git("checkout", "-q", "main")
         self.ctl("git", "sync", "shop")
         self.expect("shop--feature-login", "deployed", commit=commit)
         host = {"Host": "feature-login.shop.test"}
         wait_for("the preview answers", lambda: ask(self.lab.address("n1"), 80, headers=host) == (200, "login"))
+        wait_for("the preview has a volume", lambda: "shop--feature-login_data" in self.volumes())
         has(self.ctl("git", "ls"), "no preview of feature/more: the limit of 1")
         has(self.ctl("git", "unfollow", "shop--feature-login", status=1), "ends with its branch")
         self.shop.git("branch", "-D", "feature/$(Login)", "feature/more")
@@ -204,6 +209,7 @@ class Story:
         wait_for("the preview ends", lambda: (views := self.lab.sources()) and "shop--feature-login" not in views)
         wait_for("its objects are gone", lambda: "shop--" not in self.ctl("service", "ls") + self.ctl("network", "ls"))
         assert self.page() == "four"
+        wait_for("its volume ends", lambda: "shop--" not in self.volumes(), self.volumes)
 
     def server_faults(self):
         self.expect("slow", "unreachable", "server-slow")

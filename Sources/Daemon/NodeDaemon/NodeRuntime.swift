@@ -204,6 +204,7 @@ final class NodeRuntime: Sendable {
                 }
                 group.addTask { await self.followVolumeOrders() }
                 group.addTask { await self.tasks.volumes.expireAbandoned { try await self.namedVolumes() } }
+                group.addTask { await self.tasks.volumes.expirePreviews { try await self.namedVolumes() } }
                 defer { group.cancelAll() }
                 try await group.next()
             }

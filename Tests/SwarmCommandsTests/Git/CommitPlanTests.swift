@@ -44,11 +44,17 @@ import Testing
         func names(_ tree: CommitTree, _ given: [String]? = nil, _ env: String = "", preview: Bool = false) throws
             -> [String]
         {
-            try CommitFiles.names(in: tree, given: given, dotEnv: env, isPreview: preview)
+            try CommitFiles.names(in: tree, given: given, dotEnv: Array(env.utf8), isPreview: preview)
         }
         #expect(try names(all) == ["compose.yml"])
         #expect(try names(all, preview: true) == ["compose.yml", "compose.preview.yml"])
         #expect(try names(all, nil, "A=1\r\nexport COMPOSE_FILE=\"a b.yml:c.yml\" # two\r\n") == ["a b.yml", "c.yml"])
+        for env in [
+            "\u{feff}COMPOSE_FILE=a b.yml", "COMPOSE_FILE = a b.yml\r", "no line\nCOMPOSE_FILE: a b.yml",
+            "N=b\nCOMPOSE_FILE=a ${N}.yml", "COMPOSE_FILE=a b.yml\nHELP='set\nCOMPOSE_FILE=x.yml\n'",
+        ] {
+            #expect(try names(all, nil, env) == ["a b.yml"], "\(env)")
+        }
         #expect(try names(all, ["x.yml"], "COMPOSE_FILE=a.yml") == ["x.yml"])
         #expect(try names(try tree(["Dockerfile": "a"])).isEmpty)
         #expect(refusal { _ = try names(try tree(["README": "a"])) }.contains("neither a compose.yml nor a Dockerfile"))
@@ -56,11 +62,13 @@ import Testing
 
     @Test func aCommitMayAskForMoreTime() throws {
         let name = "SWARM_DEPLOY_TIMEOUT"
-        #expect(try CommitFiles.timeout(variables: [:], dotEnv: "A=1") == nil)
-        #expect(try CommitFiles.timeout(variables: [:], dotEnv: "\(name)=20m") == "20m")
-        #expect(try CommitFiles.timeout(variables: [name: "1m"], dotEnv: "\(name)=20m") == "1m")
+        #expect(try CommitFiles.timeout(variables: [:], dotEnv: Array("A=1".utf8)) == nil)
+        #expect(try CommitFiles.timeout(variables: [:], dotEnv: Array("\(name)=20m".utf8)) == "20m")
+        #expect(try CommitFiles.timeout(variables: [name: "1m"], dotEnv: Array("\(name)=20m".utf8)) == "1m")
         for text in ["0", "26m", "soon", "ENC[AES256_GCM,data:x]"] {
-            #expect(refusal { _ = try CommitFiles.timeout(variables: [:], dotEnv: "\(name)=\(text)") }.contains(name))
+            #expect(
+                refusal { _ = try CommitFiles.timeout(variables: [:], dotEnv: Array("\(name)=\(text)".utf8)) }.contains(
+                    name))
         }
     }
 
@@ -192,7 +200,7 @@ import Testing
         #expect(specs.flatMap(\.httpRoutes).flatMap(\.secrets).isEmpty)
         let db = preview.services[2]
         let mounts = db.spec.task.container.mounts
-        let plain = VolumeDefinition(labels: [StackLabels.namespace: "p"])
+        let plain = VolumeDefinition(labels: [StackLabels.namespace: "p", "com.docker.stack.preview": "p"])
         let volumes = ["p_data", "p_shop_named", "p_outer", "p_nfs"].map {
             Mount.Source.volume(name: $0, copiesImageContent: true, definition: plain)
         }

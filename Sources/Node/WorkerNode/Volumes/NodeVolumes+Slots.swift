@@ -2,6 +2,7 @@ public import ClusterModel
 import LinuxSystem
 import Logging
 public import Primitives
+import Synchronization
 
 /// Anonymous volumes that a service's task passes on to the next task of its slot.
 extension NodeVolumes {
@@ -37,6 +38,7 @@ extension NodeVolumes {
                 try folders.abandon(name)
             } catch { log.error("cannot mark the volume \(name), which no task wants any more: \(error)") }
         }
+        serviceEnds.withLock { _ = $0?.yield() }
     }
 
     /// Whether an anonymous volume is reserved for a later task, although no container uses it now.

@@ -30,6 +30,8 @@ public final class NodeVolumes: Sendable {
     let transfers = Mutex<[(transfer: VolumeTransfer, isSource: Bool)]>([])
     /// Told about changes that the managers wait for.
     let observer = Mutex<(@Sendable () -> Void)?>(nil)
+    /// Told when a task of a removed service has released its volumes.
+    let serviceEnds = Mutex<AsyncStream<Void>.Continuation?>(nil)
 
     /// - Parameter folder: the volumes' root directory; created if missing.
     public convenience init(

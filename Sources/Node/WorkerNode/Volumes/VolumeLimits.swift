@@ -11,6 +11,8 @@ enum VolumeLimits {
     static let abandonedRetention = Duration.seconds(7 * 24 * 3600)
     /// How often a node with such volumes asks the managers whether a service waits for them.
     static let abandonedInterval = Duration.seconds(3600)
+    /// How often a node with unused volumes of previews asks the managers whether a service names them.
+    static let previewInterval = Duration.seconds(600)
     /// Maximum files examined to detect whether a program has changed a volume's initial image content.
     static let comparedFiles = 1_000
     /// How often the unwritten volumes of running tasks are examined.
