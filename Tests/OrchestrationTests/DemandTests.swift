@@ -24,6 +24,12 @@ import Testing
         #expect(try !door.service.isAsleep && door.world.active(door.web).map(\.slot) == [1, 2])
     }
 
+    @Test func aServiceThatARouteAsksAboutLoginsStaysAwake() throws {
+        var door = try DoorWorld(replicas: 1, [Sleep.label: "10s", "swarm.http.forward-auth": "http://web:80/verify"])
+        try door.pass(seconds: 30)
+        #expect(door.images == ["v1"])
+    }
+
     @Test func noServiceFallsAsleepWhileAnEntryNodeIsSilent() throws {
         var door = try DoorWorld(replicas: 1, [Sleep.label: "10s"])
         try door.pass(seconds: 60, nodes: 1)

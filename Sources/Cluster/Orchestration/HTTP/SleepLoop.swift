@@ -25,9 +25,12 @@ struct SleepLoop: TrafficLoop {
         let known = exchange(&lastUse, with: [:])
         let isComplete = recent.isComplete(tables, at: now, countingDown: true)
         var batch = ChangeBatch()
-        for var service in tables.routedServices {
+        let routed = tables.routedServices
+        lazy var loginServices = Set(routed.flatMap(\.spec.forwardAuthServices))
+        for var service in routed {
             guard let idleTime = service.spec.sleepsAfter else { continue }
-            let isAsked = asked.contains(service.spec.name)
+            // The front door's questions about logins are not reported, and do not wait for a task.
+            let isAsked = asked.contains(service.spec.name) || loginServices.contains(service.spec.name)
             if service.isAsleep {
                 guard isAsked else { continue }
                 service.asleepSince = nil
@@ -48,5 +51,12 @@ struct SleepLoop: TrafficLoop {
         let tasks = tables.activeTasks(of: service.id)
         return !service.isRollingOut && !service.isUpdatePaused && !tasks.isEmpty
             && tasks.allSatisfy { $0.status.isServing && !tables.isLeaving($0) }
+    }
+}
+
+extension ServiceSpec {
+    fileprivate var forwardAuthServices: [String] {
+        let key = HTTPRoute.Key.forwardAuth.rawValue
+        return labels.keys.contains { $0.hasSuffix(key) } ? httpRoutes.compactMap(\.forwardAuth?.service) : []
     }
 }
