@@ -345,6 +345,17 @@ import Testing
         #expect(try !teams.write(web).spec.task.placement.avoidsManagers)
     }
 
+    @Test func aServiceDoesNotLeaveTheManagersForAWorkerThatIsDown() throws {
+        var teams = try TwoTeams(hasWorker: false)
+        try teams.write(web)
+        let lost = Node(id: NodeID(value: 3), spec: NodeSpec(role: .worker), status: NodeStatus(state: .down))
+        try teams.apply([.create(.node(lost))])
+        #expect(try !teams.write(web).spec.task.placement.avoidsManagers)
+        #expect(try teams.write(TwoTeams.spec("shop", "new")).spec.task.placement.avoidsManagers)
+        try teams.addWorker()
+        #expect(try teams.write(web).spec.task.placement.avoidsManagers)
+    }
+
     @Test func aNewServiceDoesNotLeaveItsVolumeOnAManager() throws {
         var teams = try TwoTeams()
         let volumes = [NodeVolume(name: "shop_data", usedAt: .zero)]

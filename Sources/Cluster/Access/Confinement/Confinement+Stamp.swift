@@ -34,7 +34,8 @@ extension Confinement {
     private func stamp(_ spec: inout ServiceSpec, former: Service?) {
         let isConfined = !policy.allows(.unconfined)
         let avoidsManagers =
-            !policy.allows(.managers) && hasWorkers && !hasDataOnManager(former) && reasonForManager(spec) == nil
+            !policy.allows(.managers) && hasWorkers(for: former) && !hasDataOnManager(former)
+            && reasonForManager(spec) == nil
         // Nodes know a task's stack only by this label, and would else take the image's.
         if spec.task.stack.isEmpty, spec.stack != nil { spec.task.container.labels[ClusterTask.stackLabel] = stack }
         if spec.task.isConfined != isConfined { spec.task.isConfined = isConfined }
@@ -46,6 +47,15 @@ extension Confinement {
         var found = false
         tables.nodes.forEachUnordered { found = found || $0.spec.role != .manager }
         return found
+    }
+
+    /// A confined service that may run on managers leaves them only for a worker that takes tasks. After `restore` and
+    /// `recover`, the lost managers count as workers.
+    private func hasWorkers(for former: Service?) -> Bool {
+        guard let task = former?.spec.task, task.isConfined, !task.placement.avoidsManagers else { return hasWorkers }
+        return tables.nodes.sorted.contains {
+            $0.spec.role != .manager && $0.status.state != .down && $0.spec.availability == .active
+        }
     }
 
     func isManager(_ node: NodeID?) -> Bool { node.flatMap { tables.nodes[$0] }?.spec.role == .manager }
