@@ -69,10 +69,9 @@ actor DashboardBackend {
         guard !ids.isEmpty else { return [:] }
         let filters = ids.map { ("service", $0) }
         let tasks = try await engine.get(["tasks"], try EngineClient.filters(filters), as: [Docker.Task].self)
-        let current = try await engine.get(
-            ["tasks"], try EngineClient.filters(filters + [("_up-to-date", "true")]), as: [Docker.Task].self)
-        let (byService, currentIDs) = (Dictionary(grouping: tasks) { $0.ServiceID ?? "" }, Set(current.map(\.ID)))
-        return Dictionary(ids.map { ($0, .init(tasks: byService[$0] ?? [], current: currentIDs)) }) { first, _ in first
+        let current = try await engine.upToDateTasks(filters)
+        let byService = Dictionary(grouping: tasks) { $0.ServiceID ?? "" }
+        return Dictionary(ids.map { ($0, .init(tasks: byService[$0] ?? [], current: current)) }) { first, _ in first
         }
     }
 

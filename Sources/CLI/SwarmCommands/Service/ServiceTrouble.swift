@@ -71,9 +71,7 @@ enum ServiceTrouble {
         if services.isEmpty { return [:] }
         let filters = services.map { ("service", $0.ID) }
         let tasks = try await engine.get(["tasks"], try EngineClient.filters(filters), as: [Docker.Task].self)
-        let fresh = try await engine.get(
-            ["tasks"], try EngineClient.filters(filters + [("_up-to-date", "true")]), as: [Docker.Task].self)
-        let current = Set(fresh.map(\.ID))
+        let current = try await engine.upToDateTasks(filters)
         var progress: [String: ServiceProgress] = [:]
         for service in services {
             let own = tasks.filter { $0.ServiceID == service.ID }

@@ -3,7 +3,8 @@ import DockerSchema
 /// A snapshot of a stack's services and their tasks.
 struct StackSnapshot {
     var services: [Docker.Service]
-    private(set) var tasks: [Docker.Task]
+    let tasks: [Docker.Task]
+    private let tasksByService: [String: [Docker.Task]]
     /// IDs of the tasks created from their service's newest spec.
     private var current: Set<String>
 
@@ -11,9 +12,8 @@ struct StackSnapshot {
         let label = EngineClient.stackFilter(stack)
         services = try await engine.get(["services"], try EngineClient.filters([label]), as: [Docker.Service].self)
         tasks = try await engine.get(["tasks"], try EngineClient.filters([label]), as: [Docker.Task].self)
-        let fresh = try await engine.get(
-            ["tasks"], try EngineClient.filters([label, ("_up-to-date", "true")]), as: [Docker.Task].self)
-        current = Set(fresh.map(\.ID))
+        tasksByService = Dictionary(grouping: tasks) { $0.ServiceID ?? "" }
+        current = try await engine.upToDateTasks([label])
     }
 
     /// The current specs by service ID, for a command that has just requested them.
@@ -31,6 +31,21 @@ struct StackSnapshot {
     }
 
     func tasks(of service: Docker.Service) -> (all: [Docker.Task], current: Set<String>) {
-        (tasks.filter { $0.ServiceID == service.ID }, current)
+        (tasksByService[service.ID] ?? [], current)
+    }
+}
+
+extension EngineClient {
+    private struct TaskIdentity: Decodable {
+        var id: String
+
+        private enum CodingKeys: String, CodingKey { case id = "ID" }
+    }
+
+    /// IDs of the matching tasks that were created from their service's newest spec. Their other fields are not
+    /// decoded, which would take seconds with thousands of tasks.
+    func upToDateTasks(_ filters: [(String, String)]) async throws -> Set<String> {
+        let query = try EngineClient.filters(filters + [("_up-to-date", "true")])
+        return Set(try await get(["tasks"], query, as: [TaskIdentity].self).map(\.id))
     }
 }

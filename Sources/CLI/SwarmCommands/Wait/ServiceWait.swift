@@ -167,20 +167,18 @@ struct ServiceWait {
         }
         let tasks = try await engine.get(
             ["tasks"], try EngineClient.filters([("service", object.ID)]), as: [Docker.Task].self)
-        let current = try await engine.get(
-            ["tasks"], try EngineClient.filters([("service", object.ID), ("_up-to-date", "true")]),
-            as: [Docker.Task].self)
+        let current = try await engine.upToDateTasks([("service", object.ID)])
         var progress = ServiceProgress(
-            object, tasks: tasks, current: Set(current.map(\.ID)), isAsRequested: standing == .requested,
+            object, tasks: tasks, current: current, isAsRequested: standing == .requested,
             expectsRun: expectsRun)
         if waitsForEnds || requested?.onlyScales == true {
             progress.judgeScaling(of: object, tasks: tasks)
         } else if standing == .requested, keepsReplicas || requested?.former != nil && requested?.scales == false {
-            progress.excuseWaitingReplicas(of: object, tasks: tasks, current: Set(current.map(\.ID)))
+            progress.excuseWaitingReplicas(of: object, tasks: tasks, current: current)
         }
         if waitsForEnds || requested?.scales == true { progress.waitForReplicas(of: object, tasks: tasks) }
         if waitsForEnds, progress.verdict == .converged { progress.waitForEnds(of: try await leaving(tasks)) }
-        return Poll(service: object, tasks: tasks, current: Set(current.map(\.ID)), progress: progress)
+        return Poll(service: object, tasks: tasks, current: current, progress: progress)
     }
 
     /// Counts the tasks that should stop but have not. Excludes nodes that are down, where that cannot be observed.
