@@ -74,7 +74,7 @@ struct CommitDeployment {
                 try digest(of: $0, tree, checkout)
             }
         }
-        CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: deployed)
+        CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(deployed))
         try await checkImages(of: plan, deployed: deployed)
         var deployment = try deployment(of: plan, returningTo: revision, timeout: timeout)
         try await deployment.buildImages()
@@ -210,6 +210,27 @@ struct CommitDeployment {
         let routed = Set(plan.services.filter(\.spec.hasRoutes).map(\.spec.name))
         guard !routed.isEmpty, let report = try? await engine.doorReport().only(routed) else { return [] }
         return report.status.Routes.filter { $0.RedirectsTo == nil }.map(\.url)
+    }
+}
+
+extension EngineClient {
+    /// Leaves out the services whose built image the managers lack, so that it is built again. A backup of the cluster
+    /// contains no images.
+    func withoutLostImages(_ services: [Docker.ServiceSpec]) async -> [Docker.ServiceSpec] {
+        var kept: [Docker.ServiceSpec] = []
+        for service in services {
+            let image = StackImage(service.TaskTemplate?.ContainerSpec?.Image ?? "")
+            if service.Labels?[CommitBuilds.label] != nil, let digest = image.digest {
+                do {
+                    try await send("GET", ["v2", ImageList.split(image.name).repository, "manifests", String(digest)])
+                } catch {
+                    // Other errors do not show a loss, and a needless build may replace the tasks.
+                    if (error as? CommandFailure)?.httpStatus == 404 { continue }
+                }
+            }
+            kept.append(service)
+        }
+        return kept
     }
 }
 
