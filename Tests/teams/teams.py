@@ -196,6 +196,7 @@ def each_trap_is_refused():
     refused("--name red_new", *blue("secret", "create", "--label", f"{STACK_LABEL}=blue", "red_new", "-"), input="a")
     refused(STACK_LABEL, *blue("network", "create", "-d", "overlay", "plain"))
     refused("administrator", *red("stack", "allow", "red", "--bind", "/"))
+    refused("the right to deploy the stack blue", *red("stack", "rm", "blue"))
     refused("would stop blue_web, red_web", *admin("node", "promote", "n2"))
     assert state() == before
 

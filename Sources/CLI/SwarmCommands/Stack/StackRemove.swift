@@ -39,7 +39,7 @@ struct StackRemove: EngineCommand {
         for name in names {
             // Removing the last service deletes the stack's history. An aborted deployment may leave a history without
             // services, so delete that explicitly.
-            if !found.contains(name) { _ = try? await engine.send("DELETE", ["stacks", name, "revisions"]) }
+            if !found.contains(name) { try await removeHistory(of: name, engine) }
             let count = try await removeObjects(of: name, engine)
             if !found.contains(name), count == 0 { Console.error("Nothing found in stack: \(name)") }
             if (try? await engine.get(["stacks", name, "source"], as: SourceView.self))?.Kind == .followed {
@@ -50,6 +50,14 @@ struct StackRemove: EngineCommand {
 
     private func say(_ text: String) {
         if !wait.quiet { Console.line(text) }
+    }
+
+    /// Fails only for a lack of rights, because such a user may see no service of a stack that runs. Older daemons have
+    /// no histories.
+    private func removeHistory(of name: String, _ engine: EngineClient) async throws {
+        do { try await engine.send("DELETE", ["stacks", name, "revisions"]) } catch let failure as CommandFailure {
+            if failure.httpStatus == 403 { throw failure }
+        }
     }
 
     private func removeObjects(of name: String, _ engine: EngineClient) async throws -> Int {
