@@ -183,6 +183,14 @@ import Testing
         #expect(world.active(web).first?.status.error == "no suitable node")
     }
 
+    @Test func aConfinedTaskSaysThatManagersAreNoPlaceForIt() throws {
+        var world = try World()
+        let web = try world.service { $0.task.placement.avoidsManagers = true }
+        try pending(&world, web, 1)
+        try world.run(.scheduling)
+        #expect(world.active(web).first?.status.error == "no suitable node; confined tasks do not run on managers")
+    }
+
     @Test func hostPortsAndReplicaLimitsAreOnePerNode() throws {
         var world = try World(nodes: 2)
         let ports = [PortConfig(targetPort: 80, publishedPort: 80, mode: .host)]

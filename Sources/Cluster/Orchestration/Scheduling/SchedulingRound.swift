@@ -170,7 +170,8 @@ struct SchedulingRound {
         let refusals = loads.indices.compactMap { index in
             obstacle(to: task, index).map { PlacementExplanation.Refusal(loads[index].node, $0) }
         }
-        return PlacementExplanation(refusals: refusals).description + (companies[task.serviceID]?.fault ?? "")
+        let note = task.spec.placement.avoidsManagers ? "; confined tasks do not run on managers" : ""
+        return PlacementExplanation(refusals: refusals).description + (companies[task.serviceID]?.fault ?? "") + note
     }
 
     /// A message suffix about the task's predecessor.
