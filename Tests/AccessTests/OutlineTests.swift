@@ -13,11 +13,21 @@ import Testing
         ("swarm.http", "a.test", false), ("swarm.readiness.exec", "check x", true), ("note", "ann:$apr1$x$y", true),
         ("note", "rest:https://ann:x@a.test/repository", true), ("note", "https://a.test:8443/@ann", false),
         ("traefik.http.middlewares.cors.headers.accessControlAllowCredentials", "True", false),
-        ("backup.encryption_key", "x", true),
+        ("backup.encryption_key", "x", true), ("swarm.backup.before", "dump -px", true),
+        ("swarm.readiness.http", "80/ready?x", true), ("swarm.readiness.http", "80/ready", false),
     ])
     func labelsWithPasswordsAreHidden(name: String, value: String, isHidden: Bool) {
         #expect([name: value].outline == [name: isHidden ? HiddenLabels.value : value])
     }
+
+    @Test(arguments: [
+        ("post_start: login hunter2: exit code 1: not ready: hunter2", "post_start: (hidden)"),
+        ("not ready: GET /?hunter2 at port 80: 404 Not Found", "not ready: (hidden)"),
+        ("paused: task: unhealthy container (exit 1): hunter2", "paused: task: unhealthy container (exit 1): (hidden)"),
+        ("the command before the backup, in db.1: hunter2", "the command before the backup, in db.1: (hidden)"),
+        ("not ready yet", "not ready yet"), ("task: non-zero exit (1)", "task: non-zero exit (1)"),
+    ])
+    func errorsLoseCommandsAndTheirOutput(text: String, shown: String) { #expect(text.withoutCommands == shown) }
 
     @Test func aPluginDoesNotGetThePlaceholderAsItsKey() {
         let kept = [

@@ -57,6 +57,19 @@ extension TaskSpec {
     }
 }
 
+extension String {
+    /// Words after which nodes quote a hook, a probe, a health check or a backup's command, and its output.
+    private static let commandMarks = ["post_start", "not ready", "unhealthy container", "command before the backup"]
+
+    /// An error or a status message as a viewer sees it. Other messages end with a task's error, so a mark counts anywhere.
+    public var withoutCommands: String {
+        guard let mark = Self.commandMarks.compactMap({ firstRange(of: $0)?.upperBound }).min(),
+            let colon = self[mark...].firstIndex(of: ":")
+        else { return self }
+        return "\(self[..<colon]): \(HiddenLabels.value)"
+    }
+}
+
 extension [String: String] {
     /// The labels as a viewer sees them. A hidden label keeps its name, so that a proxy which reads it refuses the route
     /// instead of serving it without a login.
@@ -96,6 +109,9 @@ public enum HiddenLabels {
         if last == "pass" || last.hasSuffix("key") || words.contains(where: { last.contains($0) }) { return true }
         if parts.suffix(2).contains(where: loginKinds.contains), !loginSettings.contains(last) { return true }
         if Readiness.isLabel(name), parts.contains("exec") || parts.contains(where: { $0.hasPrefix("header") }) {
+            return true
+        }
+        if name == Readiness.Label.http.rawValue && value.contains("?") || name == BackupPolicy.Label.before.rawValue {
             return true
         }
         return hashMarks.contains { value.contains($0) } || hasAccount(value)

@@ -110,6 +110,8 @@ extension Service {
     var outline: Service {
         var service = self
         (service.spec, service.previousSpec) = (spec.outline, previousSpec?.outline)
+        if let update { service.update?.message = update.message.withoutCommands }
+        if let rebalance { service.rebalance?.message = rebalance.message.withoutCommands }
         return service
     }
 }
@@ -118,7 +120,17 @@ extension ClusterTask {
     var outline: ClusterTask {
         var task = self
         task.spec = spec.outline
+        if !status.error.isEmpty { task.status.error = status.error.withoutCommands }
         return task
+    }
+}
+
+extension Docker.ClusterVolume {
+    var outline: Docker.ClusterVolume {
+        var volume = self
+        volume.Backup?.Fault = Backup?.Fault?.withoutCommands
+        volume.Problems = Problems.map(\.withoutCommands)
+        return volume
     }
 }
 
@@ -129,6 +141,7 @@ extension ContainerDetails {
         container.task = task?.outline
         (container.command, container.execs) = ([], [])
         container.state.health?.Log = []
+        container.state.error = state.error.withoutCommands
         var config = definition.config
         (config.Env, config.Cmd, config.Entrypoint, config.Healthcheck) = ([], nil, nil, nil)
         config.Labels = config.Labels?.outline
@@ -165,6 +178,7 @@ extension Rights {
             if event.Action.hasPrefix("exec_") { return nil }
             var event = event
             event.Actor.Attributes = event.Actor.Attributes.outline
+            event.Actor.Attributes["error"] = event.Actor.Attributes["error"]?.withoutCommands
             return event
         }
     }

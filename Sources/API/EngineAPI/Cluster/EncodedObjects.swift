@@ -81,7 +81,8 @@ extension EngineAPI {
         let isOutline = sight != .whole
         let hasSpelling =
             asSent && !isOutline && (service.spec.hasSpelling || service.previousSpec?.hasSpelling == true)
-        let update = Jobs.update(of: service, tables)
+        var update = Jobs.update(of: service, tables)
+        if isOutline, let message = update?.Message { update?.Message = message.withoutCommands }
         let exhausted = tables.exhaustedTasks(of: service)
         return try encoded.text(
             EncodedObjects.Key(

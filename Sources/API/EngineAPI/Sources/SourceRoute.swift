@@ -99,7 +99,9 @@ extension EngineAPI {
         let production = source.previewOf.isEmpty ? nil : tables.stack(named: source.previewOf)?.source
         var view = SourceView(stack: record.name, source, production: production, drift: drift, now: cluster.now())
         // A failure's further lines are the output of a task or a build, which viewers do not get.
-        if !caller.rights.mayDeploy(record.name) { view.Why = view.Why.map { String($0.prefix { !$0.isNewline }) } }
+        if !caller.rights.mayDeploy(record.name) {
+            view.Why = view.Why.map { String($0.prefix { !$0.isNewline }).withoutCommands }
+        }
         return view
     }
 

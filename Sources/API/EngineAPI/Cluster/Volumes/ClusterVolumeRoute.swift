@@ -66,9 +66,14 @@ extension EngineAPI {
         }
         return try Reply.json(
             Docker.ClusterVolumeList(
-                Volumes: entries.map { Docker.ClusterVolume($0, survey, tables) },
+                Volumes: entries.map { entry in
+                    let volume = Docker.ClusterVolume(entry, survey, tables)
+                    return caller.rights.mayDeploy(entry.volume.stack) ? volume : volume.outline
+                },
                 Transfers: tables.transfers.filter { ids.contains($0.id) }.map {
-                    Docker.VolumeTransfer($0, survey, tables)
+                    var transfer = Docker.VolumeTransfer($0, survey, tables)
+                    if !caller.isAdministrator { transfer.Fault = transfer.Fault?.withoutCommands }
+                    return transfer
                 }, Warnings: survey.warnings.sorted()))
     }
 
