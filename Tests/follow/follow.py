@@ -7,6 +7,7 @@ Run it as root through Tests/scripts/inside.sh.
 import argparse
 import json
 import os
+import re
 import signal
 import sys
 import tempfile
@@ -28,6 +29,7 @@ services:
     build: .
     ports: ["{PORT}:8080"]
     x-http: shop.test
+    environment: [GREETING=$NEVER_SET]
     deploy: {{update_config: {{order: start-first, monitor: 1s}}}}
 """
 SLEEPER = """
@@ -111,6 +113,8 @@ class Story:
         self.expect("shop", "deployed", commit=commit)
         self.expect_page("one")
         has(self.ctl("git", "ls"), commit[:7], "Ann", "deployed")
+        logs = "".join(log.read_text() for log in Path(self.lab.folder).glob("n*/swarmd.log"))
+        assert re.search(f"warning stack shop: commit {commit}: .*NEVER_SET", logs), logs
         assert "Basic" not in (shown := self.ctl("git", "inspect", "shop")) and TOKEN not in shown
 
     def refusals(self):

@@ -1,4 +1,5 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
+
 /// The standard input of `swarmctl deploy-commit`. The daemon passes the repository's credentials in git's variables.
 public struct CommitJob: Codable, Hashable, Sendable {
     public struct PreviewPlace: Codable, Hashable, Sendable {
@@ -57,6 +58,8 @@ public struct CommitReport: Codable, Hashable, Sendable {
     public var Message: String
     public var Revision: UInt64?
     public var Addresses: [String]
+    /// What a push would have shown to its user, such as an unset variable.
+    public var Warnings: [String]?
 
     public init(
         Outcome: Result, Commit: String? = nil, Author: String? = nil, Subject: String? = nil, Message: String = "",

@@ -18,6 +18,9 @@ enum CommitLimits {
     static let errorLines = 4
     /// An author's name, or a subject.
     static let textCharacters = 200
+    /// The warnings of a followed commit that reach the leader's log.
+    static let warnings = 20
+    static let warningCharacters = 500
     /// The paths that a message lists.
     static let shownPaths = 5
     /// The longest wait for a commit's tasks. With a rollback, it must fit into the hour that the leader gives a run.

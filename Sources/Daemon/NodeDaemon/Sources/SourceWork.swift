@@ -75,8 +75,11 @@ struct SourceWork: Sendable {
                 ["deploy-commit"], input: try DockerJSON.encode(job), stack: job.Stack, commit: job.Commit, remote, user
             )
             let line = ending.output?.split(separator: UInt8(ascii: "\n")).last ?? []
-            if let report = try? DockerJSON.decode(CommitReport.self, from: Array(line)) { return .reported(report) }
-            return ending.isTimedOut ? .timedOut : SourceWork.interruption(ending)
+            guard let report = try? DockerJSON.decode(CommitReport.self, from: Array(line)) else {
+                return ending.isTimedOut ? .timedOut : SourceWork.interruption(ending)
+            }
+            for warning in report.Warnings ?? [] { log.warning("stack \(job.Stack): commit \(job.Commit): \(warning)") }
+            return .reported(report)
         } catch { return .notStarted("\(error)") }
     }
 
