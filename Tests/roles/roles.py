@@ -151,6 +151,34 @@ def viewers_get_no_secrets(teams: Teams) -> None:
     teams.viewer.swarmctl("stack", "history", "shop")
 
 
+def viewers_get_no_secrets_from_errors(teams: Teams) -> None:
+    """Nodes word these errors, and the API recognizes them by their words."""
+    fails = f"echo {PASSWORD}; false"
+    box = {"image": "box:1", "init": True, "command": "sleep 1000"}
+    once = {"restart_policy": {"condition": "none"}}
+    services = {
+        "health": box | {"healthcheck": {"test": fails, "interval": "1s", "retries": 1}, "deploy": once},
+        "hook": box | {"post_start": [{"command": ["sh", "-c", fails]}], "deploy": once},
+        "probe": box | {"deploy": {"labels": {"swarm.readiness.exec": fails}}},
+    }
+    file = teams.bed.work / "errors.yml"
+    file.write_text(json.dumps({"services": services}))
+    teams.bed.swarmctl("stack", "deploy", "--detach", "-c", str(file), "errors")
+    viewer = Person(teams.bed, "ida", "--view", "errors")
+    listing = ("stack", "ps", "--no-trunc", "--format", "{{.Error}}", "errors")
+
+    def check() -> None:
+        text = teams.bed.swarmctl(*listing).stdout
+        expect("all three have failed", sum(PASSWORD in line for line in text.splitlines()) == len(services), text)
+        inspect = ("container", "inspect", "errors_probe.1")
+        for words in (listing, inspect, ("events", "--since", "1h", "--until", "0s")):
+            text = viewer.swarmctl(*words)
+            expect(f"{words} hides them", ": (hidden)" in text and PASSWORD not in text, text)
+
+    eventually(check)
+    teams.bed.swarmctl("stack", "rm", "--detach", "errors")
+
+
 def builds_stay_in_their_stack(teams: Teams, client: str = "swarmctl") -> None:
     shop = teams.shop
     build = ("build",) if client == "swarmctl" else ("buildx", "build", "--progress", "plain")
@@ -248,6 +276,7 @@ TESTS = [
     deployers_build_deploy_and_roll_back,
     deployers_enter_their_tasks_on_another_node,
     viewers_get_no_secrets,
+    viewers_get_no_secrets_from_errors,
     builds_stay_in_their_stack,
     builds_get_no_socket_of_the_node,
     builds_of_buildx_stay_in_their_stack,
