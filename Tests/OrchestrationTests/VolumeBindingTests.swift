@@ -333,6 +333,19 @@ private func mounts(_ name: String) -> [Mount] {
         #expect(try newest().nodeID == nodes[0])
     }
 
+    @Test(arguments: [true, false]) mutating func onlyACrashAfterTheRestoreShowsThatATaskRanOn(isAfter: Bool) throws {
+        let task = try start(on: volume(first))
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
+        try report(0, [volume(first)])
+        world.wait(.seconds(1))
+        var status = task.status
+        if isAfter { status.timestamp = world.now }
+        (status.state, status.isServing, status.statedCause) = (.failed, false, Cause(TaskCause.nonZeroExit))
+        try world.apply([.observeTask(task.id, status)])
+        try expect(isAfter ? .runs(0, first) : .waits(.volumeMissing))
+    }
+
     @Test mutating func aTaskOnOutdatedDataStopsBeforeItsSuccessorStarts() throws {
         let old = try start(on: volume(first))
         try report(1, [volume(moved)])

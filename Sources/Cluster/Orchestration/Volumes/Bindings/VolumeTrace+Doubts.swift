@@ -44,9 +44,10 @@ extension VolumeTrace {
         guard let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max(),
             let last = tables.lastContainer(in: TaskSlot(of: task))
         else { return false }
-        let hasRunOn =
-            [.running, .complete].contains(last.status.state)
-            || [.nonZeroExit, .outOfMemory, .unhealthy].contains(last.status.cause)
+        let hasEndedByItself =
+            last.status.state == .complete || [.nonZeroExit, .outOfMemory, .unhealthy].contains(last.status.cause)
+        // After an earlier end, the former managers may have moved the volume.
+        let hasRunOn = last.status.state == .running || hasEndedByItself && last.status.timestamp > restoredAt
         return last.meta.createdAt > restoredAt || last.nodeID == home && hasRunOn
     }
 
