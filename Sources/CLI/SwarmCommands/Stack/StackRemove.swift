@@ -56,7 +56,7 @@ struct StackRemove: EngineCommand {
     /// no histories.
     private func removeHistory(of name: String, _ engine: EngineClient) async throws {
         do { try await engine.send("DELETE", ["stacks", name, "revisions"]) } catch let failure as CommandFailure {
-            if failure.httpStatus == 403 { throw failure }
+            if failure.httpStatus == 403, !failure.isBlockedByProxy { throw failure }
         }
     }
 
