@@ -264,7 +264,7 @@ def real_files_pass_after_stack_allow():
         if result.returncode != 0:
             print(f"  {stack} fails for an administrator: {result.stdout.strip().splitlines()[-1][-150:]}")
             continue
-        dry_run = outside("swarmctl", "--context", "corpus", *words)
+        dry_run = outside("env", f"PWD={folder}", "swarmctl", "--context", "corpus", *words)
         needs[stack] = set()
         if attempt(*dry_run, **options).returncode != 0:
             needs[stack] = {word for word in shlex.split(lift(*dry_run, **options)) if word.startswith("--")}
