@@ -58,7 +58,7 @@ public struct CommitReport: Codable, Hashable, Sendable {
     public var Message: String
     public var Revision: UInt64?
     public var Addresses: [String]
-    /// What a push would have shown to its user, such as an unset variable.
+    /// The warnings that a push would have shown to its user, such as an unset variable.
     public var Warnings: [String]?
 
     public init(

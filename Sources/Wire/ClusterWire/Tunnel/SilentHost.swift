@@ -7,7 +7,7 @@ internal import Primitives
 /// A read timeout would not do: the tunnelled program may be idle for days. Nor would `TCP_USER_TIMEOUT`, which also
 /// ends a connection whose reader merely pauses.
 enum SilentHost {
-    /// What the kernel knows about a connection's acknowledgements.
+    /// The kernel's figures about a connection's acknowledgements.
     struct Reading {
         var sinceAcknowledgement: Duration
         var sinceData: Duration
