@@ -15,7 +15,7 @@ struct JSONFields<Key: CodingKey>: KeyedDecodingContainerProtocol {
         for index in members.indices where name.matches(members[index]) {
             let member = members[index]
             // A member whose name exactly matches another field belongs to that field.
-            guard member.name == name.text || Key(stringValue: member.name) == nil else { continue }
+            guard member.name == name.text || !isField(member.name) else { continue }
             reader.noteKnown(index)
             if let found { earlier.append(found.value) }
             found = member
@@ -23,6 +23,9 @@ struct JSONFields<Key: CodingKey>: KeyedDecodingContainerProtocol {
         guard let found, !earlier.isEmpty else { return found }
         return JSONText.Member(name: found.name, value: .merged(earlier + [found.value]))
     }
+
+    /// Inlined, this would look up the metadata of `Key?` for every field that is read.
+    @inline(never) private func isField(_ name: String) -> Bool { Key(stringValue: name) != nil }
 
     private func required(_ key: Key) throws -> JSONReader {
         guard let member = member(key) else {

@@ -121,13 +121,15 @@ struct JSONParser {
         // The decoded bytes up to the last escape; empty for nearly all strings.
         var unescaped: [UInt8] = []
         var pieceStart = start
+        var isASCII = true
         while position < bytes.count {
             switch bytes[position] {
             case UInt8(ascii: "\""):
                 let piece = bytes[pieceStart..<position]
+                // `String(validating:)` is not specialized, and several times slower.
                 let text =
-                    pieceStart == start
-                    ? String(validating: piece, as: UTF8.self) : String(validating: unescaped + piece, as: UTF8.self)
+                    isASCII && pieceStart == start
+                    ? String(decoding: piece, as: UTF8.self) : String(validating: unescaped + piece, as: UTF8.self)
                 guard let text else { throw error("the string at byte \(start - 1) is not UTF-8") }
                 position += 1
                 return text
@@ -136,6 +138,9 @@ struct JSONParser {
                 unescaped += String(try escaped()).utf8
                 pieceStart = position
             case 0..<0x20: throw error("the string at byte \(start - 1) has a control character that is not escaped")
+            case 0x80...:
+                isASCII = false
+                position += 1
             default: position += 1
             }
         }
