@@ -31,9 +31,7 @@ enum TaskListing {
         of tasks: [Docker.Task], nodes: [String: String], now: Timestamp, _ output: OutputOptions,
         isForTerminal: Bool = false
     ) -> [[String: String]] {
-        let sorted = tasks.sorted { a, b in
-            let (left, right) = (key(a), key(b))
-            if left != right { return left < right }
+        let sorted = tasks.sorted(byKey: key) { a, b in
             if output.isTable, a.isWanted != b.isWanted { return a.isWanted }
             return (a.CreatedAt, a.ID) > (b.CreatedAt, b.ID)
         }

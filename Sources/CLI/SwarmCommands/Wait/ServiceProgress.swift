@@ -51,8 +51,7 @@ struct ServiceProgress: Hashable {
         }
         let wanted = tasks.filter { $0.DesiredState == "running" || $0.DesiredState == "ready" }
         let fresh = wanted.filter { current.contains($0.ID) }
-        running = fresh.filter(\.isRunningAndReady)
-            .sorted { ($0.Slot ?? 0, $0.NodeID ?? "", $0.ID) < ($1.Slot ?? 0, $1.NodeID ?? "", $1.ID) }
+        running = fresh.filter(\.isRunningAndReady).sortedByPlace
         let ended = tasks.filter { current.contains($0.ID) && $0.Status.State == "complete" }
         let goal = service.Spec.Mode?.Replicated.map { Int($0.Replicas ?? 1) } ?? max(1, fresh.count)
         problems = ServiceProgress.problems(of: service, tasks: tasks, current: current, running: running)
@@ -103,7 +102,7 @@ struct ServiceProgress: Hashable {
             (verdict, awaitsPromotion) = (.converged, true)
             let old = wanted.filter { $0.isRunningAndReady && $0.Canary != true }
             outcome = "\(old.count) running and \(running.count) canary"
-            running = old.sorted { ServiceProgress.placeKey($0) < ServiceProgress.placeKey($1) } + running
+            running = old.sortedByPlace + running
         }
     }
 
@@ -256,10 +255,11 @@ struct ServiceProgress: Hashable {
     private static func problems(
         of service: Docker.Service, tasks: [Docker.Task], current: Set<String>, running: [Docker.Task]
     ) -> [String] {
+        let failing = tasks.filter { $0.Status.Err?.isEmpty == false && current.contains($0.ID) }
+        if failing.isEmpty { return [] }
         let served = Set(running.map { placeKey($0) })
         var newest: [String: Docker.Task] = [:]
-        for task in tasks where current.contains(task.ID) && !served.contains(placeKey(task)) {
-            guard task.Status.Err?.isEmpty == false else { continue }
+        for task in failing where !served.contains(placeKey(task)) {
             let key = placeKey(task)
             if let other = newest[key], other.CreatedAt >= task.CreatedAt { continue }
             newest[key] = task
@@ -303,6 +303,11 @@ extension Docker.Task {
     var isRunningAndReady: Bool { Status.State == "running" && Status.ContainerStatus?.Ready != false }
 }
 
+extension [Docker.Task] {
+    /// By slot, or by node in a global service.
+    var sortedByPlace: [Docker.Task] { sorted(byKey: ServiceProgress.placeKey) { $0.ID < $1.ID } }
+}
+
 extension ServiceProgress {
     /// The progress of a job's newest run. Once the run is complete, it stays complete.
     ///
@@ -316,7 +321,7 @@ extension ServiceProgress {
         // A global job creates all its tasks at once.
         let goal =
             service.Spec.Mode?.ReplicatedJob.map { Int(clamping: $0.TotalCompletions ?? 1) } ?? max(1, places.count)
-        running = own.filter { $0.Status.State == "running" }.sorted { ($0.Slot ?? 0, $0.ID) < ($1.Slot ?? 0, $1.ID) }
+        running = own.filter { $0.Status.State == "running" }.sortedByPlace
         summary = "\(complete)/\(goal) complete" + (running.isEmpty ? "" : ", \(running.count) running")
         problems = unfinished.sorted { $0.key < $1.key }.compactMap { place, tasks in
             let failed = tasks.filter { $0.Status.Err?.isEmpty == false }

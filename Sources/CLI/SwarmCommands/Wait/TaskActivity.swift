@@ -27,7 +27,7 @@ struct TaskActivity: Hashable {
 
     /// The activities of the tasks, ordered by slot.
     static func all(of tasks: [Docker.Task]) -> [TaskActivity] {
-        tasks.filter { $0.activity != nil }.sorted { ($0.Slot ?? 0, $0.ID) < ($1.Slot ?? 0, $1.ID) }
+        tasks.filter { $0.activity != nil }.sortedByPlace
             .map { TaskActivity(place: TaskListing.place($0), text: $0.activity ?? "") }
     }
 }

@@ -87,24 +87,18 @@ extension Docker.TLSInfo {
 extension Docker.Task {
     /// - Parameter network: the network of an attachment, for its name and prefix length.
     public init(_ task: ClusterModel.ClusterTask, network: (NetworkID) -> ClusterModel.Network?) {
-        ID = task.id.description
-        Version = Docker.ObjectVersion(Index: task.meta.version)
-        CreatedAt = task.meta.createdAt.rfc3339
-        UpdatedAt = task.meta.updatedAt.rfc3339
-        Name = task.name
-        Labels = [:]
-        Spec = Docker.TaskSpec(task.spec)
-        ServiceID = task.serviceID.description
-        Slot = task.shownSlot.nonZero
-        NodeID = task.nodeID?.description
-        Status = Docker.TaskStatus(task)
-        DesiredState = task.shownDesiredState.dockerName
-        JobIteration = task.isOfJob ? Docker.ObjectVersion(Index: task.serviceVersion) : nil
-        Canary = task.isCanary ? true : nil
-        NetworksAttachments =
-            (task.spec.networks.compactMap { PredefinedNetwork($0.network) }.map(Docker.NetworkAttachment.init)
-            + task.networks.map { Docker.NetworkAttachment($0, in: network($0.network)) }).nonEmpty
-        GenericResources = Docker.GenericResource.all(task.genericResources)
+        let attachments =
+            task.spec.networks.compactMap { PredefinedNetwork($0.network) }.map(Docker.NetworkAttachment.init)
+            + task.networks.map { Docker.NetworkAttachment($0, in: network($0.network)) }
+        self.init(
+            ID: task.id.description, Version: Docker.ObjectVersion(Index: task.meta.version),
+            CreatedAt: task.meta.createdAt.rfc3339, UpdatedAt: task.meta.updatedAt.rfc3339, Name: task.name,
+            Labels: [:], Spec: Docker.TaskSpec(task.spec), ServiceID: task.serviceID.description,
+            Slot: task.shownSlot.nonZero, NodeID: task.nodeID?.description, Status: Docker.TaskStatus(task),
+            DesiredState: task.shownDesiredState.dockerName,
+            JobIteration: task.isOfJob ? Docker.ObjectVersion(Index: task.serviceVersion) : nil,
+            Canary: task.isCanary ? true : nil, NetworksAttachments: attachments.nonEmpty,
+            GenericResources: Docker.GenericResource.all(task.genericResources))
     }
 }
 

@@ -8,7 +8,7 @@ extension Docker {
         public var UpdatedAt: String
         public var Name: String?
         public var Labels: [String: String]?
-        public var Spec: TaskSpec
+        @Boxed public var Spec: TaskSpec
         public var ServiceID: String?
         public var Slot: UInt64?
         public var NodeID: String?
