@@ -611,6 +611,27 @@ import Testing
         #expect(known.count == 250)
     }
 
+    @Test mutating func aRemovedSecretOrConfigIsWithdrawnFromTheNodesThatHaveIt() throws {
+        let secret = Secret(id: SecretID(using: &random), name: "s", data: [1])
+        let config = Config(id: ConfigID(using: &random), name: "c", data: [2])
+        try apply([.create(.secret(secret)), .create(.config(config))])
+        let (first, second) = (try node(), try node())
+        try task(on: first) { $0.spec.container.secrets = [FileReference(id: secret.id, name: "s", target: "s")] }
+        try task(on: second) { $0.spec.container.configs = [FileReference(id: config.id, name: "c", target: "c")] }
+        _ = register(first, session: 1, at: start)
+        _ = register(second, session: 2, at: start)
+        _ = dispatcher.flush(tables: tables)
+        try apply([.delete(.secret(secret.id), version: nil)])
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.removals) == [[.secret(secret.id)]])
+        try apply([.delete(.config(config.id), version: nil)])
+        #expect(messages(dispatcher.flush(tables: tables)).map(\.removals) == [[.config(config.id)]])
+
+        let unused = Secret(id: SecretID(using: &random), name: "unused", data: [3])
+        try apply([.create(.secret(unused))])
+        try apply([.delete(.secret(unused.id), version: nil)])
+        #expect(!dispatcher.hasUnsentChanges)
+    }
+
     /// Backoffs and updates compare nodes' timestamps with the managers' time.
     @Test mutating func implausibleStatusTimestampsAreReplacedByTheLeadersTime() throws {
         let node = try node()

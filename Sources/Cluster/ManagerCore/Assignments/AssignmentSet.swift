@@ -64,6 +64,8 @@ enum AffectedNodes: Equatable {
     case one(NodeID, TaskID)
     /// The nodes in this network need its new version, and nothing else.
     case members(NetworkID)
+    /// The nodes that were sent this secret or config.
+    case holders(AssignmentKey)
 }
 
 extension ClusterTables {
@@ -227,6 +229,8 @@ extension ClusterTables {
         case (nil, .network(let network)): return network.spec.isIngress ? .everybody : .members(network.id)
         // No task refers to them yet.
         case (nil, .secret), (nil, .config): return .nobody
+        case (.secret(let secret), _): return .holders(.secret(secret.id))
+        case (.config(let config), _): return .holders(.config(config.id))
         // ``DoorOrders`` follows certificates.
         case (.certificate, _), (_, .certificate): return .nobody
         case (.revision(let revision), _), (_, .revision(let revision)):

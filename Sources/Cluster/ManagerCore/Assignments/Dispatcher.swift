@@ -331,6 +331,7 @@ public struct Dispatcher: Sendable {
                 changedTasks[node, default: []].insert(task)
                 if sessionOfNode[node] == nil, heartbeatDeadlines[node] != nil { awaited.insert(node) }
             case .members(let network): changedNetworks.insert(network)
+            case .holders(let key): dirty.formUnion(sessions.values.lazy.filter { $0.own.has(key) }.map(\.node))
             }
         }
         return directives

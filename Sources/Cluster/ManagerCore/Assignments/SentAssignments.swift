@@ -10,6 +10,9 @@ struct SentAssignments: Sendable {
     var networks: Set<NetworkID> { others.networks }
     var taskCount: Int { tasks.count }
 
+    /// - Parameter key: of an item other than a task.
+    func has(_ key: AssignmentKey) -> Bool { others.items[key] != nil }
+
     /// Adds a task with its dependencies, and returns the items that are new or changed for the node.
     mutating func add(
         _ task: ClusterTask, isHeld: Bool, _ tables: ClusterTables, _ meter: inout ItemMeter
