@@ -87,12 +87,13 @@ public struct AllocationLoop: CachingLoop {
                 isRelevant = isRelevant || before.status.state != after.status.state
                 // A service may be waiting for the last node to support virtual IPs.
                 isRelevant = isRelevant || before.description?.engineVersion != after.description?.engineVersion
-            case (.secret, _), (_, .secret), (.config, _), (_, .config): break
+            case (.secret, _), (_, .secret), (.config, _), (_, .config), (.revision, _), (_, .revision): break
             case (.service(let before), .service(let after)):
                 isRelevant = isRelevant || before.spec.ports != after.spec.ports || before.ports != after.ports
                 isRelevant = isRelevant || before.spec.endpointMode != after.spec.endpointMode
                 isRelevant = isRelevant || before.spec.hasStableNames != after.spec.hasStableNames
                 isRelevant = isRelevant || before.spec.task.networks != after.spec.task.networks
+                isRelevant = isRelevant || before.spec.needsIngress != after.spec.needsIngress
             default: isRelevant = true
             }
         }
