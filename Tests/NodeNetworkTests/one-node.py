@@ -44,8 +44,8 @@ class Node:
         expect(line.split(" ")[0] + " " + " ".join(line.split(" ")[1:3]), answer.startswith("ok"), answer)
         return answer
 
-    def stop(self):
-        self.must("stop"); self.process.kill(); self.process.wait()
+    def stop(self, command="stop"):
+        self.must(command); self.process.kill(); self.process.wait()
 
 
 def state():
@@ -281,7 +281,7 @@ def main():
     for line in plain.values(): n1.must("replain " + line)
     n1.must("replained"); n1.must("alone")
     for number in (101, 102, 103, 104): n1.must("detach %d" % number)
-    n1.stop()
+    n1.stop("stop-busy")
     run(*inside("outside", "ip", "route", "del", "172.16.0.0/12"))
     expect("after the last container a host is as it was", state() == before, change(before))
     expect("no file is left", os.listdir(FOLDER + "/n1") == [], os.listdir(FOLDER + "/n1"))

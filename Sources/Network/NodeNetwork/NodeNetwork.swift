@@ -240,9 +240,11 @@ public actor NodeNetwork {
     func reconcile(includingForeignRules: Bool = false, attaching: TaskID? = nil) async throws {
         let threads = try started()
         guard isRestored, isNeeded || threads.kernel.isOpen else { return }
-        let ((state, ports), namespaces) = (desired(), namespaces)
+        let ((state, ports), namespaces, isNeeded) = (desired(), namespaces, isNeeded)
         let (translations, services, resolvers) = (translations(of: attaching), services, resolvers)
         let leaving = try await threads.thread.run { () throws -> (kernel: KernelNetwork, round: Int)? in
+            // An earlier job may have removed the setup, which `open` would create again.
+            guard isNeeded || threads.kernel.isOpen else { return nil }
             if includingForeignRules { services.renew(namespaces, resolvers, threads.thread) }
             if let translations {
                 if attaching == nil { services.forget(besides: translations) }

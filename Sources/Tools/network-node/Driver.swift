@@ -101,9 +101,20 @@ final class Driver {
             return values.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }.joined(separator: " ")
         case "remove": try await network.removeAll()
         case "stop": await machine.stop()
+        case "stop-busy": await stopWhileReconciling()
         default: throw Failure(.invalidArgument, "unknown command \(command)")
         }
         return ""
+    }
+
+    /// Stops amid reconciliations, as a daemon does whose timers still run. Detaching an unknown task only reconciles.
+    private func stopWhileReconciling() async {
+        let reconciling = Task { [machine] in
+            while !Task.isCancelled { try? await machine.detach(TaskID(value: 0)) }
+        }
+        await machine.stop()
+        reconciling.cancel()
+        await reconciling.value
     }
 
     /// `ID NAME SUBNET GATEWAY KIND [SUBNET OF IPV6]`
