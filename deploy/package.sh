@@ -52,6 +52,10 @@ gzip -9n <CHANGELOG.md >"$root/usr/share/doc/swarmd/changelog.gz"
 # postinst copies this file to /etc/swarm if there are no settings yet.
 install -D -m 644 "$root/etc/swarm/swarmd.conf" "$root/usr/share/swarmd/swarmd.conf"
 rm -r "$root/etc/swarm"
+# postinst links this file into sysctl.d. If the package had a file there, Debian 13 would apply all of the machine's
+# sysctl files again at each upgrade, and so reset what was changed since.
+mv "$root/usr/lib/sysctl.d/00-swarmd.conf" "$root/usr/share/swarmd/sysctl.conf"
+rmdir "$root/usr/lib/sysctl.d"
 mkdir "$root/DEBIAN"
 for script in postinst postrm prerm; do
     sed -e '/^\. deploy\/common.sh$/{r deploy/common.sh' -e 'd}' "deploy/debian/$script" >"$root/DEBIAN/$script"

@@ -72,6 +72,7 @@ first_start() {
     same "its commands are completed" create "$(bash -c '. /usr/share/bash-completion/completions/swarmctl
         COMP_WORDS=(swarmctl service cr) COMP_CWORD=2
         _swarmctl && echo "${COMPREPLY[*]}"')"
+    same "containers can watch more files" 1048576 "$(cat /proc/sys/fs/inotify/max_user_watches)"
     does "nothing keeps a node from working here" swarmctl check
     phase "a cluster"
     does "init" swarmctl init
@@ -156,7 +157,7 @@ second_start() {
     comes_true "and are there again" 120 has_begun 4
     does "all of it is purged" apt-get purge -y swarmd
     same "nothing is left" "" "$(ls -d /var/lib/swarm /run/swarm /etc/swarm /usr/bin/docker /etc/needrestart/conf.d/swarm* \
-        /etc/systemd/system/*/swarm* 2>/dev/null)"
+        /etc/systemd/system/*/swarm* /usr/lib/sysctl.d/*swarm* 2>/dev/null)"
 }
 
 scenario=$(cat scenario)

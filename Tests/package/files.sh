@@ -21,6 +21,8 @@ for file in "$packages"/*; do
     does "the same programs make the same ${file##*.}, whoever does it and where" cmp "$file" "$work/again/${file##*/}"
 done
 
+same "the package starts no trigger of sysctl.d" "" "$(dpkg-deb --contents "$packages"/*.deb | grep -F sysctl.d)"
+
 echo "# make install"
 # The programs are there: nothing is built.
 make=(make -C "$clone" --no-print-directory "DESTDIR=$installed" "RELEASE=$programs" SWIFT_RELEASE=true)
