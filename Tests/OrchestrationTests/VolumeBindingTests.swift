@@ -333,17 +333,22 @@ private func mounts(_ name: String) -> [Mount] {
         #expect(try newest().nodeID == nodes[0])
     }
 
-    @Test(arguments: [true, false]) mutating func onlyACrashAfterTheRestoreShowsThatATaskRanOn(isAfter: Bool) throws {
+    /// `report` is the time that the leader gives an end of any time, if the node's clock is wrong.
+    enum Crash: CaseIterable { case beforeRestore, report, later }
+
+    @Test(arguments: Crash.allCases) mutating func onlyACrashAfterTheRestoreShowsThatATaskRanOn(_ crash: Crash) throws {
         let task = try start(on: volume(first))
         let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
         try world.apply(changes)
+        world.wait(.seconds(100))
+        try world.apply([.observeNode(nodes[0], NodeStatus(state: .ready, since: world.now), nil)])
         try report(0, [volume(first)])
-        world.wait(.seconds(1))
+        world.wait(.seconds(crash == .later ? 31 : 1))
         var status = task.status
-        if isAfter { status.timestamp = world.now }
+        if crash != .beforeRestore { status.timestamp = world.now }
         (status.state, status.isServing, status.statedCause) = (.failed, false, Cause(TaskCause.nonZeroExit))
         try world.apply([.observeTask(task.id, status)])
-        try expect(isAfter ? .runs(0, first) : .waits(.volumeMissing))
+        try expect(crash == .later ? .runs(0, first) : .waits(.volumeMissing))
     }
 
     @Test mutating func aTaskOnOutdatedDataStopsBeforeItsSuccessorStarts() throws {

@@ -85,6 +85,8 @@ public enum OrchestrationLimits {
     static let drainFaultTime = Duration.seconds(300)
     /// How long a failed move stays in the state.
     static let transferMemory = Duration.seconds(600)
+    /// A node that returns has reported the ends of its tasks within this time.
+    static let firstReportsTime = Duration.seconds(30)
     static let transferFaultBytes = 500
     /// Failed moves after which a drain stops the task instead.
     static let drainMoveAttempts = 3

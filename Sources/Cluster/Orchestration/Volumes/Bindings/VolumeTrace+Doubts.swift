@@ -46,8 +46,11 @@ extension VolumeTrace {
         else { return false }
         let hasEndedByItself =
             last.status.state == .complete || [.nonZeroExit, .outOfMemory, .unhealthy].contains(last.status.cause)
-        // After an earlier end, the former managers may have moved the volume.
-        let hasRunOn = last.status.state == .running || hasEndedByItself && last.status.timestamp > restoredAt
+        // After an end before the restore, the former managers may have moved the volume. A node reports such an end
+        // on its return, and if its clock is wrong, the end gets the time of that report.
+        let returnedAt = max(restoredAt, last.nodeID.flatMap { tables.nodes[$0] }?.status.since ?? restoredAt)
+        let hasEndedSince = last.status.timestamp > returnedAt + OrchestrationLimits.firstReportsTime
+        let hasRunOn = last.status.state == .running || hasEndedByItself && hasEndedSince
         return last.meta.createdAt > restoredAt || last.nodeID == home && hasRunOn
     }
 
