@@ -144,6 +144,25 @@ import Testing
         #expect(test.places(db) == [2] && test.keptAside == ["n1/data"] && test.created == ["n1/data"])
     }
 
+    /// With a twin, the new service shares the binding of the former one. Without, it goes by the volume's name.
+    @Test(arguments: [true, false]) func norDoesItForAServiceThatWasRenamedSinceTheMove(hasTwin: Bool) throws {
+        var test = try TransferWorld()
+        test.hasIdentities = true
+        let old = try test.deploy()
+        try test.move(from: 0, to: 1)
+        try test.play { $0.phases == [.switched] }
+        test.silent = [0, 1]
+        for index in test.silent.sorted() { try test.set(index, isDown: true) }
+        if !hasTwin { try test.apply([.delete(.service(old.id), version: nil)]) }
+        let new = try test.deploy("renamed")
+        if hasTwin { try test.apply([.delete(.service(old.id), version: nil)]) }
+        try test.settle()
+        try test.remove(1)
+        try test.settle()
+        #expect(test.phases == [.takenOver])
+        #expect(test.world.active(new).map(\.status.cause) == [.volumeMissing])
+    }
+
     @Test mutating func aNodeThatIsUpHandsItsVolumesOverBeforeItsRemoval() throws {
         try test.store(#require(VolumeMoves.vacate(test.ids[0], in: test.tables, now: test.world.now)))
         try test.play { !$0.tables.isVacating($0.ids[0]) }

@@ -125,7 +125,7 @@ struct TransferPass {
         if target == nil || transfer.phase == .switched && isGone.contains(true) {
             // Tasks may have written on the target, unreported too. The source's data then returns only on request.
             let isOutdated =
-                !tables.bindings(following: transfer).isEmpty
+                tables.waitsForChoice(after: transfer, from: source)
                 || transfers.contains { other in
                     other.source == transfer.target && other.volumes.contains(where: transfer.volumes.contains)
                         && tables.nodes[other.target]?.copy(for: other)?.dataTime != nil
@@ -334,6 +334,17 @@ extension ClusterTables {
     func standbyServices(of transfer: VolumeTransfer, on source: Node) -> [Service] {
         transfer.volumes.compactMap(source.volumes.named).flatMap { services(naming: $0, on: source) }
             .filter { $0.spec.standbyInterval != nil }
+    }
+
+    /// Whether a slot would wait for `volume use` if the source kept the transfer's volumes aside. The transfer's own
+    /// slots do not tell all: their service may have been renamed since.
+    fileprivate func waitsForChoice(after transfer: VolumeTransfer, from source: Node) -> Bool {
+        !bindings(following: transfer).isEmpty
+            || transfer.volumes.compactMap(source.volumes.named).contains { volume in
+                isBound(volume.name, on: transfer.target)
+                    || volume.data != nil
+                        && services(naming: volume, on: source).contains { $0.spec.localVolumeTie == .firm }
+            }
     }
 
     /// A move that is no longer wanted. If it began as a standby copy, it becomes one again, so that the volumes stay
