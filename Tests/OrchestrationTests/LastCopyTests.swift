@@ -163,6 +163,20 @@ import Testing
         #expect(test.world.active(new).map(\.status.cause) == [.volumeMissing])
     }
 
+    @Test mutating func aForcedMoveGetsAHeldCopyThatHasJoinedANewerTransfer() throws {
+        var cluster = try #require(test.tables.cluster)
+        var newer = try test.transfer()
+        let held = newer.cancelled("it was cancelled on request", at: test.world.now)
+        newer.id = TransferID(value: 77)
+        cluster.transfers = [held, newer]
+        try test.store(cluster)
+        try loseSource()
+        try test.move(from: 0, to: 1, isForced: true)
+        try test.report(1) { $0["data"]?.copy?.transfer = newer.id }
+        try test.play(for: 60, step: 20)
+        #expect(test.places(db) == [1] && test.keptAside == [] && test.created == ["n1/data"])
+    }
+
     @Test mutating func aNodeThatIsUpHandsItsVolumesOverBeforeItsRemoval() throws {
         try test.store(#require(VolumeMoves.vacate(test.ids[0], in: test.tables, now: test.world.now)))
         try test.play { !$0.tables.isVacating($0.ids[0]) }

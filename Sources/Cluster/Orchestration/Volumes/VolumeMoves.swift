@@ -42,7 +42,14 @@ public enum VolumeMoves {
             }
             cluster.overruleLeases(of: from, volumes: standby.volumes, in: tables)
             move = standby.takenOver(withDataOf: dataTime, at: now)
-            cluster.transfers = cluster.transfers.map { $0.id == move.id ? move : $0 }
+            // Since its last report, the target may have made a held copy part of a newer transfer. It promotes a copy
+            // only by the order of the transfer that has it, so both are handed over.
+            let newer = related.filter {
+                $0.id != move.id && $0.phase.isSending && $0.target == to && $0.volumes == move.volumes
+            }
+            cluster.transfers = cluster.transfers.filter { !newer.contains($0) }.flatMap { other in
+                other.id == move.id ? newer.map { $0.takenOver(withDataOf: dataTime, at: now) } + [move] : [other]
+            }
             return (cluster, move)
         }
         var choice = TargetChoice(tables, now: now)
