@@ -177,6 +177,20 @@ import Testing
         #expect(test.places(db) == [1] && test.keptAside == [] && test.created == ["n1/data"])
     }
 
+    @Test mutating func aMoveEndsIfAUserHasMadeItsCopyAVolume() throws {
+        try test.move(from: 0, to: 1)
+        try test.play { $0.phases == [.switching] }
+        let move = try test.transfer()
+        let chosen = try #require(test.node(1).volumes.first?.data?.identity).after(HandoverID(value: 7))
+        try test.report(1) {
+            $0["data"]?.copy = nil
+            $0["data"]?.data?.identity = chosen
+        }
+        try test.settle()
+        let ended = try #require(test.tables.transfers.first { $0.id == move.id })
+        #expect(ended.phase == .cancelled && ended.fault.contains("has got a volume data"))
+    }
+
     @Test mutating func aNodeThatIsUpHandsItsVolumesOverBeforeItsRemoval() throws {
         try test.store(#require(VolumeMoves.vacate(test.ids[0], in: test.tables, now: test.world.now)))
         try test.play { !$0.tables.isVacating($0.ids[0]) }

@@ -165,6 +165,10 @@ extension TransferPass {
         if let name = (needed.filter(source.hasOriginal) + named).first(where: { !transfer.volumes.contains($0) }) {
             return transfer.cancelled("the tasks began to use the volume \(name) during the move", at: now)
         }
+        // `volume use` has made the copy a volume. The move would replace it as soon as its task stops.
+        if let name = transfer.volumes.first(where: target.hasOriginal) {
+            return transfer.cancelled("node \(target.hostname) has got a volume \(name) during the move", at: now)
+        }
         if source.status.state == .ready, let fault = misfit(of: transfer, on: target) {
             return transfer.cancelled(fault, at: now)
         }
