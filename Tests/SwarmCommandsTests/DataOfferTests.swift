@@ -37,6 +37,21 @@ import Testing
         #expect(text.contains("db.1 waits") && text.contains("`swarmctl volume use db.1 n2/old`"))
     }
 
+    @Test(arguments: [1, 2]) func aRemovalSaysThatASlotContinuesWithAnEarlierState(count: Int) throws {
+        var mount = mount()
+        for number in 1...count {
+            var earlier = Docker.SlotCandidate(Name: "data", NodeID: "id\(number)", Node: "n\(number)", Kind: .volume)
+            earlier.Relation = .earlier
+            mount.Candidates.append(earlier)
+        }
+        let text = try #require(RemovalNotice.text("n3", id: "id3", [], [], mounts: [mount]))
+        #expect(text.hasPrefix("db.1 loses the writes that only n3 has, and continues by itself with"))
+        #expect(text.contains("volume, earlier state: `swarmctl volume use db.1 n1/data`"))
+        // The cluster's list lacks volumes that have moved away.
+        let list = Docker.ClusterVolumeList(Volumes: [.init(Name: "data", NodeID: "id3", Node: "n3")])
+        #expect(RemovalNotice.text("n3", id: "id3", [], [], list, mounts: [mount])?.contains("db.1 waits") == true)
+    }
+
     @Test func aRemovalNamesWhatIsLeftToASlotThatHasNotRunYet() throws {
         var mount = mount()
         mount.NodeID = nil

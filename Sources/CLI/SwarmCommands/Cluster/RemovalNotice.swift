@@ -85,6 +85,12 @@ enum RemovalNotice {
                     + "once the tasks on \(node) must have stopped: " + copy.Volumes.joined(separator: ", "))
         }
         let takenOver = covered
+        // The list lacks the volume that a move has left on its source. No task starts on that by itself.
+        func isUsable(_ found: Docker.SlotCandidate) -> Bool {
+            found.Kind == .volume
+                && (list.Volumes.isEmpty
+                    || list.Volumes.contains { $0.NodeID == found.NodeID && $0.Name == found.Name })
+        }
         if !lost.isEmpty {
             lines.append("volumes that leave the cluster with \(node): \(lost.map(\.Name).joined(separator: ", "))")
         }
@@ -92,17 +98,18 @@ enum RemovalNotice {
         where mount.NodeID == id && lost.contains(where: { $0.Name == mount.Volume })
             || mount.NodeID == id && !covered.contains(mount.Service)
         {
-            let rest = remains(of: mount, without: id, now: now)
-            if !rest.isEmpty { covered.insert(mount.Service) }
-            lines += rest
+            let left = remains(of: mount, without: id)
+            if left.isEmpty { continue }
+            covered.insert(mount.Service)
+            lines += choices(left, usable: left.count(where: isUsable), for: mount, without: node, now: now)
         }
         for mount in mounts where mount.NodeID == nil && !takenOver.contains(mount.Service) {
             // A slot that has not run yet goes by names: it waits if only copies and aside volumes are left.
-            let holders = mount.Candidates.filter { $0.Kind == .volume }.map(\.NodeID)
+            let holders = mount.Candidates.filter(isUsable).map(\.NodeID)
             let left = mount.Candidates.filter { $0.NodeID != id }
             guard holders == [id], !left.isEmpty else { continue }
             covered.insert(mount.Service)
-            lines += choices(left, for: mount, now: now)
+            lines += choices(left, usable: 0, for: mount, without: node, now: now)
         }
         for mount in mounts where mount.NodeID != id {
             for found in mount.Candidates where found.NodeID == id && found.Kind == .copy {
@@ -129,22 +136,27 @@ enum RemovalNotice {
         return lines.isEmpty ? nil : lines.joined(separator: "\n")
     }
 
-    /// Names the data of the mount's lineage on other nodes. While there is any, its task does not start empty.
-    private static func remains(of mount: Docker.SlotVolume, without node: String, now: Timestamp) -> [String] {
-        let left = mount.Candidates.filter {
+    /// The data of the mount's lineage on other nodes. While there is any, its task does not start empty.
+    private static func remains(of mount: Docker.SlotVolume, without node: String) -> [Docker.SlotCandidate] {
+        mount.Candidates.filter {
             $0.NodeID != node && $0.Relation != nil && $0.Relation != .unrelated
                 && ($0.Kind != .volume || $0.Name == mount.Volume)
         }
-        return left.isEmpty ? [] : choices(left, for: mount, now: now)
     }
 
-    private static func choices(_ left: [Docker.SlotCandidate], for mount: Docker.SlotVolume, now: Timestamp)
-        -> [String]
-    {
+    /// - Parameter usable: how many of them the task may start on without a user's choice.
+    private static func choices(
+        _ left: [Docker.SlotCandidate], usable: Int, for mount: Docker.SlotVolume, without node: String, now: Timestamp
+    ) -> [String] {
+        let rest = "left of its data at \(mount.Target)"
+        let loss = "loses the writes that only \(node) has, and continues by itself with"
         let fate =
-            left.count { $0.Kind == .volume } == 1
-            ? "continues with the volume that is" : "waits until you choose from what is"
-        return ["\(mount.slotName) \(fate) left of its data at \(mount.Target):"]
+            switch usable {
+            case 0: "waits until you choose from what is \(rest)"
+            case 1: "\(loss) the volume that is \(rest)"
+            default: "\(loss) the latest volume that is \(rest), or waits if their histories differ"
+            }
+        return ["\(mount.slotName) \(fate):"]
             + left.map { found in
                 "  \(found.summary)\(found.Time.map { ", of " + LocalTime.text($0, now: now) } ?? ""): "
                     + "`swarmctl volume use \(mount.slotName) \(found.Node)/\(found.Name)`"
