@@ -58,6 +58,19 @@ import Testing
         try start(on: 2, data(0, createdAt: 100))
     }
 
+    @Test func anAnnouncementHoldsOnlyForItsDataAndTheNextStart() throws {
+        checker.note(.announced([data(2)]), to: "db", at: 1)
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(0, createdAt: 100)) }
+        try start(on: 2, data(3))
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
+        checker.note(.announced([data(2)]), to: "db", at: 1)
+        try start(on: 2, data(2))
+        checker.note(.announced([]), to: "db", at: 1)
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
+        try start(on: 2, data(0, createdAt: 100))
+    }
+
     @Test(arguments: [true, false]) func removedOrUnreportedDataMayBeLeft(isRemoved: Bool) throws {
         try start(on: 2, data(2, createdAt: 100), isReported: isRemoved, isRemoved: isRemoved)
         #expect(checker.content(of: "db") == data(2, createdAt: 100))

@@ -235,6 +235,7 @@ extension Simulation {
         if chance.percent(50) { return agent.leave() }
         guard badDay.vacating == nil else { return }
         begin("node rm \(agent.id)")
+        announceRemoval(of: agent.id, in: process.tables)
         badDay.vacating = (agent.id, now + Self.vacatingTimeout)
         guard let cluster = VolumeMoves.vacate(agent.id, in: process.tables, now: wallClock(of: process.id)) else {
             return
@@ -245,7 +246,7 @@ extension Simulation {
     private func finishRemovals(through process: ManagerProcess) {
         if let (node, until) = badDay.vacating, until < now || !process.tables.isVacating(node) {
             badDay.vacating = nil
-            if let agent = agent(node) { remove(agent, through: process) }
+            if let agent = agent(node) { remove(agent, isAnnounced: true, through: process) }
         }
         for agent in agents where agent.isRetired && !agent.isLeaving && (isCalm || chance.percent(2)) {
             remove(agent, through: process)

@@ -17,8 +17,12 @@ struct DataFacts {
     var abandoned: Set<WriteHistory.Write> = []
     /// Complete folders that went with a disk or a machine, or by `volume rm`; oldest first.
     var lost: [NodeID: [SimulatedVolumes.Folder]] = [:]
-    /// The state in which each transfer got its present order.
-    var decisions: [TransferID: ClusterTables] = [:]
+    /// When each transfer got its present order, and in which state.
+    var decisions: [TransferID: (time: Microseconds, tables: ClusterTables)] = [:]
+    /// When the managers last decided to delete a copy of the data because no service asked for one.
+    var unprotectedAt: [WriteHistory.Write: Microseconds] = [:]
+    /// For each node and database: the volumes with which the last `node rm` has said that the database continues.
+    var announcements: [NodeID: [String: [WriteHistory]]] = [:]
     /// The takeovers that operators have asked for.
     var requested: Set<TransferID> = []
     var clockOffsets: [NodeID: Microseconds] = [:]
@@ -94,7 +98,7 @@ extension Simulation {
                 where !tables.transfers.contains(where: {
                     ($0.id, $0.phase, $0.keepsCopy) == (new.id, new.phase, new.keepsCopy)
                 }) {
-                    facts.decisions[new.id] = tables
+                    facts.decisions[new.id] = (now, tables)
                 }
             default: break
             }
@@ -109,6 +113,43 @@ extension Simulation {
         if isLeased != true { dataChecker.noteOverruling(of: node, for: database, at: now) }
     }
 
+    /// Notes what `swarmctl node rm` prints about the data that slots continue with unasked, by the rules of its
+    /// `RemovalNotice` and from the same lists. The checker accepts no other data.
+    func announceRemoval(of node: NodeID, in tables: ClusterTables) {
+        var announced: [String: [WriteHistory]] = [:]
+        let copied = tables.transfers.filter {
+            $0.source == node && $0.phase.isSending && tables.nodes[$0.target]?.copy(for: $0)?.dataTime != nil
+        }.flatMap(\.volumes)
+        for mount in tables.services.sorted.flatMap({ SlotMount.all(of: $0, in: tables) }) {
+            guard let database = mount.service.spec.task.database,
+                !copied.contains(mount.binding?.volume ?? mount.pattern ?? "")
+            else { continue }
+            let candidates = mount.candidates(in: tables)
+            let usable = candidates.filter { $0.kind == .volume && tables.ownVolumes(of: $0.node).contains($0.volume) }
+            var left = usable.filter { $0.node.id != node }
+            if let binding = mount.binding {
+                left.removeAll {
+                    $0.volume.name != binding.volume || $0.volume.data?.identity.lineage != binding.identity.lineage
+                }
+                guard mount.present(in: tables)?.node.id ?? binding.node == node, !left.isEmpty else { continue }
+            } else {
+                // A slot that has not run yet goes by names. It waits if only copies and aside volumes are left.
+                let isTied = tables.tasks(of: mount.service.id).contains { task in
+                    let awaited = task.status.cause == .volumeNodeUnavailable ? task.status.causeSubject : nil
+                    return task.desiredState <= .running
+                        && (task.nodeID == node || awaited != nil && awaited == tables.nodes[node]?.hostname)
+                }
+                guard isTied, usable.count > left.count, !left.isEmpty || candidates.allSatisfy({ $0.node.id == node })
+                else { continue }
+            }
+            let contents = left.compactMap { found in
+                folders(on: found.node.id).first { $0.volume.name == found.volume.name }?.content
+            }
+            if left.isEmpty || !contents.isEmpty { announced[database, default: []] += contents }
+        }
+        facts.announcements[node] = announced
+    }
+
     func checkData(_ changes: [StateChange], _ tables: ClusterTables) throws(Violation) {
         for change in changes {
             traceData(change)
@@ -116,6 +157,9 @@ extension Simulation {
             case (.node(let node), nil):
                 badDay.hasBegun = true
                 facts.abandoned.formUnion(facts.owned[node.id] ?? [])
+                for (database, contents) in facts.announcements.removeValue(forKey: node.id) ?? [:] {
+                    dataChecker.note(.announced(contents), to: database, at: now)
+                }
                 for database in facts.databases.values {
                     noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
                 }
@@ -135,6 +179,12 @@ extension Simulation {
                     let former = before.transfers.first { $0.id == transfer.id }?.phase
                     if former == .switching, transfer.phase == .cancelled { coverage.note(.moveCancelled) }
                     guard transfer.phase.isHandedOver, former?.isHandedOver == false else { continue }
+                    // A forced move may hand one copy over by two transfers. It is offered once.
+                    let isTwin = after.transfers.contains {
+                        facts.requested.contains($0.id) && $0.phase == .takenOver && $0.since == transfer.since
+                            && ($0.target, $0.volumes) == (transfer.target, transfer.volumes)
+                    }
+                    if isTwin, !facts.requested.contains(transfer.id) { continue }
                     for name in transfer.volumes { try checkHandover(of: name, by: transfer) }
                 }
             default: break
@@ -148,7 +198,7 @@ extension Simulation {
             let database = facts.databases[copy.origin]
         else { throw .safety("\(name) is \(transfer.phase) to node \(transfer.target), which has no complete copy") }
         facts.owned[transfer.target, default: []].insert(copy.origin)
-        let source = facts.decisions[transfer.id]?.nodes[transfer.source]
+        let source = facts.decisions[transfer.id]?.tables.nodes[transfer.source]
         func instant(_ time: Timestamp) -> Microseconds {
             now + Int((time - self.time).wholeNanoseconds / 1000) - (facts.clockOffsets[transfer.source] ?? 0)
         }
@@ -187,20 +237,26 @@ extension Simulation {
         trace("\(place) is removed")
         let decision = transfer.flatMap { facts.decisions[$0] }
         func wasReported(on node: NodeID) -> Bool {
-            origins(in: decision?.nodes[node]?.description?.volumes ?? []).contains(folder.content.origin)
+            origins(in: decision?.tables.nodes[node]?.description?.volumes ?? []).contains(folder.content.origin)
         }
         // Data counts if the managers had not heard of its loss.
         let others = Set(agents.map(\.id)).union(facts.lost.keys).map { node in
             (wasReported(on: node) ? folders(on: node) : self.agent(node)?.volumes.sorted.filter(\.isComplete) ?? [])
                 .map(\.content)
         }
-        let isProtected = decision?.services.sorted.contains { service in
+        let isProtected = decision?.tables.services.sorted.contains { service in
             service.spec.standbyInterval != nil && service.spec.task.volumeName == folder.volume.name
         }
+        // A node may obey late, after the service was removed and the copy that replaced this one was deleted too.
+        let origin = folder.content.origin
+        if let decision, isProtected == false {
+            facts.unprotectedAt[origin] = max(decision.time, facts.unprotectedAt[origin] ?? 0)
+        }
+        let isOvertaken = (facts.unprotectedAt[origin] ?? .min) > (decision?.time ?? .max)
         do throws(Violation) {
             try dataChecker.checkRemoval(
                 of: folder.content, at: place, others: others,
-                needsCopy: isProtected == true && wasReported(on: agent.id), coverage)
+                needsCopy: isProtected == true && !isOvertaken && wasReported(on: agent.id), coverage)
         } catch { fail(error) }
     }
 

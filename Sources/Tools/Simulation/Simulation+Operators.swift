@@ -58,7 +58,10 @@ extension Simulation {
     }
 
     /// Force-removes a node without its machine knowing. The machine is later wiped and joins again.
-    func remove(_ agent: SimulatedAgent, through process: ManagerProcess) {
+    ///
+    /// - Parameter isAnnounced: whether the command has printed its warning before, and then waited for moves.
+    func remove(_ agent: SimulatedAgent, isAnnounced: Bool = false, through process: ManagerProcess) {
+        if !isAnnounced { announceRemoval(of: agent.id, in: process.tables) }
         let removal = Transaction([.delete(.node(agent.id), version: nil)], time: wallClock(of: process.id))
         process.propose(removal)
     }

@@ -28,11 +28,15 @@ struct DataChecker {
         case copy(WriteHistory)
         case restored(WriteHistory)
         case empty
+        /// The volumes with which `node rm` has said that the database continues; without any, it has said "empty".
+        /// This holds for the next start only.
+        case announced([WriteHistory])
 
-        var content: WriteHistory? {
+        var contents: [WriteHistory] {
             switch self {
-            case .copy(let content), .restored(let content): content
-            case .empty: nil
+            case .copy(let content), .restored(let content): [content]
+            case .announced(let contents): contents
+            case .empty: []
             }
         }
     }
@@ -146,6 +150,9 @@ struct DataChecker {
                 offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
             }
         }
+        offers[writer.database]?.removeAll { offer, time in
+            if case .announced = offer { time <= placement.time } else { false }
+        }
         var isBesideSuccessor = false
         if isUninformed, let due = content(of: writer.database), due.origin != writer.content.origin {
             database.parallel = isSuperseded ? writer.content : due
@@ -169,11 +176,13 @@ struct DataChecker {
             switch offer {
             case .copy(let content): writer.content.contains(content)
             case .restored(let content): writer.content == content
-            case .empty: writer.content.writes.isEmpty && writer.content.origin.time >= time
+            case .empty, .announced([]): writer.content.writes.isEmpty && writer.content.origin.time >= time
+            case .announced(let contents): contents.contains(where: writer.content.contains)
             }
         }
         switch index.flatMap({ offers[writer.database]?.remove(at: $0).offer }) {
-        case .copy: return .startedOnOlderCopy
+        case .announced([]): return .startedEmptyAfterRemoval
+        case .copy, .announced: return .startedOnOlderCopy
         case .restored: return .startedOnRestoredData
         case .empty: return placement.removed.contains(due.origin) ? .startedEmptyAfterRemoval : .startedEmptyOnRequest
         case nil: break
@@ -204,7 +213,7 @@ struct DataChecker {
         case .requested: return note(.copy(copy), to: database, at: now)
         }
         // Other data than the database's may change nodes, but no task may start on it.
-        let offered = (offers[database] ?? []).compactMap(\.offer.content)
+        let offered = (offers[database] ?? []).flatMap(\.offer.contents)
         let originals = ([content(of: database)].compactMap { $0 } + offered).filter { $0.contains(copy) }
         guard let original = originals.first else { return }
         guard originals.contains(where: { copy.contains($0.at(time)) }) else {
