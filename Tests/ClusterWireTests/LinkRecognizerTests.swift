@@ -43,16 +43,23 @@ import Testing
 
     private let listener = Listener()
 
-    private func channel(behind security: [any ChannelHandler] = []) throws -> EmbeddedChannel {
+    private func channel(behind security: [any ChannelHandler] = [], servesCalls: Bool = true) throws -> EmbeddedChannel
+    {
         let channel = EmbeddedChannel()
         let tunnel: LinkRecognizer.MakeTunnel = { _ in throw Failure(.unimplemented, "no tunnels here") }
-        let recognizer = LinkRecognizer(makeTunnel: tunnel) { _ in
+        let recognizer = LinkRecognizer(servesCalls: servesCalls, makeTunnel: tunnel) { _ in
             LinkHandler(.called(.init(admit: { _ in LinkUse() }, check: {})), bell: LinkBell())
         }
         try channel.pipeline.syncOperations.addHandlers(security + [recognizer, listener])
         try channel.connect(to: SocketAddress(ipAddress: "192.0.2.1", port: 1)).wait()
         channel.pipeline.fireUserInboundEventTriggered("handshake")
         return channel
+    }
+
+    @Test func aCallIsClosedWhereOnlyLinksAreServed() throws {
+        let channel = try channel(servesCalls: false)
+        try channel.writeInbound(ByteBuffer(string: "PRI * HTTP/2.0"))
+        #expect(!channel.isActive)
     }
 
     @Test func gRPCReceivesAllEventsAndBytesOfItsConnection() throws {

@@ -1,6 +1,7 @@
 import ClusterMessages
 import ClusterModel
 import GRPCCore
+import NIOCore
 import Primitives
 import Synchronization
 import Testing
@@ -215,6 +216,23 @@ import Testing
             try await keep(connections, world.address, proposals, caller.bell, caller.use)
         }
         #expect(failure?.message.contains("the limit is \(WireLimits.messageBytes)") == true)
+    }
+
+    @Test func bothEndsRunOnTheLoopOfLinks() async throws {
+        struct Placed: LinkService {
+            func open(_ hello: LinkHello, from peer: PeerIdentity, _ bell: LinkBell) throws -> LinkUse {
+                guard EventLoops.ofLinks.inEventLoop else { throw Failure(.internal, "the listener's loop is shared") }
+                return LinkUse()
+            }
+        }
+        let world = try WireWorld(validity: .seconds(3600), services: [], links: Placed())
+        Task { try await world.server.serve() }
+        let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
+        let use = LinkUse(receive: { _ in throw Failure(.internal, "own loop: \(EventLoops.ofLinks.inEventLoop)") })
+        let failure = await #expect(throws: Failure.self) {
+            try await keep(connections, world.address, proposals, LinkBell(), use)
+        }
+        #expect(failure?.message == "own loop: true")
     }
 
     /// The listener's shutdown waits for all accepted connections.

@@ -29,6 +29,8 @@ public enum WireLimits {
     /// listener accepts four connections in a turn, so this does not limit the rate of new ones.
     static let pacedReadsAtOnce = 32
     static let pacedReadsPause = Duration.milliseconds(1)
+    /// How much of a TLS hello is searched for the server name, which is its first extension.
+    static let serverNameBytes = 256
     /// Maximum size of a link's frames until the caller is admitted.
     static let helloBytes = 1024
     /// A link flushes after this many bytes, to find out whether the peer keeps up.

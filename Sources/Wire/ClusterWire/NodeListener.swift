@@ -3,6 +3,7 @@ public import GRPCCore
 public import GRPCNIOTransportHTTP2Posix
 internal import NIOCore
 internal import NIOPosix
+internal import NIOSSL
 public import Primitives
 internal import Synchronization
 internal import X509
@@ -32,31 +33,29 @@ public struct NodeListener: Sendable {
         patience: Duration = WireLimits.firstBytes, callerCheck: Duration = WireLimits.callerCheck,
         connections: AcceptedConnections
     ) throws -> Server {
+        let verification = verification(credentials, acceptsJoiners: acceptsJoiners, root: root, onRefusal: onRefusal)
         let security = try HTTP2ServerTransport.Posix.TransportSecurity.mTLS(
             certificateReloader: PresentCertificate(credentials: credentials)
         ) { tls in
             tls.requireALPN = true
             // Only the callback decides, so the system's CA store need not exist.
             tls.trustRoots = .certificates([])
-            tls.customVerificationCallback = { presented, promise in
-                let now = credentials.current
-                let peer = presented.first.flatMap { try? Certificate(presented: $0) }.flatMap(PeerIdentity.init)
-                let only = peer.flatMap(root).flatMap { try? Certificate(pem: $0) }
-                let roots = only.map { [$0] } ?? now.roots
-                let verification: PeerVerification =
-                    acceptsJoiners()
-                    ? .membersAndJoiners(roots: roots, cluster: now.identity.cluster)
-                    : .members(roots: roots, cluster: now.identity.cluster)
-                let onVerdict = { @Sendable (verdict: PeerVerdict) in
-                    if case .refused(let reason) = verdict { onRefusal(reason) }
-                }
-                verification.callback(clock: credentials.clock, onVerdict: onVerdict)(presented, promise)
-            }
+            tls.customVerificationCallback = verification
         }
         credentials.whenDistrusting { connections.close() }
         let authorization = Authorization(clock: credentials.clock, standing: standing, period: callerCheck)
         let linkListener = LinkListener(links, tunnels, authorization, patience: patience)
         let pacer = ConnectionPacer()
+        let linkSecurity = try credentials.linkSecurity()
+        let mover = LinkMover { channel in
+            connections.add(channel)
+            return channel.eventLoop.makeCompletedFuture {
+                try channel.pipeline.syncOperations.addHandler(
+                    NIOSSLServerHandler(context: linkSecurity, customVerificationCallbackWithMetadata: verification))
+                try linkListener.watch(channel, servesCalls: false)
+                try pacer.pace(channel)
+            }
+        }
         let transport = HTTP2ServerTransport.Posix(
             listeningSocketDescriptor: Int(listener), transportSecurity: security,
             config: .defaults { config in
@@ -72,12 +71,40 @@ public struct NodeListener: Sendable {
                 // This hook is meant for debugging, but is the only access to a connection before gRPC takes it over.
                 config.channelDebuggingCallbacks.onAcceptTCPConnection = { channel in
                     connections.add(channel)
-                    return linkListener.watch(channel).flatMapThrowing { try pacer.pace(channel) }
+                    return channel.eventLoop.makeCompletedFuture {
+                        try linkListener.watch(channel, servesCalls: true)
+                        try pacer.pace(channel)
+                        try mover.watch(channel)
+                    }
+                }
+                config.channelDebuggingCallbacks.onBindTCPListener = { channel in
+                    channel.closeFuture.whenComplete { _ in mover.end() }
+                    return channel.eventLoop.makeSucceededVoidFuture()
                 }
             })
         return GRPCServer(
             transport: transport, services: services,
             interceptors: [authorization])
+    }
+
+    private static func verification(
+        _ credentials: CredentialStore, acceptsJoiners: @escaping @Sendable () -> Bool,
+        root: @escaping @Sendable (PeerIdentity) -> String?, onRefusal: @escaping @Sendable (String) -> Void
+    ) -> PeerVerification.Callback {
+        { presented, promise in
+            let now = credentials.current
+            let peer = presented.first.flatMap { try? Certificate(presented: $0) }.flatMap(PeerIdentity.init)
+            let only = peer.flatMap(root).flatMap { try? Certificate(pem: $0) }
+            let roots = only.map { [$0] } ?? now.roots
+            let verification: PeerVerification =
+                acceptsJoiners()
+                ? .membersAndJoiners(roots: roots, cluster: now.identity.cluster)
+                : .members(roots: roots, cluster: now.identity.cluster)
+            let onVerdict = { @Sendable (verdict: PeerVerdict) in
+                if case .refused(let reason) = verdict { onRefusal(reason) }
+            }
+            verification.callback(clock: credentials.clock, onVerdict: onVerdict)(presented, promise)
+        }
     }
 
     /// Serves until cancelled.
@@ -119,6 +146,13 @@ public final class AcceptedConnections: Sendable {
 
     func close() {
         for channel in channels.withLock({ Array($0.values) }) { channel.close(mode: .all, promise: nil) }
+    }
+
+    /// Tells the connections' handlers that the listener ends.
+    func quiesce() {
+        for channel in channels.withLock({ Array($0.values) }) {
+            channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())
+        }
     }
 }
 

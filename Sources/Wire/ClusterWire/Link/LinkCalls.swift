@@ -84,16 +84,17 @@ extension NodeConnections {
         _ address: String, _ hello: LinkHello, _ bell: LinkBell, _ use: LinkUse
     ) async throws -> Call {
         let (host, port) = try HostPort.split(address)
-        let context = try linkSecurity()
+        let context = try credentials.linkSecurity()
         let verification = verification(ofManagerAt: address)
         do {
-            return try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+            return try await ClientBootstrap(group: EventLoops.ofLinks)
                 .connectTimeout(.init(WireLimits.linkConnect))
                 .connect(host: host, port: port) { channel in
                     let over = channel.eventLoop.makePromise(of: Void.self)
                     return channel.eventLoop.makeCompletedFuture {
                         let security = try NIOSSLClientHandler(
-                            context: context, serverHostname: nil, customVerificationCallbackWithMetadata: verification)
+                            context: context, serverHostname: LinkMover.serverName,
+                            customVerificationCallbackWithMetadata: verification)
                         let handler = LinkHandler(.caller(hello, use), bell: bell, onEnd: { over.fail($0) })
                         try channel.pipeline.syncOperations.addHandlers(
                             [security, IdleStateHandler.ofLinks(), handler])
@@ -118,7 +119,7 @@ extension NodeConnections {
     {
         do {
             let (host, port) = try HostPort.split(address)
-            let context = try linkSecurity()
+            let context = try credentials.linkSecurity()
             let verification = verification(ofNode: node, at: address)
             let channel = try await ClientBootstrap(group: loop).connectTimeout(.init(WireLimits.linkConnect))
                 .channelOption(ChannelOptions.allowRemoteHalfClosure, value: true)
@@ -148,14 +149,17 @@ extension NodeConnections {
                 cause: ConnectionFault(error))
         }
     }
+}
 
-    private func linkSecurity() throws -> NIOSSLContext {
+extension CredentialStore {
+    /// TLS without gRPC, for either end. It requires the peer's certificate, and trusts none without a callback.
+    func linkSecurity() throws -> NIOSSLContext {
         var configuration = TLSConfiguration.makeClientConfiguration()
         // Certificates name the node's id, not its address. The verification callback checks the identity.
         configuration.certificateVerification = .noHostnameVerification
         configuration.trustRoots = .certificates([])
         configuration.minimumTLSVersion = .tlsv13
-        configuration.setCertificateReloader(PresentCertificate(credentials: credentials))
+        configuration.setCertificateReloader(PresentCertificate(credentials: self))
         return try NIOSSLContext(configuration: configuration)
     }
 }

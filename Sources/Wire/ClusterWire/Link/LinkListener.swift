@@ -20,21 +20,23 @@ final class LinkListener: Sendable {
         self.patience = patience
     }
 
-    /// Inserts a ``LinkRecognizer`` between TLS and gRPC on a newly accepted connection.
-    func watch(_ channel: any Channel) -> EventLoopFuture<Void> {
-        channel.eventLoop.makeCompletedFuture {
-            let pipeline = channel.pipeline.syncOperations
-            let security = try pipeline.handler(type: NIOSSLServerHandler.self)
-            let tunnel: LinkRecognizer.MakeTunnel = { [self] pipeline in
-                let member = try LinkListener.member(pipeline)
-                let node = try authorization.require(member, method: AuthorizationTable.tunnel)
-                tunnels.onCall(node)
-                close(channel, onceRefused: member)
-                return TunnelEnd(channel, socketPath: tunnels.socketPath)
-            }
-            let recognizer = LinkRecognizer(patience: patience, makeTunnel: tunnel) { [self] in try handler($0) }
-            try pipeline.addHandler(recognizer, position: .after(security))
+    /// Inserts a ``LinkRecognizer`` after TLS on a newly accepted connection. Call this on the connection's event loop.
+    ///
+    /// - Parameter servesCalls: whether gRPC's handlers follow.
+    func watch(_ channel: any Channel, servesCalls: Bool) throws {
+        let pipeline = channel.pipeline.syncOperations
+        let security = try pipeline.handler(type: NIOSSLServerHandler.self)
+        let tunnel: LinkRecognizer.MakeTunnel = { [self] pipeline in
+            let member = try LinkListener.member(pipeline)
+            let node = try authorization.require(member, method: AuthorizationTable.tunnel)
+            tunnels.onCall(node)
+            close(channel, onceRefused: member)
+            return TunnelEnd(channel, socketPath: tunnels.socketPath)
         }
+        let recognizer = LinkRecognizer(patience: patience, servesCalls: servesCalls, makeTunnel: tunnel) { [self] in
+            try handler($0)
+        }
+        try pipeline.addHandler(recognizer, position: .after(security))
     }
 
     /// Periodically authorizes a tunnel's caller again. A tunnel may last as long as a user's shell and carries opaque

@@ -15,6 +15,7 @@ final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
     typealias MakeTunnel = (ChannelPipeline.SynchronousOperations) throws -> TunnelEnd
 
     private let patience: Duration
+    private let servesCalls: Bool
     private let makeLink: MakeLink
     private let makeTunnel: MakeTunnel
     private var first = ByteBuffer()
@@ -27,12 +28,15 @@ final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
 
     /// - Parameters:
     ///   - patience: timeout for the first bytes.
+    ///   - servesCalls: false if gRPC's handlers are missing, so that a gRPC connection is closed.
     ///   - makeTunnel: called when the connection turns out to be a tunnel.
     ///   - makeLink: called when it turns out to be a link.
     init(
-        patience: Duration = WireLimits.firstBytes, makeTunnel: @escaping MakeTunnel, _ makeLink: @escaping MakeLink
+        patience: Duration = WireLimits.firstBytes, servesCalls: Bool = true, makeTunnel: @escaping MakeTunnel,
+        _ makeLink: @escaping MakeLink
     ) {
         self.patience = patience
+        self.servesCalls = servesCalls
         self.makeLink = makeLink
         self.makeTunnel = makeTunnel
     }
@@ -57,7 +61,10 @@ final class LinkRecognizer: ChannelDuplexHandler, RemovableChannelHandler {
         case Preface.tunnel:
             first.moveReaderIndex(forwardBy: count)
             beginTunnel(context)
-        default: leaveToRPC(context)
+        case _ where servesCalls: leaveToRPC(context)
+        default:
+            owner = .other
+            context.close(promise: nil)
         }
     }
 
