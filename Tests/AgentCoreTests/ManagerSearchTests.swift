@@ -56,6 +56,15 @@ import Testing
         #expect(next(known) == "c")
     }
 
+    @Test(arguments: [("a", "b"), ("b", "c"), ("c", "a")])
+    mutating func theManagerAfterADeadLeaderIsAskedFirst(leader: String, successor: String) {
+        let known = ["a", "b", "c"]
+        _ = next(known)
+        _ = search.dropsConnection(to: leader, after: .lost, hasAnswered: true)
+        #expect(waits(after: leader, naming: nil))
+        #expect(next(known) == successor)
+    }
+
     @Test mutating func theOnlyManagerIsAskedAgain() {
         for _ in 0..<3 {
             #expect(next(["a"]) == "a")

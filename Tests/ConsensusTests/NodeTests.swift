@@ -19,6 +19,23 @@ import Testing
         #expect(try cluster.status(3).leader == 1)
     }
 
+    @Test(arguments: [(1, 2), (2, 3), (3, 1)] as [(RaftID, RaftID)])
+    func theVoterAfterADisconnectedLeaderCampaignsFirst(leader: RaftID, successor: RaftID) throws {
+        var cluster = try TestCluster(voters: [1, 2, 3])
+        try cluster.elect(leader)
+        let other = 6 - leader - successor
+        for id in [successor, other] {
+            try cluster.with(id) {
+                $0.node.electionTimeout = 20
+                $0.node.onDisconnected(from: leader)
+            }
+            try cluster.tick(id, times: 11)
+        }
+        #expect(try cluster.status(other).role == .follower)
+        try cluster.stabilize([successor, other])
+        #expect(try cluster.status(other).leader == successor)
+    }
+
     /// A single voter needs no peers: it leads once its vote is durable, and commits once its log is.
     @Test func aSingleVoterLeadsAndCommitsByItself() throws {
         var cluster = try TestCluster(voters: [1])

@@ -9,6 +9,17 @@ extension RaftNode {
         if !isBoundByLease { campaign(isTransfer: false) }
     }
 
+    /// Reports that the connection to `peer` has closed. If that is the leader, the voter with the next id shortens
+    /// its election timeout, and so probably wins: clients can predict where to find the next leader.
+    ///
+    /// The timeout stays one tick above the minimum, because the others refuse their votes until the minimum is over.
+    public mutating func onDisconnected(from peer: RaftID) {
+        guard peer == leader, leadership == nil else { return }
+        let voters = membership.voters.sorted()
+        guard id == voters.first(where: { $0 > peer }) ?? voters.first else { return }
+        electionTimeout = min(electionTimeout, configuration.electionTicks + 1)
+    }
+
     mutating func campaign(isTransfer: Bool) {
         guard leadership == nil, isPromotable else { return }
         electionElapsed = 0

@@ -19,6 +19,8 @@ public struct ManagerSearch: Sendable {
     private var lost: (address: String, attempts: Int)?
     /// The managers that have answered since their connection was last dropped.
     private var answered: Set<String> = []
+    /// The manager whose connection has just broken.
+    private var broken: String?
 
     public init() {}
 
@@ -30,6 +32,8 @@ public struct ManagerSearch: Sendable {
             return address
         }
         guard !known.isEmpty else { return nil }
+        // The managers are ordered by raft id, and the one after a dead leader campaigns first.
+        if let index = broken.take().flatMap(known.firstIndex(of:)) { turn = index + 1 }
         if known[turn % known.count] == lost?.address { turn += 1 }
         defer { turn += 1 }
         return known[turn % known.count]
@@ -39,7 +43,9 @@ public struct ManagerSearch: Sendable {
     /// call a dead manager for ever. One that never worked stays, since its backoff lets further attempts fail at once.
     public mutating func dropsConnection(to address: String, after end: End, hasAnswered: Bool) -> Bool {
         if hasAnswered { answered.insert(address) }
-        return end == .lost && answered.remove(address) != nil
+        guard end == .lost, answered.remove(address) != nil else { return false }
+        broken = address
+        return true
     }
 
     /// A session with the manager ended or could not be opened.

@@ -105,6 +105,7 @@ public struct RaftMember: Sendable {
 
     public mutating func transferLeadership(to peer: RaftID) { try? node.transferLeadership(to: peer) }
     public mutating func onUnreachable(_ peer: RaftID) { node.onUnreachable(peer) }
+    public mutating func onDisconnected(from peer: RaftID) { node.onDisconnected(from: peer) }
     public mutating func onSnapshotSent(to peer: RaftID, succeeded: Bool) {
         node.onSnapshotSent(to: peer, succeeded: succeeded)
     }

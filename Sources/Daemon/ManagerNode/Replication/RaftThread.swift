@@ -161,7 +161,9 @@ struct RaftLoop<Storage: RaftStorage> {
         case .holdings(let completion):
             completion(.success(RaftHoldings(tables: replica.tables, entries: member.node.unappliedEntries)))
         case .snapshotSent(let peer, let succeeded): member.onSnapshotSent(to: peer, succeeded: succeeded)
-        case .unreachable(let peer): member.onUnreachable(peer)
+        case .unreachable(let peer):
+            member.onUnreachable(peer)
+            member.onDisconnected(from: peer)
         case .transferLeadership(let peer): member.transferLeadership(to: peer)
         case .stop: break
         }
