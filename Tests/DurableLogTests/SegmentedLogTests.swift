@@ -22,6 +22,19 @@ import Testing
         #expect(CRC32C.checksum((0..<32).map(UInt8.init)) == 0x46dd_794e)
     }
 
+    @Test func crc32cMatchesItsDefinitionAtEveryLengthAndAlignment() {
+        var random = SeededRandom(seed: 1)
+        let bytes = (0..<100).map { _ in UInt8.random(in: .min ... .max, using: &random) }
+        for start in 0..<8 {
+            var crc = UInt32.max
+            for end in start..<bytes.count {
+                crc ^= UInt32(bytes[end])
+                for _ in 0..<8 { crc = crc & 1 == 1 ? crc >> 1 ^ 0x82f6_3b78 : crc >> 1 }
+                #expect(CRC32C.checksum(bytes[start...end]) == ~crc)
+            }
+        }
+    }
+
     @Test func entriesAndHardStateSurviveAReopen() throws {
         let files = TornFiles()
         var (log, empty) = try open(files)

@@ -114,9 +114,8 @@ struct SnapshotStream {
         case damaged, foreign
     }
 
-    mutating func open(_ sealed: [UInt8], isLast: Bool) -> Opened {
-        guard sealed.count >= SnapshotStream.overhead, hasOwnChecksum(sealed) else { return .damaged }
-        var bytes = sealed
+    mutating func open(_ bytes: consuming [UInt8], isLast: Bool) -> Opened {
+        guard bytes.count >= SnapshotStream.overhead, hasOwnChecksum(bytes) else { return .damaged }
         let text = 0..<bytes.count - SnapshotStream.overhead
         guard Seal.open(&bytes, text: text, nonce: nextNonce(isLast: isLast), authenticating: [], with: key) else {
             return .foreign

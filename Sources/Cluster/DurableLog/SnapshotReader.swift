@@ -45,8 +45,9 @@ public struct SnapshotReader<Files: LogFiles> {
         var sealed = try files.read(name, at: offset, count: whole + 1)
         isAtEnd = sealed.count <= whole
         if !isAtEnd { sealed.removeLast() }
-        let chunk = try opened(stream.open(sealed, isLast: isAtEnd), path, offset)
-        offset += sealed.count
+        let count = sealed.count
+        let chunk = try opened(stream.open(consume sealed, isLast: isAtEnd), path, offset)
+        offset += count
         if isAtEnd { files.close() }
         return chunk
     }
