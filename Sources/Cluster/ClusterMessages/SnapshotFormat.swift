@@ -173,7 +173,7 @@ public struct SnapshotDecoder: Sendable {
         var consumed = 0
         while let record = try nextRecord(at: &consumed) {
             let decoded = try SnapshotRecord(serialized: record, name: "snapshot", specs: &specs)
-            elements += try on(decoded)
+            try on(decoded, appendingTo: &elements)
         }
         pending.removeFirst(consumed)
         return elements
@@ -202,21 +202,20 @@ public struct SnapshotDecoder: Sendable {
         return Array(pending[start..<position])
     }
 
-    private mutating func on(_ record: SnapshotRecord) throws(MessageError) -> [Element] {
+    private mutating func on(_ record: SnapshotRecord, appendingTo elements: inout [Element]) throws(MessageError) {
         switch (phase, record) {
         case (.header, .header(let header)):
             try checkVersion(header.formatVersion, newest: MessageLimits.snapshotFormatVersion, what: "snapshot")
             phase = .objects
-            return [.header(header)]
+            elements.append(.header(header))
         case (.objects, .objects(let objects)):
             objectCount += UInt64(objects.count)
-            return objects.map(Element.object)
+            for object in objects { elements.append(.object(object)) }
         case (.objects, .trailer(let count)):
             guard count == objectCount else {
                 throw MessageError("snapshot", "\(objectCount) objects, but \(count) were written")
             }
             phase = .ended
-            return []
         case (.ended, _): throw MessageError("snapshot", "a record after the end")
         default: throw MessageError("snapshot", "a record out of its place")
         }

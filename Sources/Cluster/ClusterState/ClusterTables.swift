@@ -125,11 +125,21 @@ public struct ClusterTables: Sendable {
     /// Inserts a batch of objects from a raft snapshot. ``restore(index:lastRemoval:format:)`` sets the remaining
     /// fields.
     public mutating func restore(_ objects: some Sequence<ClusterObject>) {
-        for object in objects { restore(object) }
+        var pending = PendingIndexEntries()
+        for object in objects { restore(object, deferring: &pending) }
+        completeIndexes(with: &pending)
     }
 
-    public mutating func restore(_ object: ClusterObject) {
-        if case .task(let task) = object { put(.task(sharing(task) { _ in })) } else { put(object) }
+    /// Inserts one of many objects. The tables must not be used before ``completeIndexes(with:)``.
+    public mutating func restore(_ object: ClusterObject, deferring pending: inout PendingIndexEntries) {
+        guard case .task(let decoded) = object else { return put(object) }
+        let task = sharing(decoded) { _ in }
+        tasks.set(task, for: task.id)
+        taskIndexes.add(task, deferring: &pending)
+    }
+
+    public mutating func completeIndexes(with pending: inout PendingIndexEntries) {
+        taskIndexes.complete(with: &pending)
     }
 
     /// Sets the fields that a raft snapshot stores besides its objects.

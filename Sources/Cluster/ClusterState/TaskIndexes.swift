@@ -176,3 +176,39 @@ extension TaskIndexes {
         return hasEmpty ? "a service, node or slot without tasks is listed" : nil
     }
 }
+
+/// The index entries of restored tasks that are yet to be added. A snapshot is ordered by id, so each task belongs to
+/// another service than the one before. Added service by service, the entries find their pages in the processor's cache.
+public struct PendingIndexEntries: Sendable {
+    fileprivate struct Group: Hashable {
+        let service: ServiceID
+        let desired: TaskState
+    }
+
+    fileprivate var groups: [Group: [(id: TaskID, slot: UInt64)]] = [:]
+
+    public init() {}
+}
+
+extension TaskIndexes {
+    /// Like ``add(_:)``, but the task is found by its desired state and its slot only after ``complete(with:)``.
+    mutating func add(_ task: ClusterTask, deferring pending: inout PendingIndexEntries) {
+        // The slot of a global service's task is more than a number.
+        guard task.slot != 0 else { return add(task) }
+        add(task.id, on: task.nodeID)
+        tallies.add(task)
+        pending.groups[.init(service: task.serviceID, desired: task.desiredState), default: []]
+            .append((task.id, task.slot))
+    }
+
+    /// Leaves `pending` empty. The indexes are sets, so the order of the groups does not matter.
+    mutating func complete(with pending: inout PendingIndexEntries) {
+        for group in Array(pending.groups.keys) {
+            let wish = WantedKey(service: group.service, desired: group.desired)
+            for (id, slot) in pending.groups.removeValue(forKey: group) ?? [] {
+                add(id, desired: wish)
+                add(id, in: TaskSlot(service: group.service, number: slot))
+            }
+        }
+    }
+}

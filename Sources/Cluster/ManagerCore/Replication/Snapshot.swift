@@ -15,8 +15,8 @@ public enum Snapshot {
 
     /// Builds the tables incrementally from snapshot pieces of any size.
     public struct Loader: Sendable {
-        private var tables = ClusterTables()
         private var decoder = SnapshotDecoder()
+        private var builder = Builder()
         /// The total size of the pieces so far.
         public private(set) var bytes = 0
 
@@ -25,20 +25,39 @@ public enum Snapshot {
         /// - Throws: `MessageError` if the bytes are corrupt or from a newer version.
         public mutating func append(_ piece: [UInt8]) throws {
             bytes += piece.count
-            for element in try decoder.append(piece) {
+            builder.append(try decoder.append(piece))
+        }
+
+        /// - Throws: `MessageError` if the snapshot is truncated.
+        public mutating func finish() throws -> ClusterTables {
+            try decoder.finish()
+            return builder.finish()
+        }
+    }
+
+    /// Builds the tables from what a `SnapshotDecoder` returns.
+    public struct Builder: Sendable {
+        private var tables = ClusterTables()
+        private var pending = PendingIndexEntries()
+
+        public init() {}
+
+        public mutating func append(_ elements: consuming [SnapshotDecoder.Element]) {
+            // The tables keep a copy of each task. Releasing the original at once lets the next copy reuse its memory.
+            elements.reverse()
+            while let element = elements.popLast() {
                 switch element {
                 case .header(let header):
                     tables.restore(
                         index: header.index, lastRemoval: header.lastRemoval,
                         format: UInt8(clamping: header.formatVersion))
-                case .object(let object): tables.restore(object)
+                case .object(let object): tables.restore(object, deferring: &pending)
                 }
             }
         }
 
-        /// - Throws: `MessageError` if the snapshot is truncated.
-        public func finish() throws -> ClusterTables {
-            try decoder.finish()
+        public mutating func finish() -> ClusterTables {
+            tables.completeIndexes(with: &pending)
             return tables
         }
     }
