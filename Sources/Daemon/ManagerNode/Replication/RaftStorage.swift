@@ -1,4 +1,3 @@
-import ClusterState
 public import Consensus
 public import DurableLog
 public import ManagerCore
@@ -35,14 +34,4 @@ extension SegmentedStorage: RaftStorage where Files: SharedLogFiles {
     }
 
     public mutating func readSnapshot() throws -> (any SnapshotSource)? { try snapshotReader() }
-}
-
-extension Snapshot {
-    /// Loads the state from a source; an empty state if there is none.
-    static func load(_ source: consuming (any SnapshotSource)?) throws -> (tables: ClusterTables, bytes: Int) {
-        guard var source else { return (ClusterTables(), 0) }
-        var loader = Loader()
-        while let piece = try source.next() { try loader.append(piece) }
-        return (try loader.finish(), loader.bytes)
-    }
 }
