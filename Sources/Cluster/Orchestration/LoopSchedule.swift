@@ -102,13 +102,18 @@ public struct LoopSchedule: Sendable {
 
     /// - Parameter changes: the changes since the last call; nil if there were too many to track.
     public mutating func onChanges(_ changes: [StateChange]?) {
+        guard let changes else {
+            for index in entries.indices { entries[index].pending = nil }
+            return
+        }
+        if changes.isEmpty { return }
+        // Loops that are equally far behind have the same changes, and share one array.
+        var extended = [0: changes]
         for index in entries.indices {
-            if changes == nil || entries[index].pending?.isEmpty == true {
-                // The loops share one array, unless more changes arrive before they run.
-                entries[index].pending = changes
-            } else if let changes {
-                entries[index].pending?.append(contentsOf: changes)
-            }
+            guard let pending = entries[index].pending.take() else { continue }
+            let count = pending.count
+            if extended[count] == nil { extended[count] = pending + changes }
+            entries[index].pending = extended[count]
         }
     }
 

@@ -25,7 +25,7 @@ public final class EventHistory: Sendable {
     /// An event, or a task change that is converted to one on demand: in a busy cluster most changes are task changes,
     /// and their events are rarely read.
     private enum Recorded: Sendable {
-        case event(ClusterEvent)
+        indirect case event(ClusterEvent)
         case task(StateChange, Moment)
 
         /// Nil if the change produces no event.
