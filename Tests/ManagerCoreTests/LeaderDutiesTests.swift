@@ -75,28 +75,38 @@ import Testing
         let changes = try tables.apply(Transaction([.create(.node(manager))], time: .zero), at: 2).get()
         #expect(count(duties.onChanges(changes, tables), isFlush) == 1)
         #expect(count(duties.onChanges(nil, tables), isFlush) == 0)
-        let told = duties.flush(tables)
+        let told = duties.flush(tables, now: start)
         #expect(count(told) { if case .send = $0 { true } else { false } } == 1)
         #expect(duties.onChanges([], tables).isEmpty)
     }
 
-    @Test mutating func aFlushOfManyMessagesDelaysTheNext() throws {
+    @Test(arguments: [false, true]) mutating func aFlushOfManyMessagesDelaysTheNext(isWriting: Bool) throws {
         let nodes = (100..<1_100).map { Node(id: NodeID(value: $0), spec: NodeSpec(role: .worker)) }
         for (index, node) in nodes.enumerated() {
             _ = try tables.apply(Transaction([.create(.node(node))], time: .zero), at: UInt64(2 + index)).get()
         }
         for node in nodes { _ = register(node.id) }
-        func delays(_ directives: [LeaderDuties.Directive]) -> [Duration] {
-            directives.compactMap { if case .flush(let delay) = $0 { delay } else { nil } }
+        while !isWriting, duties.takeReports(at: .zero) != nil { duties.onReportsWritten() }
+        func outcome(_ directives: [LeaderDuties.Directive]) -> (sent: Int, flushes: Int) {
+            (
+                directives.count { if case .send = $0 { true } else { false } },
+                directives.count { if case .flush = $0 { true } else { false } }
+            )
         }
-        let manager = Node(
-            id: NodeID(value: 7), spec: NodeSpec(role: .manager), manager: ManagerStatus(raftID: 7, address: "a:1"))
-        let changes = try tables.apply(Transaction([.create(.node(manager))], time: .zero), at: 2_000).get()
-        #expect(delays(duties.onChanges(changes, tables)) == [LeaderLimits.assignmentBatch])
-        #expect(delays(duties.flush(tables)) == [LeaderLimits.pausePerMessage * nodes.count])
-        #expect(delays(duties.onChanges(nil, tables)).isEmpty)
-        #expect(delays(duties.flush(tables)).isEmpty)
-        #expect(delays(duties.onChanges(nil, tables)) == [LeaderLimits.assignmentBatch])
+        // Every node is told of a new manager.
+        func addManager(_ number: UInt64) throws -> [LeaderDuties.Directive] {
+            let status = ManagerStatus(raftID: number, address: "a:\(number)")
+            let manager = Node(id: NodeID(value: UInt128(number)), spec: NodeSpec(role: .manager), manager: status)
+            let changes = tables.apply(Transaction([.create(.node(manager))], time: .zero), at: 2_000 + number)
+            return duties.onChanges(try changes.get(), tables)
+        }
+        #expect(try outcome(addManager(7)) == (0, 1))
+        #expect(outcome(duties.flush(tables, now: start)) == (nodes.count, 0))
+        #expect(try outcome(addManager(8)) == (0, 1))
+        let each = isWriting ? LeaderLimits.pausePerMessageWhileWriting : LeaderLimits.pausePerMessage
+        #expect(outcome(duties.flush(tables, now: start + each * (nodes.count - 1))) == (0, 1))
+        #expect(outcome(duties.onChanges([], tables)) == (0, 0))
+        #expect(outcome(duties.flush(tables, now: start + each * nodes.count)) == (nodes.count, 0))
     }
 
     @Test mutating func aRegistrationThatChangesNothingIsNotWritten() throws {

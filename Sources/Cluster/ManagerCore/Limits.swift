@@ -6,8 +6,9 @@ public enum LeaderLimits {
     static let pendingChanges = 100_000
     /// Batching delay for assignments.
     static let assignmentBatch = Duration.milliseconds(50)
-    /// The delay after a flush for each message that it has sent, if that exceeds ``assignmentBatch``; and its limit.
-    static let pausePerMessage = Duration.microseconds(400)
+    /// The length of a ``FlushPause`` for each message, and its limit.
+    static let pausePerMessage = Duration.microseconds(200)
+    static let pausePerMessageWhileWriting = Duration.microseconds(1_500)
     static let longestAssignmentBatch = Duration.seconds(2)
     /// Maximum transactions of agent reports in flight.
     static let reportTransactions = 16

@@ -17,7 +17,7 @@ public struct LeaderDuties: Sendable {
         case fence(SessionID, reason: String)
         /// Close all sessions; the agents look for another leader.
         case endAll(reason: String)
-        /// Call ``flush(_:)`` after this delay.
+        /// Call ``flush(_:now:)`` after this delay.
         case flush(after: Duration)
         /// Call ``takeReports(at:)`` until it returns nil.
         case writeReports
@@ -28,6 +28,7 @@ public struct LeaderDuties: Sendable {
     private var dispatcher = Dispatcher()
     private var lastSession: UInt64 = 0
     private var isFlushDue = false
+    private var pause: FlushPause?
     private var observations = ObservationQueue()
     private var isWritingObservations = false
     /// The batch of reports whose proposal is in flight.
@@ -292,14 +293,14 @@ public struct LeaderDuties: Sendable {
         return [.flush(after: LeaderLimits.assignmentBatch)]
     }
 
-    /// Sends the changed assignments to the agents.
-    ///
-    /// A message costs more than the items in it, so after many messages the next flush waits longer.
-    public mutating func flush(_ tables: ClusterTables) -> [Directive] {
+    /// Sends the changed assignments to the agents, unless the ``FlushPause`` after the previous flush still lasts.
+    public mutating func flush(_ tables: ClusterTables, now: Instant) -> [Directive] {
+        guard pause?.isOver(at: now, isWriting: isWaiting || isWritingObservations) ?? true else {
+            return [.flush(after: LeaderLimits.assignmentBatch)]
+        }
         let asked = dispatcher.flush(tables: tables)
-        let pause = min(LeaderLimits.pausePerMessage * asked.count, LeaderLimits.longestAssignmentBatch)
-        isFlushDue = pause > LeaderLimits.assignmentBatch
-        return follow(asked) + (isFlushDue ? [.flush(after: pause)] : flushLater())
+        (pause, isFlushDue) = (FlushPause(messages: asked.count, began: now), false)
+        return follow(asked) + flushLater()
     }
 
     // MARK: Reports

@@ -246,7 +246,7 @@ actor Leader {
         // The task needs no handle: it ends after the delay.
         Task {
             try? await Task.sleep(for: delay)
-            perform(duties.flush(replica.tables))
+            perform(duties.flush(replica.tables, now: Clock.now))
         }
     }
 

@@ -167,7 +167,7 @@ final class SimulatedLeader {
             case .end(let id, _), .fence(let id, _): sessions.removeValue(forKey: id)?.close()
             case .endAll:
                 for id in sessions.keys.sorted() { sessions.removeValue(forKey: id)?.close() }
-            case .flush(let delay): later(delay) { [self] in perform(duties.flush(tables)) }
+            case .flush(let delay): later(delay) { [self] in perform(duties.flush(tables, now: now)) }
             case .writeReports: writeReports()
             }
         }
