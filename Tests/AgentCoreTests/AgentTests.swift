@@ -237,7 +237,7 @@ import Testing
             network: network, task: task.id, node: NodeID(value: 1), address: address, serviceName: "web",
             taskName: "web.1", aliases: [], isServing: isLed, ports: [])
         let stop = Agent.Directive.stop(task.id, signal: "", grace: .seconds(10))
-        let told = assign([.endpoint(endpoint), .task(task)])
+        let told = assign([.endpoint(Shared(endpoint)), .task(task)])
         #expect(told.contains(stop) == isLed && agent[task.id]?.status.isServing == isLed)
         #expect(agent.nextWakeUp == (isLed ? nil : start + .seconds(2)))
         _ = agent.onExited(task.id, ContainerExit(code: 143, finishedAt: clock), now: start, wallClock: clock)

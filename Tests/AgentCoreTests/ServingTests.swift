@@ -71,7 +71,7 @@ import Testing
         let endpoint = NetworkEndpoint(
             network: network, task: task, node: NodeID(value: 1), address: IPv4Address(10, 0, 0, 3),
             serviceName: "web", taskName: "web.2", aliases: [], isServing: isServing, ports: [], lacksPort: lacksPort)
-        assign(.endpoint(endpoint))
+        assign(.endpoint(Shared(endpoint)))
     }
 
     @discardableResult

@@ -268,13 +268,14 @@ enum CompleteObjects {
         updates: [
             .task(task), .secret(secret), .config(config), .network(network),
             .endpoint(
-                NetworkEndpoint(
-                    network: NetworkID(value: 231), task: TaskID(value: 232), node: NodeID(value: 233),
-                    address: IPv4Address(10, 0, 0, 234), serviceName: "shop_web", taskName: "shop_web.1",
-                    aliases: ["web"],
-                    isServing: true, ports: [port], virtualIPs: [IPv4Address(10, 0, 0, 235)], ownNames: ["web.1"],
-                    stack: "shop",
-                    keepsClientAddress: true, isLost: true)),
+                Shared(
+                    NetworkEndpoint(
+                        network: NetworkID(value: 231), task: TaskID(value: 232), node: NodeID(value: 233),
+                        address: IPv4Address(10, 0, 0, 234), serviceName: "shop_web", taskName: "shop_web.1",
+                        aliases: ["web"],
+                        isServing: true, ports: [port], virtualIPs: [IPv4Address(10, 0, 0, 235)], ownNames: ["web.1"],
+                        stack: "shop",
+                        keepsClientAddress: true, isLost: true))),
             .service(
                 ServiceEndpoint(
                     network: NetworkID(value: 236), service: ServiceID(value: 237),

@@ -7,7 +7,8 @@ public enum AssignmentItem: Hashable, Sendable {
     indirect case secret(Secret)
     indirect case config(Config)
     indirect case network(Network)
-    indirect case endpoint(NetworkEndpoint)
+    /// Shared, so that the leader encodes an endpoint once for all nodes of its network.
+    case endpoint(Shared<NetworkEndpoint>)
     indirect case service(ServiceEndpoint)
     indirect case peer(OverlayPeer)
     indirect case volume(VolumeOrder)
@@ -19,7 +20,7 @@ public enum AssignmentItem: Hashable, Sendable {
         case .secret(let secret): .secret(secret.id)
         case .config(let config): .config(config.id)
         case .network(let network): .network(network.id)
-        case .endpoint(let endpoint): .endpoint(endpoint.network, endpoint.task)
+        case .endpoint(let endpoint): .endpoint(endpoint.value.network, endpoint.value.task)
         case .service(let service): .service(service.network, service.service)
         case .peer(let peer): .peer(peer.node)
         case .volume(let order): .volume(order.key)

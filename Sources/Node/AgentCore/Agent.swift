@@ -59,7 +59,7 @@ public struct Agent: Sendable {
     var isEnding = false
 
     public private(set) var networks: [NetworkID: Network] = [:]
-    public private(set) var endpoints: [AssignmentKey: NetworkEndpoint] = [:]
+    public private(set) var endpoints: [AssignmentKey: Shared<NetworkEndpoint>] = [:]
     public private(set) var services: [AssignmentKey: ServiceEndpoint] = [:]
     public private(set) var peers: [NodeID: OverlayPeer] = [:]
     /// The result of ``digests()``, until the next assignments.
@@ -165,7 +165,9 @@ public struct Agent: Sendable {
     public mutating func digests() -> [ViewDigest] {
         if let knownDigests { return knownDigests }
         var sums = networks.mapValues { AssignmentItem.network($0).digest }
-        for endpoint in endpoints.values { sums[endpoint.network]? &+= AssignmentItem.endpoint(endpoint).digest }
+        for endpoint in endpoints.values {
+            sums[endpoint.value.network]? &+= AssignmentItem.endpoint(endpoint).digest
+        }
         for service in services.values { sums[service.network]? &+= AssignmentItem.service(service).digest }
         var found = sums.sorted { $0.key < $1.key }.map { ViewDigest(.network($0.key), value: $0.value) }
         if !peers.isEmpty {
@@ -220,7 +222,7 @@ public struct Agent: Sendable {
             case .config(let config): configs[config.id] = config
             case .network(let network): networks[network.id] = network
             case .endpoint(let endpoint):
-                serving.replace(endpoints.updateValue(endpoint, forKey: item.key), by: endpoint)
+                serving.replace(endpoints.updateValue(endpoint, forKey: item.key)?.value, by: endpoint.value)
             case .service(let service): services[item.key] = service
             case .peer(let peer): peers[peer.node] = peer
             case .volume(let order): volumeOrders?[order.key] = order
@@ -237,7 +239,7 @@ public struct Agent: Sendable {
             case .secret(let id): secrets[id] = nil
             case .config(let id): configs[id] = nil
             case .network(let id): networks[id] = nil
-            case .endpoint: serving.replace(endpoints.removeValue(forKey: key), by: nil)
+            case .endpoint: serving.replace(endpoints.removeValue(forKey: key)?.value, by: nil)
             case .service: services[key] = nil
             case .peer(let id): peers[id] = nil
             case .volume(let key): volumeOrders?[key] = nil
@@ -565,7 +567,7 @@ extension Agent {
 
     /// Whether DNS and published ports route to the task, according to the managers.
     private func isLed(to task: ClusterTask) -> Bool {
-        task.networks.contains { endpoints[.endpoint($0.network, task.id)]?.isServing == true }
+        task.networks.contains { endpoints[.endpoint($0.network, task.id)]?.value.isServing == true }
     }
 
     private func stopDirective(_ record: TaskRecord) -> Directive {

@@ -224,7 +224,7 @@ public actor Worker {
         guard !networkUpdates.isUnderWay, let httpOrders = agent.httpOrders else { return }
         var view = NetworkView(
             networks: agent.networks.values.sorted { $0.id < $1.id },
-            endpoints: agent.endpoints.sorted { $0.key < $1.key }.map(\.value),
+            endpoints: agent.endpoints.sorted { $0.key < $1.key }.map(\.value.value),
             services: agent.services.sorted { $0.key < $1.key }.map(\.value),
             peers: agent.peers.values.sorted { $0.node < $1.node },
             httpOrders: httpOrders.sorted { $0.key < $1.key }.map(\.value))

@@ -296,13 +296,16 @@ extension RandomObjects {
         case 3: .network(network())
         case 4:
             .endpoint(
-                NetworkEndpoint(
-                    network: id(), task: id(), node: id(), address: address(), serviceName: text(), taskName: text(),
-                    aliases: texts(), isServing: flag(), ports: list { $0.port() },
-                    virtualIPs: list { $0.address() },
-                    ownNames: texts(), stack: text(), keepsClientAddress: flag(), isLost: flag(),
-                    httpPorts: Dictionary(list { ($0.number(), $0.number()) }) { first, _ in first }, isCanary: flag(),
-                    lacksPort: flag()))
+                Shared(
+                    NetworkEndpoint(
+                        network: id(), task: id(), node: id(), address: address(), serviceName: text(),
+                        taskName: text(),
+                        aliases: texts(), isServing: flag(), ports: list { $0.port() },
+                        virtualIPs: list { $0.address() },
+                        ownNames: texts(), stack: text(), keepsClientAddress: flag(), isLost: flag(),
+                        httpPorts: Dictionary(list { ($0.number(), $0.number()) }) { first, _ in first },
+                        isCanary: flag(),
+                        lacksPort: flag())))
         case 5:
             .service(
                 ServiceEndpoint(

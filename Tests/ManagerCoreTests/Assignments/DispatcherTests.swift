@@ -197,10 +197,11 @@ import Testing
         }
         try apply(writes)
         let told = dispatcher.flush(tables: tables)
-        guard case .endpoint(let endpoint) = messages(told).first?.updates.first else {
+        guard case .endpoint(let shared) = messages(told).first?.updates.first else {
             Issue.record("the other node was not told: \(told)")
             return
         }
+        let endpoint = shared.value
         #expect(endpoint.task == task.id && !endpoint.isServing && endpoint.ownNames.isEmpty && endpoint.isLost)
     }
 
@@ -317,7 +318,7 @@ import Testing
         let container = ContainerStatus(containerID: String(repeating: "0123456789abcdef", count: 4))
         try apply([.observeTask(task.id, TaskStatus(state: .running, container: container))])
         let names = messages(dispatcher.flush(tables: tables)).flatMap(\.updates).compactMap { item in
-            if case .endpoint(let endpoint) = item { endpoint.ownNames } else { nil }
+            if case .endpoint(let endpoint) = item { endpoint.value.ownNames } else { nil }
         }
         #expect(names == [["0123456789ab", "web-1.n1"]])
     }
@@ -761,7 +762,7 @@ import Testing
         let ofTasks = tables.tasks.sorted.flatMap { tables.endpoints(of: $0.id) }
         for endpoint in ofTasks + tables.nodes.sorted.flatMap(\.endpoints)
         where own.networks.contains(endpoint.network) {
-            items[.endpoint(endpoint.network, endpoint.task)] = .endpoint(endpoint)
+            items[.endpoint(endpoint.network, endpoint.task)] = .endpoint(Shared(endpoint))
         }
         for service in tables.services.sorted.flatMap(\.endpoints) where own.networks.contains(service.network) {
             items[.service(service.network, service.service)] = .service(service)

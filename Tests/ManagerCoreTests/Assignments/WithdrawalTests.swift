@@ -89,7 +89,7 @@ import Testing
             guard case .send(_, let message) = directive, case .endpoint(let endpoint)? = message.updates.first else {
                 return nil
             }
-            return endpoint.isServing
+            return endpoint.value.isServing
         }
         #expect(endpoints == [false, false, false])
         #expect(!dispatcher.hasUnsentChanges)
@@ -153,7 +153,7 @@ import Testing
             if case .send(_, let message) = directive { message.updates } else { [] }
         }
         return items.compactMap {
-            if case .endpoint(let endpoint) = $0, endpoint.task == task { endpoint.isServing } else { nil }
+            if case .endpoint(let endpoint) = $0, endpoint.value.task == task { endpoint.value.isServing } else { nil }
         }.last
     }
 

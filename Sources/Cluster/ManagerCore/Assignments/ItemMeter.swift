@@ -8,6 +8,8 @@ struct MeasuredItem: Sendable {
     let digest: UInt64
 
     init(_ item: AssignmentItem) {
+        var item = item
+        if case .endpoint(let endpoint) = item { item = .endpoint(endpoint.preEncoded) }
         let encoded = item.serialized()
         self.item = item
         bytes = encoded.count + AssignmentLimits.bytesAroundItem

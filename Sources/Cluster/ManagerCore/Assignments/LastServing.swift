@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Primitives
 
 /// Handles stopping tasks whose service has no other serving task.
 ///
@@ -34,7 +35,7 @@ extension ClusterTables {
             guard case .task(let task) = update.item, task.desiredState > .running, !task.status.state.isTerminal else {
                 return []
             }
-            return endpoints(of: task.id).map { MeasuredItem(.endpoint($0)) }
+            return endpoints(of: task.id).map { MeasuredItem(.endpoint(Shared($0))) }
         }
         if places.isEmpty { return updates }
         let keys = Set(places.map(\.item.key))

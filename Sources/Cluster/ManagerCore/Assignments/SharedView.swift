@@ -158,7 +158,7 @@ struct SharedView: Sendable {
     }
 
     private mutating func replace(_ id: TaskID, by current: [NetworkEndpoint], _ delta: inout Delta) {
-        endpoints.replace(id, by: current.map { ($0.network, .endpoint($0)) }, &delta.endpoints)
+        endpoints.replace(id, by: current.map { ($0.network, .endpoint(Shared($0))) }, &delta.endpoints)
     }
 
     /// The items of a new session, and the parts that are left out because its agent has them.
