@@ -208,6 +208,9 @@ class Bench:
     def one_task(self):
         """Adds a task to a service, and to a published one, and counts what the nodes receive until it serves."""
         for name, number in [("task", 0)] + [("published_task", SERVICES - 1)] * bool(PUBLISHED):
+            # Not counted: with its 1,001st replica a service stops keeping volumes by slot, and all its tasks are sent again.
+            self.add_task(self.api, number)
+            self.agents.wait("the task runs", lambda report: report["running"] == self.tasks)
             time.sleep(SPREAD_SECONDS)
             self.agents.mark(with_bytes=True)
             self.add_task(self.api, number)
