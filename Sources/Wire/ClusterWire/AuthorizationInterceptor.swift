@@ -10,6 +10,17 @@ struct Authorization: ServerInterceptor {
     let standing: @Sendable (PeerIdentity) -> Standing
     /// Interval at which the caller of a long-running call is authorized again.
     let period: Duration
+    private let checks: RepeatedChecks
+
+    init(
+        clock: @escaping @Sendable () -> Timestamp, standing: @escaping @Sendable (PeerIdentity) -> Standing,
+        period: Duration
+    ) {
+        self.clock = clock
+        self.standing = standing
+        self.period = period
+        checks = RepeatedChecks(period: period)
+    }
 
     func intercept<Input: Sendable, Output: Sendable>(
         request: StreamingServerRequest<Input>, context: ServerContext,
@@ -101,12 +112,13 @@ struct Authorization: ServerInterceptor {
         try await withThrowingTaskGroup(of: Value.self) { group in
             group.addTask { try await body() }
             group.addTask {
-                while true {
-                    if let lapse = member.lapse(at: clock()) { throw lapse }
-                    // Sleep first, so that a node that has just been removed still receives its response.
-                    try await Task.sleep(for: period)
+                if let lapse = member.lapse(at: clock()) { throw lapse }
+                // The first check waits, so that a node that has just been removed still receives its response.
+                try await checks.run {
                     _ = try admit(member, method: method)
+                    if let lapse = member.lapse(at: clock()) { throw lapse }
                 }
+                throw CancellationError()
             }
             defer { group.cancelAll() }
             guard let value = try await group.next() else { throw CancellationError() }
