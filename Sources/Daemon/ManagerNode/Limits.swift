@@ -84,7 +84,7 @@ public enum ManagerLimits {
     static let rootLook = Duration.milliseconds(500)
     /// Maximum number of nodes running an image that are offered as sources to a node that needs it.
     static let imageUsers = 5
-    /// Interval between attempts to contact a manager named at startup.
+    /// Interval between attempts to contact a manager named at startup, and between checks for moved managers.
     static let introductionPeriod = Duration.seconds(1)
     /// Initial and maximum backoff for reconnecting to a peer; it doubles until the peer accepts the link.
     static let peerBackoff = Duration.milliseconds(100)

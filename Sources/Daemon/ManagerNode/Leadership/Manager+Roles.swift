@@ -27,8 +27,15 @@ extension Manager {
     /// While this manager leads, reconciles the Raft membership with the roles in the nodes' specs.
     func keepRoles() async {
         var pace = RolePace()
-        while !Task.isCancelled {
+        // The plan depends only on the view, so an idle leader need not wake up for it.
+        let bell = Bell()
+        let observer = replica.observe { _, _ in bell.ring() }
+        defer { replica.endObservation(observer) }
+        bell.ring()
+        for await _ in bell.rings {
+            do { try await Task.sleep(for: LeaderLimits.tick) } catch { return }
             let plan = rolePlan
+            if plan.next() != nil { bell.ring() }
             if let step = pace.next(of: rolesArePaused ? nil : plan) {
                 do {
                     try await perform(step, of: plan)
@@ -37,7 +44,6 @@ extension Manager {
                     log.debug("managers: \(step) not done yet: \(error)")
                 }
             }
-            try? await Task.sleep(for: LeaderLimits.tick)
         }
     }
 
