@@ -51,8 +51,9 @@ extension SilentHost.Reading {
         var info = tcp_info()
         var length = socklen_t(MemoryLayout<tcp_info>.size)
         guard getsockopt(socket, Int32(IPPROTO_TCP), TCP_INFO, &info, &length) == 0 else { return nil }
+        // The kernel's fast path does not count a data segment as an acknowledgement unless it acknowledges new bytes.
         self.init(
-            sinceAcknowledgement: .milliseconds(info.tcpi_last_ack_recv),
+            sinceAcknowledgement: .milliseconds(min(info.tcpi_last_ack_recv, info.tcpi_last_data_recv)),
             sinceData: .milliseconds(info.tcpi_last_data_sent), unacknowledgedSegments: Int(info.tcpi_unacked),
             unansweredProbes: Int(info.tcpi_probes))
     }
