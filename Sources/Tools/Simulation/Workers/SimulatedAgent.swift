@@ -298,7 +298,7 @@ final class SimulatedAgent {
 
 extension Agent {
     /// The tasks that the managers want clients routed to.
-    fileprivate var ledTasks: Set<TaskID> { Set(endpoints.values.filter(\.isServing).map(\.task)) }
+    fileprivate var ledTasks: Set<TaskID> { Set(endpoints.values.filter(\.value.isServing).map(\.value.task)) }
 }
 
 extension SimulatedAgent {
