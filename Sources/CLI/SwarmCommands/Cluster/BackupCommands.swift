@@ -118,6 +118,9 @@ struct RestoreCommand: EngineCommand {
         Console.line(
             "`swarmctl token manager` shows how to add managers, `swarmctl node ls` which nodes have not returned.")
         Console.line(RecoverCommand.strandedWorkers)
+        Console.line(
+            "A task with a volume may wait for nodes that have not returned, including the old managers, because these may "
+                + "have newer data. `swarmctl service ps` names them.")
         if let notice = RestoreCommand.oldContainers(plan) { Console.line(notice) }
     }
 
