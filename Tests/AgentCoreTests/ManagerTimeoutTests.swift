@@ -18,6 +18,16 @@ import Testing
         #expect(!silence.isTooLong(heartbeatPeriod: .seconds(5), now: at(60_000)))
     }
 
+    @Test func noTimeoutFallsIntoTheSafeTime() throws {
+        var silence = ManagerTimeout(now: at(0))
+        #expect(silence.safeTime == nil)
+        silence.onMessage()
+        let safe = try #require(silence.safeTime)
+        silence.onHeartbeat(now: at(0))
+        #expect(!silence.isTooLong(heartbeatPeriod: .milliseconds(1), now: at(0) + safe))
+        #expect(silence.safeTime == nil)
+    }
+
     /// The timeout is at least a second even with short heartbeats, and longer for the first message, which may hold
     /// all assignments.
     @Test func theTimeoutIsAtLeastASecondAndLongerForTheFirstMessage() {

@@ -24,6 +24,9 @@ public struct ManagerTimeout: Sendable {
         hasAnswered = true
     }
 
+    /// How long ``isTooLong(heartbeatPeriod:now:)`` is sure to stay false; nil while an answer is awaited.
+    public var safeTime: Duration? { askedAt == nil ? .seconds(AgentLimits.heartbeatAnswerSeconds) : nil }
+
     /// Whether the manager has timed out, so that the agent should try another.
     public func isTooLong(heartbeatPeriod: Duration, now: Instant) -> Bool {
         guard let askedAt else { return false }

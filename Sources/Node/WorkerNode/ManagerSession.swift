@@ -185,7 +185,7 @@ public struct ManagerSession: Sendable {
             group.addTask { try await session() }
             group.addTask { [worker] in
                 while await !silence.isTooLong(heartbeatPeriod: worker.heartbeatPeriod) {
-                    try await Task.sleep(for: WorkerLimits.silenceCheck)
+                    try await Task.sleep(for: silence.safeTime ?? WorkerLimits.silenceCheck)
                 }
                 throw Failure(.unavailable, "the manager at \(address) does not answer")
             }
@@ -200,6 +200,7 @@ private final class SharedManagerTimeout: Sendable {
     private let silence = Mutex(ManagerTimeout(now: Clock.now))
 
     var hasAnswered: Bool { silence.withLock { $0.hasAnswered } }
+    var safeTime: Duration? { silence.withLock { $0.safeTime } }
 
     func onHeartbeat() { silence.withLock { $0.onHeartbeat(now: Clock.now) } }
     func onMessage() { silence.withLock { $0.onMessage() } }
