@@ -26,7 +26,7 @@ import Testing
         let other = 6 - leader - successor
         for id in [successor, other] {
             try cluster.with(id) {
-                $0.node.electionTimeout = 20
+                $0.node.electionTimeout = id == successor ? 20 : 10
                 $0.node.onDisconnected(from: leader)
             }
             try cluster.tick(id, times: 11)

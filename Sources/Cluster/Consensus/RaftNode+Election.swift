@@ -10,14 +10,19 @@ extension RaftNode {
     }
 
     /// Reports that the connection to `peer` has closed. If that is the leader, the voter with the next id shortens
-    /// its election timeout, and so probably wins: clients can predict where to find the next leader.
+    /// its election timeout, and the others move theirs to the upper half of the range. So clients can predict where to
+    /// find the next leader.
     ///
-    /// The timeout stays one tick above the minimum, because the others refuse their votes until the minimum is over.
+    /// The short timeout is one tick above the minimum, because the others refuse their votes until the minimum is over.
     public mutating func onDisconnected(from peer: RaftID) {
         guard peer == leader, leadership == nil else { return }
         let voters = membership.voters.sorted()
-        guard id == voters.first(where: { $0 > peer }) ?? voters.first else { return }
-        electionTimeout = min(electionTimeout, configuration.electionTicks + 1)
+        let (least, middle) = (configuration.electionTicks, configuration.electionTicks * 3 / 2)
+        if id == voters.first(where: { $0 > peer }) ?? voters.first {
+            electionTimeout = min(electionTimeout, least + 1)
+        } else if electionTimeout < middle {
+            electionTimeout += middle - least
+        }
     }
 
     mutating func campaign(isTransfer: Bool) {
