@@ -30,6 +30,16 @@ import Testing
         }
     }
 
+    @Test(arguments: [(".", false), ("{context: ., target: test}", true)])
+    func `Different builds of one image get a warning`(second: String, warns: Bool) async throws {
+        try await FakeEngine.serve { engine in
+            let file = #"services: {a: {image: "web:1", build: .}, b: {image: "web:1", build: \#(second)}}"#
+            let result = try await ComposeFolder().stack("deploy", file, "-d", on: engine)
+            #expect(result.status == 0, "\(result)")
+            #expect(result.stderr.contains("services a and b have different builds of web:1") == warns, "\(result)")
+        }
+    }
+
     @Test func `A local image without a registry is pushed to the cluster`() async throws {
         try await FakeEngine.serve { engine in
             let folder = try ComposeFolder()

@@ -129,6 +129,23 @@ import Testing
         #expect(plan.services[2].preDeploy?.image == kept)
     }
 
+    @Test func servicesWithOneImageNameKeepTheirOwnBuilds() throws {
+        var plan = try plan(
+            """
+            services:
+              a: {image: app, build: api}
+              b: {image: app, build: web, x-pre-deploy: {image: app, command: [migrate]}}
+              c: {image: app, build: {context: web}}
+              d: {image: app}
+            """)
+        CommitBuilds.nameImages(in: &plan)
+        #expect(plan.services.map(\.spec.task.container.image) == ["a", "b", "b", "a"].map { "shop/\($0):latest" })
+        #expect(plan.services.map { $0.build?.context.suffix(3) } == ["api", "web", "web", "api"])
+        #expect(plan.services[1].preDeploy?.image == "shop/b:latest")
+        let warnings = plan.warnings.map(\.description).filter { $0.contains("different builds") }
+        #expect(warnings.count == 1 && warnings[0].contains("service d gets that of a"), "\(warnings)")
+    }
+
     @Test func anImageThatWasReplacedByHandIsBuiltAgain() throws {
         var fresh = try plan("services: {web: {build: web}}")
         CommitBuilds.nameImages(in: &fresh)

@@ -52,12 +52,18 @@ enum CommitBuilds {
     }
 
     /// Gives each built image a name of the stack, so that a commit cannot replace the images of other stacks, nor a
-    /// preview those of production. Services that only name a built image share its build.
+    /// preview those of production. Services with the same `image` share it, unless their builds differ. A service that
+    /// only names it gets the first build.
     static func nameImages(in plan: inout StackPlan) {
-        var built: [String: (name: String, build: BuildDefinition)] = [:]
+        typealias Built = (name: String, build: BuildDefinition, service: String)
+        /// The different builds of each name in the files.
+        var built: [String: [Built]] = [:]
+        func image(_ text: String, for build: BuildDefinition?) -> Built? {
+            built[StackImage(text).name]?.first { build?.makesSameImage(as: $0.build) ?? true }
+        }
         for service in plan.services {
-            let written = StackImage(service.spec.task.container.image).name
-            guard var build = service.build, built[written] == nil else { continue }
+            let written = service.spec.task.container.image
+            guard var build = service.build, image(written, for: build) == nil else { continue }
             if !build.tags.isEmpty || !build.cacheTargets.isEmpty {
                 plan.warnings.append(
                     ComposeWarning(
@@ -65,15 +71,26 @@ enum CommitBuilds {
                         at: build.place))
             }
             (build.tags, build.cacheTargets, build.isDue) = ([], [], true)
-            built[written] = ("\(plan.name)/\(service.key):latest".lowercased(), build)
+            built[StackImage(written).name, default: []].append(
+                ("\(plan.name)/\(service.key):latest".lowercased(), build, service.key))
         }
         for index in plan.services.indices {
             var service = plan.services[index]
-            let written = StackImage(service.spec.task.container.image).name
-            if let hook = service.preDeploy?.image, let own = built[StackImage(hook).name] {
-                service.preDeploy?.image = own.name
+            let (written, key, build) = (StackImage(service.spec.task.container.image).name, service.key, service.build)
+            func choose(_ text: String) -> Built? {
+                let name = StackImage(text).name
+                let own = name == written ? build : nil
+                guard let chosen = image(text, for: own) else { return nil }
+                if own == nil, built[name, default: []].count > 1 {
+                    plan.warnings.append(
+                        ComposeWarning(
+                            "\(text) has different builds, and service \(key) gets that of \(chosen.service): "
+                                + "give each build its own image name", at: chosen.build.place))
+                }
+                return chosen
             }
-            if let own = built[written] {
+            if let own = service.preDeploy?.image.flatMap(choose) { service.preDeploy?.image = own.name }
+            if let own = choose(service.spec.task.container.image) {
                 (service.spec.task.container.image, service.build) = (own.name, own.build)
                 service.spec.labels[StackLabels.image] = own.name
             }

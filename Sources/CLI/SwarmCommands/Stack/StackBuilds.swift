@@ -10,10 +10,17 @@ extension StackDeployment {
     mutating func buildImages() async throws {
         // Several services may share an image.
         var pinned: [String: (image: String, platform: Platform)] = [:]
+        var builders: [String: ServicePlan] = [:]
         for index in plan.services.indices {
             let service = plan.services[index]
             let image = service.spec.task.container.image
             guard let build = service.build else { continue }
+            if let first = builders[image], first.build?.makesSameImage(as: build) == false {
+                Console.error(
+                    "WARNING: services \(first.key) and \(service.key) have different builds of \(image), and both run "
+                        + "the same image: give each build its own image name")
+            }
+            builders[image] = builders[image] ?? service
             if pinned[image] == nil {
                 let isOfCluster = !StackDeployment.namesRegistry(image)
                 if try await isDue(build, image) {
@@ -89,6 +96,16 @@ extension StackDeployment {
         let digest = built.RepoDigests.first { $0.hasPrefix(repository + "@") }?.split(separator: "@").last
         guard let digest else { throw CommandFailure("the image \(image) was built, but has no digest: deploy again") }
         return ("\(image)@\(digest)", Platform(architecture: built.Architecture, os: built.Os))
+    }
+}
+
+extension BuildDefinition {
+    /// Whether the two differ at most in their place in the files, their further tags, and their caches.
+    func makesSameImage(as other: BuildDefinition) -> Bool {
+        var copy = self
+        (copy.place, copy.tags, copy.isDue) = (other.place, other.tags, other.isDue)
+        (copy.cacheSources, copy.cacheTargets) = (other.cacheSources, other.cacheTargets)
+        return copy == other
     }
 }
 
