@@ -60,7 +60,10 @@ extension EngineAPI {
         if let fault { throw fault }
     }
 
-    private func share(_ image: ImageRecord, as name: HostlessImageName) async throws -> ManifestRecord {
+    /// - Parameter isNew: fail if the cluster has the name already.
+    private func share(
+        _ image: ImageRecord, as name: HostlessImageName, isNew: Bool = false
+    ) async throws -> ManifestRecord {
         guard let manifest = image.manifest else {
             throw Failure(
                 .failedPrecondition, "the image \(name.text) cannot be pushed: this node has no manifest of it")
@@ -68,12 +71,14 @@ extension EngineAPI {
         try await list(
             ClusterImage(
                 repository: name.repository, tag: name.tag, digest: manifest.digest,
-                platform: Platform(architecture: image.architecture, os: image.os)))
+                platform: Platform(architecture: image.architecture, os: image.os)),
+            inPlaceOf: isNew ? .some(nil) : nil)
         try await images.share(name.text, digest: manifest.digest)
         return manifest
     }
 
     /// Pushes a service's images that exist only on this node to the cluster, because its tasks may run on any node.
+    /// A deployer adds a name of no stack, which an administrator has built or loaded here, but never replaces one.
     ///
     /// - Returns: warnings for the images that could not be pushed.
     func shareImages(of spec: ServiceSpec) async -> [String] {
@@ -82,12 +87,26 @@ extension EngineAPI {
             guard let name = HostlessImageName(image) else { continue }
             do {
                 guard let record = try await unpushed(name), try await refusal(ofImage: image) == nil else { continue }
-                _ = try await share(record, as: name)
+                let tables = try await managerTables()
+                let reason = refusal(ofNaming: name, in: tables)
+                if let reason, imageOwnership(in: tables).ownStack(of: name.text) != nil {
+                    throw Failure(.permissionDenied, reason)
+                }
+                if reason != nil, let pushed = tables.cluster?.image(named: name.text) {
+                    if name.digest == nil || name.digest == pushed.digest { continue }
+                    throw Failure(.permissionDenied, "only an administrator replaces the cluster's image of that name")
+                }
+                _ = try await share(record, as: name, isNew: reason != nil)
             } catch {
                 warnings.append("other nodes may not get \(name.text) from this one: \(error)")
             }
         }
         return warnings
+    }
+
+    /// Why the caller may not push under the name; nil if it may.
+    private func refusal(ofNaming name: HostlessImageName, in tables: ClusterTables) -> String? {
+        caller.isAdministrator ? nil : imageOwnership(in: tables).refusal(ofNaming: name.text)
     }
 
     /// The image with this name if it was built or loaded on this node and never pushed, so that no other node can have
@@ -152,7 +171,8 @@ extension EngineAPI {
     }
 
     /// Resolves an image name at its registry. On a manager, a name without a registry is first looked up among the
-    /// unpushed local images, then among those pushed to the cluster.
+    /// unpushed local images, then among those pushed to the cluster. The pushed one comes first for a caller who may
+    /// not replace it.
     func resolve(_ image: String, credentials: APICredentials?) async throws -> ResolvedImage {
         if let own = try await clustersImage(image) { return own }
         return try await images.resolveDigest(image, credentials: credentials)
@@ -179,13 +199,15 @@ extension EngineAPI {
         guard member.state == .active, member.isManager, let name = HostlessImageName(image),
             let tables = try? await tablesWithTimeout()
         else { return nil }
-        if StoredFeature.refusal(of: [.clusterImage], in: tables) == nil, let record = try await unpushed(name),
+        let pushed = tables.cluster?.image(named: image)
+        if pushed == nil || refusal(ofNaming: name, in: tables) == nil,
+            StoredFeature.refusal(of: [.clusterImage], in: tables) == nil, let record = try await unpushed(name),
             let digest = record.manifest?.digest
         {
             let platform = APIImagePlatform(architecture: record.architecture, os: record.os)
             return ResolvedImage(digest: digest, platforms: [platform])
         }
-        guard let own = tables.cluster?.image(named: image) else { return nil }
+        guard let own = pushed else { return nil }
         let platform = APIImagePlatform(architecture: own.platform.architecture, os: own.platform.os)
         var found = ResolvedImage(digest: own.digest, platforms: [platform])
         if own.platform == Platform(),
