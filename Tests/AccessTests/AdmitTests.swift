@@ -366,6 +366,28 @@ import Testing
         #expect(teams.lifts(web.mounting(.named("shop_data"))) == [])
     }
 
+    @Test(arguments: [(1, true), (3, false)])
+    func aNewServiceIsWarnedOfNewerDataOnAManager(workersUse: Int, warns: Bool) throws {
+        var teams = try TwoTeams(hasWorker: false)
+        func volumes(_ seconds: Int) -> [NodeVolume] {
+            [NodeVolume(name: "shop_data", usedAt: .zero + .seconds(seconds))]
+        }
+        let description = NodeDescription(hostname: "m", resources: Resources(), volumes: volumes(2))
+        try teams.apply([.observeNode(TwoTeams.manager, NodeStatus(), description)])
+        try teams.addWorker(volumes: volumes(workersUse))
+        let service = Service(id: ServiceID(value: 999), spec: web.mounting(.named("shop_data")))
+        func warnings(_ service: Service, by caller: Caller = TwoTeams.deployer) -> [String] {
+            Confinement.warnings(ofVolumesOf: service, by: caller, in: teams.tables)
+        }
+        #expect(
+            warnings(service).map { $0.contains("shop_data was last used on the manager m") } == (warns ? [true] : []))
+        #expect(warnings(service, by: .root) == [])
+        let stored = try teams.write(service.spec)
+        #expect(warnings(stored) == [])
+        try teams.allow(Allowance(.managers))
+        #expect(warnings(service) == [])
+    }
+
     // MARK: Exceptions
 
     @Test func asItRunsAllowsWhatTheStackHas() throws {

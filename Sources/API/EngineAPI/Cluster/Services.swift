@@ -139,6 +139,7 @@ extension Service: UpdatableKind {
             warnings += await api.shareImages(of: spec)
         }
         warnings += exchange.volumeWarnings(for: wanted, in: tables, now: now)
+        warnings += Confinement.warnings(ofVolumesOf: wanted, by: api.caller, in: tables)
         let former = await FormerBackups(of: spec, replacing: current, in: tables, api: api)
         warnings += former.warnings
         await api.recordOutcome(of: current, in: tables, isReplaced: !spec.isSameVersion(as: current.spec))
@@ -225,6 +226,7 @@ extension EngineAPI {
         former.bind(&service)
         warnings += former.warnings
         warnings += exchange.volumeWarnings(for: service, in: tables, now: now)
+        warnings += Confinement.warnings(ofVolumesOf: service, by: caller, in: tables)
         let written = try await write(picksName: picksName) { tables in
             if picksName { service.spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
             try ServiceName.checkIsFree(service.spec.name, in: tables)

@@ -64,9 +64,7 @@ extension Confinement {
     func reasonForManager(_ spec: ServiceSpec) -> String? {
         if needsManager(spec.task.placement) { return "its constraints fit only managers" }
         if spec.task.container.mounts.isEmpty || hasDataOnManager(tables.service(named: spec.name)) { return nil }
-        for case .volume(let text, _, let definition) in spec.taskWithLabels.value.container.mounts.map(\.source)
-        where !text.isEmpty && definition.isFolder {
-            let name = TaskText(text, of: spec)
+        for name in Self.folderVolumes(of: spec) {
             var roles: Set<NodeRole> = []
             tables.nodes.forEachUnordered { node in
                 if name.volumes(on: node).contains(where: { $0.copy == nil }) { roles.insert(node.spec.role) }
@@ -74,6 +72,42 @@ extension Confinement {
             if roles == [.manager] { return "its volume \(name.pattern) is only on managers" }
         }
         return nil
+    }
+
+    /// The names of the service's volumes that are folders of a node.
+    private static func folderVolumes(of spec: ServiceSpec) -> [TaskText] {
+        spec.taskWithLabels.value.container.mounts.compactMap { mount in
+            guard case .volume(let text, _, let definition) = mount.source, !text.isEmpty, definition.isFolder
+            else { return nil }
+            return TaskText(text, of: spec)
+        }
+    }
+
+    /// Warns a service that avoids managers of each new mount whose volume is on a worker, but was last used on a
+    /// manager. Without a worker's volume, the service is refused instead.
+    public static func warnings(ofVolumesOf service: Service, by caller: Caller, in tables: ClusterTables) -> [String] {
+        guard service.spec.task.container.mounts.contains(where: { $0.volume != nil }),
+            stamped(service, by: caller, in: tables).spec.task.placement.avoidsManagers
+        else { return [] }
+        let known = tables.services[service.id].map { folderVolumes(of: $0.spec).map(\.pattern) } ?? []
+        return folderVolumes(of: service.spec).filter { !known.contains($0.pattern) }.flatMap { name -> [String] in
+            var places: [String: [(node: Node, usedAt: Timestamp)]] = [:]
+            for node in tables.nodes.sorted {
+                for volume in name.volumes(on: node) where volume.copy == nil && !volume.isMounted {
+                    places[volume.name, default: []].append((node, volume.usedAt))
+                }
+            }
+            return places.sorted { $0.key < $1.key }.compactMap { volume, places -> String? in
+                guard let last = places.max(by: { $0.usedAt < $1.usedAt })?.node, last.spec.role == .manager,
+                    places.contains(where: { $0.node.spec.role != .manager })
+                else { return nil }
+                let allow = Allowance.command([Allowance(.managers)], stack: service.spec.stack ?? "")
+                return
+                    "volume \(volume) was last used on the manager \(last.hostname), where confined tasks do not run: "
+                    + "the service may start on older data on a worker. For the manager's data, an administrator runs "
+                    + "`\(allow)`, deploys again, and chooses it with `swarmctl volume use \(service.spec.name)`"
+            }
+        }
     }
 
     /// Whether the constraints fit a manager, and no worker.
