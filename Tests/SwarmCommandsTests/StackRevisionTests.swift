@@ -102,6 +102,19 @@ import Testing
         }
     }
 
+    /// No task starts, so the rollback does not end either.
+    @Test func aRollbackThatOutlastsTheTimeoutHasNotFailed() async throws {
+        try await FakeEngine.serve { engine in
+            await engine.cluster.failTasks(with: "no such image")
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", file("web: {image: \"web:1\"}"), "-d", on: engine)
+            let failed = try await folder.stack(
+                "deploy", file("web: {image: \"web:2\"}"), "--timeout", "1s", "--on-failure", "rollback", on: engine)
+            #expect(failed.status == 3 && failed.stderr.contains("\nThe rollback to revision 1 goes on"), "\(failed)")
+            #expect(try await images(engine) == ["app_web web:1"])
+        }
+    }
+
     @Test func rollingBackAFailedFirstDeploymentRemovesTheStack() async throws {
         let refusal = LateRefusal(of: "app_web").check
         try await FakeEngine.serve(check: refusal) { engine in

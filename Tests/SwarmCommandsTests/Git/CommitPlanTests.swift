@@ -72,6 +72,11 @@ import Testing
         }
     }
 
+    @Test func aShortTimeoutDoesNotCutTheRollback() {
+        let timeouts: [String?] = [nil, "10s", "20m"]
+        #expect(timeouts.map { CommitFiles.rollbackTimeout(after: $0) } == [nil, nil, "20m"])
+    }
+
     @Test func aDockerfileIsOneService() throws {
         let host = CommitFiles.host(of: "My_Shop", allowed: ["*-x.test", "*.apps.test"])
         #expect(host?.description == "my-shop.apps.test")

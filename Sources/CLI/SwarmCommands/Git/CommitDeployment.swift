@@ -91,6 +91,8 @@ struct CommitDeployment {
             engine: engine, plan: plan, resolution: .always, registry: try .parse([]), wait: wait,
             undoes: true)
         deployment.countsAllFailures = true
+        deployment.rollbackWait = wait
+        deployment.rollbackWait?.timeout = CommitFiles.rollbackTimeout(after: timeout)
         if let revision { deployment.memory = .revision(revision) }
         return deployment
     }

@@ -40,6 +40,13 @@ enum CommitFiles {
         return text
     }
 
+    /// The value for the rollback's `--timeout`; nil for the default. A short timeout is meant for the commit's own
+    /// tasks, and does not cut the wait for the former ones.
+    static func rollbackTimeout(after timeout: String?) -> String? {
+        let time = timeout.flatMap { Duration(goNotation: $0) } ?? .zero
+        return time > .seconds(CommandLimits.waitSeconds) ? timeout : nil
+    }
+
     /// Reads a setting that is needed before the loader runs.
     private static func value(of name: String, in dotEnv: [UInt8]) throws -> String? {
         guard let value = ComposeLoader.settings(inEnvironmentFile: dotEnv)[name] else { return nil }

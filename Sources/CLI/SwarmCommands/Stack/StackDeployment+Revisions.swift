@@ -73,7 +73,15 @@ extension StackDeployment {
             say("Rolling back stack \(plan.name)")
             let services = try await StackSnapshot(at: plan.name, engine).requested
             if !services.isEmpty {
-                try await StackWait(engine: engine, stack: plan.name, options: wait, requested: services).run()
+                do {
+                    try await StackWait(
+                        engine: engine, stack: plan.name, options: rollbackWait ?? wait, requested: services
+                    ).run()
+                } catch let late as CommandFailure where late.status == .timedOut {
+                    failure.message +=
+                        "\nThe rollback to revision \(number) goes on, and `swarmctl stack ps \(plan.name)` shows it: \(late)"
+                    return failure
+                }
             }
             for object in made.reversed() where object.kind != "services" {
                 try await engine.send("DELETE", [object.kind, object.id])

@@ -12,6 +12,8 @@ struct StackDeployment {
     let wait: WaitOptions
     /// Whether a failed deployment is rolled back.
     let undoes: Bool
+    /// Options for the rollback's wait; nil uses those of the deployment.
+    var rollbackWait: WaitOptions?
     /// Whether unchanged jobs run again too.
     var runsJobs = false
     /// Whether images with a `build` section are built even if they exist.
