@@ -62,6 +62,18 @@ import Testing
             ])
     }
 
+    @Test func `Exceptions and limits are recorded with their values`() throws {
+        var old = StackRecord(id: StackID(value: 1), name: "shop")
+        old.policy = try StackPolicy().changed(adding: [Allowance(.memory, "1G")], removing: [])
+        var new = old
+        new.policy = try old.policy?.changed(
+            adding: [Allowance(.memory, "4G"), Allowance(.port, "8443"), Allowance(.replicas, "7")], removing: [])
+        #expect(
+            lines([.update(.stack(new), bySpec: true)], [Self.user, .stack(old)]) == [
+                "stack allow shop [shop] +memory 4G, +port 8443, +replicas 7, -memory 1G"
+            ])
+    }
+
     @Test func `The renewal of a push's lease is no entry, and the push gives changes their commit`() {
         var push = SourceDeployment()
         (push.runID, push.runner, push.commit, push.leaseEnd) = ("1", "ann", "abc", .zero + .seconds(30))

@@ -65,6 +65,16 @@ import Testing
         }
     }
 
+    @Test(arguments: [(TwoTeams.Role.admin, "shop"), (.deployer, "shop"), (.stranger, "")])
+    func `A build is recorded for its image's stack, if the caller deploys that`(
+        role: TwoTeams.Role, stack: String
+    ) async throws {
+        try await withUser { teams async throws in
+            _ = try await teams.status(role, "POST /build?t=shop-eu-web:2")
+            #expect(try await teams.entries(.admin).filter { $0.Action == "build" }.map(\.Stack) == [stack])
+        }
+    }
+
     @Test func `Refusals are recorded, and each role reads only its stacks' entries`() async throws {
         try await withUser { teams async throws in
             #expect(try await teams.status(.stranger, "DELETE /services/shop_web") == 403)

@@ -112,6 +112,15 @@ public struct ImageOwnership {
         return assignees.first(where: mayDeploy) ?? namesake(of: repository).flatMap { mayDeploy($0) ? $0 : nil }
     }
 
+    /// The stack whose audit log records an image that a caller with these rights makes.
+    public static func auditedStack(of image: String, for rights: Rights, in tables: ClusterTables) -> String? {
+        let existing = ImageOwnership(tables) {
+            rights.mayDeploy($0) && (tables.stack(named: $0) != nil || !tables.services(ofStack: $0).isEmpty)
+        }
+        // A stack's first images are made before it exists.
+        return existing.ownStack(of: image) ?? ImageOwnership(tables) { rights.mayDeploy($0) }.ownStack(of: image)
+    }
+
     /// Another stack that keeps the repository to itself. A public image may begin with a stack's name, as
     /// `grafana/loki` does, so the beginning counts only for images that were made here.
     private func otherStack(of repository: String, isLocal: Bool) -> String? {

@@ -14,6 +14,8 @@ struct AuditedCall: Hashable {
     var stack: String?
     /// Whether the subject is a container, which gives the record its stack.
     var isInContainer = false
+    /// The names of a build's image. The first one that belongs to a stack gives the record its stack.
+    var imageNames: [String] = []
 
     private static let commands: Set = ["start", "stop", "restart", "kill", "pause", "unpause", "rename", "update"]
     /// By method and path.
@@ -47,7 +49,9 @@ struct AuditedCall: Hashable {
         case (.post, "containers", 3, _) where Self.commands.contains(last): self.init("container \(last)", in: path[1])
         case (.delete, "containers", 2, _): self.init("container remove", in: name)
         case (.post, "commit", 1, _): self.init("commit", in: query["container"] ?? "", query["repo"])
-        case (.post, "build", 1, _): self.init("build", on: query.all("t").joined(separator: ", "))
+        case (.post, "build", 1, _):
+            self.init("build", on: query.all("t").joined(separator: ", "))
+            imageNames = query.all("t")
         case (.delete, "volumes", 2, _): self.init("volume remove", on: name)
         case (.delete, "images", _, _): self.init("image remove", on: name)
         case (.post, "images", _, "tag"): self.init("image tag", on: query["repo"] ?? "")
@@ -95,7 +99,10 @@ extension EngineAPI {
     ///
     /// - Parameter place: set if the request is forwarded.
     func record(_ call: AuditedCall?, forwardedTo place: ContainerPlace? = nil) async {
-        guard recordsCalls, var call, await cluster.appliedTables()?.keepsAudit == true else { return }
+        guard recordsCalls, var call, let tables = await cluster.appliedTables(), tables.keepsAudit else { return }
+        for name in call.imageNames where call.stack == nil {
+            call.stack = ImageOwnership.auditedStack(of: name, for: caller.rights, in: tables)
+        }
         if call.isInContainer {
             let local = place == nil ? try? await containers.container(call.subject) : nil
             let task = place?.standing.task ?? local?.task

@@ -139,13 +139,10 @@ public struct ChangeRecords {
         }
         var found: [AuditRecord] = []
         let images = compare(\.images) { "\($0.repository):\($0.tag)" }
-        for (action, names) in [("image push", images.set), ("image remove", images.gone)] where !names.isEmpty {
-            let existing = ImageOwnership(tables) {
-                tables.stack(named: $0) != nil || !tables.services(ofStack: $0).isEmpty
+        for (action, names) in [("image push", images.set), ("image remove", images.gone)] {
+            found += names.map {
+                record(action, $0, stack: ImageOwnership.auditedStack(of: $0, for: .administrator, in: tables))
             }
-            // A stack's first images are pushed before it exists.
-            let future = ImageOwnership(tables) { _ in true }
-            found += names.map { record(action, $0, stack: existing.ownStack(of: $0) ?? future.ownStack(of: $0)) }
         }
         let logins = compare(\.logins, \.registry)
         found += logins.set.map { record("registry login", $0) } + logins.gone.map { record("registry logout", $0) }
@@ -175,10 +172,10 @@ public struct ChangeRecords {
     private func records(_ old: StackRecord, _ new: StackRecord) -> [AuditRecord] {
         var found: [(action: String, details: [String])] = []
         if old.policy != new.policy {
-            let (before, after) = (old.policy ?? StackPolicy(), new.policy ?? StackPolicy())
-            let added = after.entries.filter { !before.entries.contains($0) }.map { "+\($0.kind) \($0.value)" }
-            let removed = before.entries.filter { !after.entries.contains($0) }.map { "-\($0.kind) \($0.value)" }
-            found.append(("stack allow", added + removed + Self.changedFields(before, after, except: ["entries"])))
+            let (before, after) = (old.policy?.allowances ?? [], new.policy?.allowances ?? [])
+            let added = after.filter { !before.contains($0) }.map { "+\($0.kind.rawValue) \($0.value)" }
+            let removed = before.filter { !after.contains($0) }.map { "-\($0.kind.rawValue) \($0.value)" }
+            found.append(("stack allow", added + removed))
         }
         if old.ageKey != new.ageKey || old.previewAgeKey != new.previewAgeKey { found.append(("stack key", [])) }
         let before = old.source ?? StackSource()
