@@ -7,8 +7,8 @@ public enum LeaderLimits {
     /// Batching delay for assignments.
     static let assignmentBatch = Duration.milliseconds(50)
     /// The length of a ``FlushPause`` for each message, and its limit.
-    static let pausePerMessage = Duration.microseconds(200)
-    static let pausePerMessageWhileWriting = Duration.microseconds(1_500)
+    static let pausePerMessage = Duration.microseconds(100)
+    static let pausePerMessageWhileWriting = Duration.milliseconds(2)
     static let longestAssignmentBatch = Duration.seconds(2)
     /// Maximum transactions of agent reports in flight.
     static let reportTransactions = 16

@@ -28,7 +28,7 @@ public struct LeaderDuties: Sendable {
     private var dispatcher = Dispatcher()
     private var lastSession: UInt64 = 0
     private var isFlushDue = false
-    private var pause: FlushPause?
+    private var pause = FlushPause(messages: 0, began: Instant(nanoseconds: 0))
     private var observations = ObservationQueue()
     private var isWritingObservations = false
     /// The batch of reports whose proposal is in flight.
@@ -98,6 +98,7 @@ public struct LeaderDuties: Sendable {
     public mutating func onChanges(_ changes: [StateChange]?, _ tables: ClusterTables) -> [Directive] {
         withSchedule { $0.onChanges(changes) }
         let changes = changes ?? [StateChange(before: nil, after: nil)]
+        pause.note(changes)
         return follow(dispatcher.onChanges(changes, tables: tables)) + flushLater()
     }
 
@@ -295,7 +296,7 @@ public struct LeaderDuties: Sendable {
 
     /// Sends the changed assignments to the agents, unless the ``FlushPause`` after the previous flush still lasts.
     public mutating func flush(_ tables: ClusterTables, now: Instant) -> [Directive] {
-        guard pause?.isOver(at: now, isWriting: isWaiting || isWritingObservations) ?? true else {
+        guard pause.isOver(at: now, isWriting: isWaiting || isWritingObservations) else {
             return [.flush(after: LeaderLimits.assignmentBatch)]
         }
         let asked = dispatcher.flush(tables: tables)
