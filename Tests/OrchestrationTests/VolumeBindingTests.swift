@@ -278,6 +278,20 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(.runs(2, moved))
     }
 
+    /// Node 0 is the former manager, which never reports. It may have had a folder of the share's name.
+    @Test(arguments: [true, false]) mutating func aRestoredClusterWaitsForNoShare(hadFolder: Bool) throws {
+        var share = NodeVolume(name: "data", usedAt: .zero)
+        share.isMounted = true
+        try report([0: hadFolder ? volume(first) : share, 1: share, 2: share])
+        world.wait(.seconds(1))
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
+        try world.apply([.observeNode(nodes[0], NodeStatus(state: .down, since: world.now), nil)])
+        for number in [1, 2] { try report(number, [share]) }
+        try settle()
+        #expect(try (newest().nodeID == nil) == hadFolder)
+    }
+
     @Test(arguments: [true, false]) mutating func aRemovedNodesBindingOutlastsTheWaitForLateNodes(isFound: Bool) throws
     {
         try startAnonymous()

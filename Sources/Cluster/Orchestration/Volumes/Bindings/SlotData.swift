@@ -87,8 +87,9 @@ private struct SlotPass {
         let nodes = Set(data.bindings.map(\.node))
         if nodes.count > 1 { wait(data.bindings[0].volume, .scattered(nodes.map(trace.hostname))) }
         data.home = data.bindings.first?.node ?? data.home ?? (data.wait == nil ? place : nil)
-        if let volume = data.bindings.first?.volume ?? mounts.first.map({ name(of: $0, on: place) }),
-            let reason = trace.doubt(about: data.bindings, of: service)
+        if let reason = trace.doubt(about: data.bindings, of: service),
+            let volume = data.bindings.first?.volume
+                ?? mounts.map({ name(of: $0, on: place) }).first(where: { !isShare($0) })
         {
             wait(volume, reason)
         }
@@ -233,6 +234,13 @@ private struct SlotPass {
         return (tables.nodes[place]?.volumes ?? []).filter { $0.service == service.id && $0.usedBy == user }
             .sorted { ($0.usedAt, $0.name) > ($1.usedAt, $1.name) }.compactMap { ReportedVolume($0, on: place) }
             .filter { $0.isAnonymous && $0.data.isWritten && trace.isUsable($0) }
+    }
+
+    /// Whether the volume has a driver or options on all nodes that report it, although the spec gives only its name.
+    private func isShare(_ name: String) -> Bool {
+        var kinds: Set<Bool> = []
+        tables.nodes.forEachUnordered { if let volume = $0.volumes.named(name) { kinds.insert(volume.isMounted) } }
+        return kinds == [true]
     }
 
     private func isTaken(_ target: String) -> Bool { data.stored.contains { $0.target == target } }
