@@ -94,7 +94,8 @@ struct RaftLoop<Storage: RaftStorage> {
     ) {
         member = RaftMember(
             node, snapshotIndex: replica.view.index, snapshotBytes: snapshotBytes,
-            firstRead: .random(in: .min ... .max))
+            firstRead: .random(in: .min ... .max),
+            pace: SnapshotPace(staggerPercent: MemberLimits.snapshotStaggerPercent))
         self.storage = storage
         self.replica = replica
         self.figures = figures
