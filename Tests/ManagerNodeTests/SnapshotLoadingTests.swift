@@ -54,6 +54,20 @@ import Testing
         #expect(error?.problem == "cut short after 300 objects")
     }
 
+    /// The thread that reads is ahead, and must not wait for a decoder that has failed.
+    @Test func undecodableBytesEndTheReading() async throws {
+        final class Endless: SnapshotSource {
+            func next() -> [UInt8]? { [0xff] }
+        }
+        weak var released: Endless?
+        do {
+            let source = Endless()
+            released = source
+            #expect(throws: MessageError.self) { try Snapshot.load(source) }
+        }
+        try await eventually { released == nil }
+    }
+
     @Test(arguments: [0, 5_000, Int.max]) func aFailureOfTheSourceIsPassedOn(after count: Int) {
         let source = Source(rest: bytes.prefix(count), failure: Failure(.dataLoss, "a damaged chunk"))
         let error = #expect(throws: Failure.self) { try Snapshot.load(source) }

@@ -21,9 +21,9 @@ public enum ManagerLimits {
     static let peerMessages = 4_096
     /// Pause after each snapshot piece, so that other threads get the CPU.
     static let snapshotChunkPause = Duration.microseconds(500)
-    /// Pieces of a snapshot that are decoded, and wait to be put into the tables.
+    /// Pieces of a snapshot that wait between two of the threads that load it.
     static let snapshotPiecesAhead = 8
-    /// The two threads that load a snapshot wake each other. Each looks again after this time in any case.
+    /// The threads that load a snapshot wake each other. Each looks again after this time in any case.
     static let snapshotLoadRecheck = Duration.seconds(1)
     /// Timeout and polling interval for the Raft thread to stop writing at shutdown; the disk may hang.
     static let endWait = Duration.seconds(60)

@@ -6,72 +6,69 @@ import Primitives
 import Synchronization
 
 extension Snapshot {
-    /// Loads the state from a source; an empty state if there is none. Another thread reads and decodes, which takes
-    /// about as long as building the tables.
+    /// Loads the state from a source; an empty state if there is none. One thread reads and decrypts, a second one
+    /// decodes, and the caller builds the tables.
     static func load(_ source: (any SnapshotSource)?) throws -> (tables: ClusterTables, bytes: Int) {
         guard let source else { return (ClusterTables(), 0) }
-        let job = try DecodingJob.start(source)
-        var builder = Builder()
-        while let elements = try job.next() { builder.append(elements) }
-        return (builder.finish(), job.bytes)
+        let pieces = try LoadingStage<[UInt8]>(name: "snapshot-read") { deliver in
+            var source = source
+            while let piece = try source.next() { try deliver(piece) }
+        }
+        defer { pieces.cancel() }
+        let decoded = try LoadingStage<([SnapshotDecoder.Element], Int)>(name: "snapshot-decode") { deliver in
+            var decoder = SnapshotDecoder()
+            while let piece = try pieces.next() { try deliver((try decoder.append(piece), piece.count)) }
+            try decoder.finish()
+        }
+        var (builder, bytes) = (Builder(), 0)
+        while let (elements, size) = try decoded.next() {
+            builder.append(elements)
+            bytes += size
+        }
+        return (builder.finish(), bytes)
     }
 }
 
-/// Reads and decodes a snapshot on its own thread, a few pieces ahead of one consumer, who must take all of them.
-private final class DecodingJob: Sendable {
+/// Produces pieces on its own thread, a few ahead of one consumer, who takes all of them or cancels.
+private final class LoadingStage<Piece: Sendable>: Sendable {
     private struct State {
-        var decoded: [[SnapshotDecoder.Element]] = []
-        var bytes = 0
+        var ready: [Piece] = []
         var outcome: Result<Void, any Error>?
+        var isCancelled = false
     }
 
     private let state = Mutex(State())
     private let hasNews = ThreadSignal()
     private let hasRoom = ThreadSignal()
 
-    /// The total size of the pieces so far.
-    var bytes: Int { state.withLock { $0.bytes } }
-
-    static func start(_ source: any SnapshotSource) throws -> DecodingJob {
-        let job = DecodingJob()
+    init(name: String, produce: @escaping @Sendable (_ deliver: (Piece) throws -> Void) throws -> Void) throws {
         do {
-            try SystemThread.start(name: "snapshot-read") {
-                let outcome = Result { try job.decode(source) }
-                job.state.withLock { $0.outcome = outcome }
-                job.hasNews.set()
+            try SystemThread.start(name: name) { [self] in
+                let outcome = Result { try produce(deliver) }
+                state.withLock { $0.outcome = outcome }
+                hasNews.set()
             }
-        } catch { throw Failure(.resourceExhausted, "no thread to read a snapshot: \(error)") }
-        return job
+        } catch { throw Failure(.resourceExhausted, "no thread to load a snapshot: \(error)") }
     }
 
-    private func decode(_ source: any SnapshotSource) throws {
-        var source = source
-        var decoder = SnapshotDecoder()
-        while let piece = try source.next() {
-            let elements = try decoder.append(piece)
-            state.withLock {
-                $0.decoded.append(elements)
-                $0.bytes += piece.count
-            }
-            hasNews.set()
-            while state.withLock({ $0.decoded.count }) >= ManagerLimits.snapshotPiecesAhead {
-                hasRoom.wait(until: Clock.now + ManagerLimits.snapshotLoadRecheck)
-            }
+    private func deliver(_ piece: Piece) throws {
+        state.withLock { $0.ready.append(piece) }
+        hasNews.set()
+        while state.withLock({ $0.ready.count }) >= ManagerLimits.snapshotPiecesAhead {
+            if state.withLock({ $0.isCancelled }) { throw CancellationError() }
+            hasRoom.wait(until: Clock.now + ManagerLimits.snapshotLoadRecheck)
         }
-        try decoder.finish()
     }
 
-    /// The elements of the next piece; nil after the last.
+    /// The next piece; nil after the last.
     ///
-    /// - Throws: the error of the source or the decoder.
-    func next() throws -> [SnapshotDecoder.Element]? {
+    /// - Throws: the producer's error, after the pieces that came before it.
+    func next() throws -> Piece? {
         while true {
-            let (elements, outcome) = state.withLock {
-                ($0.decoded.isEmpty ? nil : $0.decoded.removeFirst(), $0.outcome)
-            }
-            if let elements {
+            let (piece, outcome) = state.withLock { ($0.ready.isEmpty ? nil : $0.ready.removeFirst(), $0.outcome) }
+            if let piece {
                 hasRoom.set()
-                return elements
+                return piece
             }
             if let outcome {
                 try outcome.get()
@@ -79,5 +76,11 @@ private final class DecodingJob: Sendable {
             }
             hasNews.wait(until: Clock.now + ManagerLimits.snapshotLoadRecheck)
         }
+    }
+
+    /// Ends the producer when it would have to wait for the consumer.
+    func cancel() {
+        state.withLock { $0.isCancelled = true }
+        hasRoom.set()
     }
 }
