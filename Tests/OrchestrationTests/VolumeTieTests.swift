@@ -89,6 +89,18 @@ import Testing
         #expect(world.active(db).map(\.nodeID) == [world.nodeIDs[1]])
     }
 
+    @Test(arguments: [TaskState.assigned, .running])
+    func anUpdateStartsNoTaskNextToOneThatIsAboutToCreateTheVolume(state: TaskState) throws {
+        var world = try World(nodes: 2)
+        let db = try database(&world) { $0.update.order = .startFirst }
+        let old = try world.task(of: db, on: world.nodeIDs[0], state)
+        try world.update(db) { $0.task.container.image = "next" }
+        try world.run(.updates)
+        try world.run(.updates)
+        let next = try #require(world.active(db).first { $0.id != old.id })
+        #expect((next.desiredState == .running) == (state == .running))
+    }
+
     /// `stack deploy` right after `stack rm`, or a renamed service.
     @Test func aNewServiceWaitsForARemovedServicesTaskOnTheSameVolume() throws {
         var world = try World(nodes: 2)

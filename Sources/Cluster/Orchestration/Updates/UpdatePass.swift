@@ -350,6 +350,13 @@ struct UpdatePass {
         }
         var result: [SlotKey: String] = [:]
         for slot in progress.slots {
+            // Until the old task's volumes are reported, the new one may go to another node and create them again.
+            if isTied, isAlive(slot),
+                slot.outdated.allSatisfy({ $0.volumeBindings.isEmpty && $0.status.state < .running })
+            {
+                result[slot.key] = "a task is stopped first, because its volumes may not exist yet"
+                continue
+            }
             let own = node(of: slot)
             guard let explanation = own == nil ? anywhere : round.explanation(of: demand, of: service.id, on: own),
                 isTied || explanation.counts.keys.contains(where: { $0 == .hostPorts || $0 == .maxReplicas })
