@@ -8,7 +8,7 @@ public enum LeaderLimits {
     static let assignmentBatch = Duration.milliseconds(50)
     /// The length of a ``FlushPause`` for each message, and its limit.
     static let pausePerMessage = Duration.microseconds(100)
-    static let pausePerMessageWhileWriting = Duration.milliseconds(2)
+    static let pausePerMessageWhileWriting = Duration.microseconds(1_500)
     static let longestAssignmentBatch = Duration.seconds(2)
     /// Maximum transactions of agent reports in flight.
     static let reportTransactions = 16

@@ -22,9 +22,9 @@ public enum AssignmentLimits {
     public static let lateTickSeconds = 1
     /// The number of unchanged tasks after which a flush leaves further nodes to the next one.
     static let tasksPerFlush = 20_000
-    /// The number of nodes that get their changed tasks in one flush. Raft's heartbeats share the network threads, and
-    /// behind messages for thousands of nodes they would come too late to prevent an election.
-    static let nodesPerFlush = 500
+    /// The number of nodes that get their changed tasks in one flush. The answers to all heartbeats share the network
+    /// threads with these messages, and so do the links of older managers.
+    static let nodesPerFlush = 1_000
     /// Maximum number of updated items in one message.
     public static let itemsPerMessage = 200
     /// Estimated size at which a message is closed. One item may be above it: a task, whose spec is below 256 KiB, or a
