@@ -105,7 +105,8 @@ extension Confinement {
                 return
                     "volume \(volume) was last used on the manager \(last.hostname), where confined tasks do not run: "
                     + "the service may start on older data on a worker. For the manager's data, an administrator runs "
-                    + "`\(allow)`, deploys again, and chooses it with `swarmctl volume use \(service.spec.name)`"
+                    + "`\(allow)`, `swarmctl service update --force \(service.spec.name)`, and "
+                    + "`swarmctl volume use \(service.spec.name)`"
             }
         }
     }
