@@ -16,21 +16,6 @@ import Testing
         #expect(SnapshotPace().isDue(entries: 20_000, bytes: 1 << 30, lastSnapshot: 1 << 30))
     }
 
-    @Test func votersAreDueAtDifferentEntriesAndNoneLaterThanTheFirst() {
-        let pace = SnapshotPace(staggerPercent: MemberLimits.snapshotStaggerPercent)
-        func firstDue(entryBytes: Int, lastSnapshot: Int) -> [Int?] {
-            (0..<3).map { rank in
-                (1...20_000).first {
-                    pace.isDue(
-                        entries: UInt64($0), bytes: $0 * entryBytes, lastSnapshot: lastSnapshot, rank: rank, of: 3)
-                }
-            }
-        }
-        #expect(firstDue(entryBytes: 100, lastSnapshot: 0) == [10_000, 9_091, 8_334])
-        #expect(firstDue(entryBytes: 100, lastSnapshot: 660_000) == [13_200, 12_000, 11_000])
-        #expect(firstDue(entryBytes: 1 << 20, lastSnapshot: 0) == [256, 233, 214])
-    }
-
     @Test func fewerEntriesAreRetainedAfterASnapshotIfTheyAreLarge() {
         #expect(SnapshotPace().kept(entries: 10_000, bytes: 10_000 * 1_200) == 500)
         #expect(SnapshotPace().kept(entries: 256, bytes: 256 << 20) == 32)

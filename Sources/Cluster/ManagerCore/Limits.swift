@@ -41,8 +41,6 @@ public enum MemberLimits {
     /// Log size that triggers a snapshot regardless of the entry count, unless the last snapshot was larger. The log is
     /// also held in memory.
     static let logBytesBetweenSnapshots = 256 << 20
-    /// See ``SnapshotPace``. With three voters, the second and third count their log 10 and 20 % larger.
-    public static let snapshotStaggerPercent = 30
     /// Entries kept below a snapshot's index for slow followers.
     public static let entriesKeptBehindSnapshot: UInt64 = 500
     /// Limit on the size of those entries, estimated from the mean of recent entries.

@@ -229,8 +229,7 @@ extension RaftMember {
     public mutating func dueSnapshot(at now: Instant) -> SnapshotMetadata? {
         guard writing == nil, received == nil, let metadata = node.appliedMetadata, metadata.index > snapshotIndex,
             pace.isDue(
-                entries: metadata.index - snapshotIndex, bytes: bytesSinceSnapshot, lastSnapshot: snapshotBytes,
-                rank: metadata.membership.voters.firstIndex(of: node.id) ?? 0, of: metadata.membership.voters.count),
+                entries: metadata.index - snapshotIndex, bytes: bytesSinceSnapshot, lastSnapshot: snapshotBytes),
             pace.allows(now)
         else { return nil }
         writing = (metadata, bytesSinceSnapshot)

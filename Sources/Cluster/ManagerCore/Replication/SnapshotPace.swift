@@ -9,9 +9,6 @@ public struct SnapshotPace: Sendable {
     private let growth: Int
     /// Entries kept below a snapshot's index for slow followers.
     private let entriesKept: UInt64
-    /// The voters' snapshots are due up to this much sooner than the first voter's. If all wrote theirs at the same
-    /// entry, no quorum would be left that answers at full speed.
-    private let staggerPercent: Int
     private var failures = 0
     private var restsUntil = Instant(nanoseconds: 0)
 
@@ -20,23 +17,19 @@ public struct SnapshotPace: Sendable {
     /// saves in writes, and the log grows only to the snapshot's size.
     public init(
         entries: UInt64 = MemberLimits.entriesBetweenSnapshots, growth: Int = 2,
-        entriesKept: UInt64 = MemberLimits.entriesKeptBehindSnapshot, staggerPercent: Int = 0
+        entriesKept: UInt64 = MemberLimits.entriesKeptBehindSnapshot
     ) {
         self.entries = entries
         self.growth = growth
         self.entriesKept = entriesKept
-        self.staggerPercent = staggerPercent
     }
 
     /// - Parameters:
     ///   - entries: applied since the last snapshot.
     ///   - bytes: the size of those entries.
     ///   - lastSnapshot: the size of the last snapshot.
-    ///   - rank: the member's position among the voters, from 0.
-    func isDue(entries: UInt64, bytes: Int, lastSnapshot: Int, rank: Int = 0, of voters: Int = 1) -> Bool {
-        let percent = 100 + staggerPercent * rank / max(1, voters)
-        let (entries, bytes) = (entries * UInt64(percent) / 100, bytes * percent / 100)
-        return bytes >= max(MemberLimits.logBytesBetweenSnapshots, lastSnapshot)
+    func isDue(entries: UInt64, bytes: Int, lastSnapshot: Int) -> Bool {
+        bytes >= max(MemberLimits.logBytesBetweenSnapshots, lastSnapshot)
             || entries >= self.entries && bytes >= growth * lastSnapshot
     }
 

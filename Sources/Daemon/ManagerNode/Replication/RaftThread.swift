@@ -94,8 +94,7 @@ struct RaftLoop<Storage: RaftStorage> {
     ) {
         member = RaftMember(
             node, snapshotIndex: replica.view.index, snapshotBytes: snapshotBytes,
-            firstRead: .random(in: .min ... .max),
-            pace: SnapshotPace(staggerPercent: MemberLimits.snapshotStaggerPercent))
+            firstRead: .random(in: .min ... .max))
         self.storage = storage
         self.replica = replica
         self.figures = figures
