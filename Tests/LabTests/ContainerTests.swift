@@ -312,8 +312,12 @@ import Testing
             try state("ending") == "exited 3" && swarmctl.run(["inspect", "brief"]).status == 1
         }
         #expect(try swarmctl("logs", "ending") == "last")
-        let lines = try swarmctl("logs", "steady").split(separator: "\n").compactMap { Int($0) }
-        #expect(lines.count > 50 && lines == Array(0..<lines.count))
+        var lines: [Int] = []
+        try lab.waitUntil("the log has more than 50 lines") {
+            lines = try swarmctl("logs", "steady").split(separator: "\n").compactMap { Int($0) }
+            return lines.count > 50
+        }
+        #expect(lines == Array(0..<lines.count))
         try swarmctl("rm", "--force", "steady", "web", "ending")
     }
 

@@ -13,11 +13,12 @@ import Testing
     }
 
     /// Sends each request on a new connection, without retries. Prints the error of each lost request, then the totals.
+    /// On a busy machine it goes on beyond its time, until it has sent more than 500.
     static let requests = """
         import os, socket, sys, time
         hosts, port, end, stop = sys.argv[1].split(","), int(sys.argv[2]), time.time() + float(sys.argv[3]), sys.argv[4:]
         count = lost = 0
-        while time.time() < end and not any(map(os.path.exists, stop)):
+        while (time.time() < end or count <= 500) and not any(map(os.path.exists, stop)):
             start, host = time.time(), hosts[count % len(hosts)]
             count += 1
             try:
