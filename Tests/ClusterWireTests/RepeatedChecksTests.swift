@@ -18,11 +18,14 @@ import Testing
         return count.load(ordering: .relaxed)
     }
 
-    @Test func aCheckIsRepeatedUntilItFailsAlsoAfterTheTimerHasEnded() async throws {
-        for pause in 0..<4 {
-            #expect(await runs() >= 3)
-            try await Task.sleep(for: .milliseconds(pause))
+    @Test(.timeLimit(.minutes(1))) func aCheckIsRepeatedUntilItFailsAlsoAfterTheTimerHasEnded() async throws {
+        #expect(await runs() >= 3)
+        #expect(await runs() >= 3)
+        while checks.isTimerRunning {
+            try Task.checkCancellation()
+            await Task.yield()
         }
+        #expect(await runs() >= 3)
     }
 
     @Test func aFailureEndsOnlyItsOwnCall() async throws {

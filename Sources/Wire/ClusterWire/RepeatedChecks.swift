@@ -18,6 +18,8 @@ final class RepeatedChecks: Sendable {
 
     init(period: Duration) { self.period = period }
 
+    var isTimerRunning: Bool { state.withLock { $0.isTimerRunning } }
+
     /// Runs `check` once in each period, until it throws or the task is cancelled.
     func run(_ check: @escaping @Sendable () throws -> Void) async throws {
         let (outcome, end) = AsyncThrowingStream.makeStream(of: Void.self)
@@ -29,7 +31,7 @@ final class RepeatedChecks: Sendable {
             return (state.latest, state.count, exchange(&state.isTimerRunning, with: true))
         }
         defer { state.withLock { $0.groups[group][number] = nil } }
-        // The task needs no handle: it ends when no check is left.
+        // The timer serves all callers, so it is no child of this one. It ends when no check is left.
         if !wasTimerRunning { Task.detached { await self.runTimer() } }
         for try await _ in outcome {}
     }
