@@ -28,7 +28,7 @@ public enum CRC32C {
             func entry(_ table: Int, _ word: UInt64, _ byte: Int) -> UInt32 {
                 tables[table << 8 | Int(word >> UInt64(8 * byte) & 0xff)]
             }
-            // What eight bytes contribute to the checksum if `rest` bytes of the step follow them.
+            // The contribution of eight bytes to the checksum, if `rest` bytes of the step follow them.
             @inline(__always) func share(of word: UInt64, before rest: Int) -> UInt32 {
                 let low = entry(rest + 7, word, 0) ^ entry(rest + 6, word, 1) ^ entry(rest + 5, word, 2)
                 let middle = entry(rest + 4, word, 3) ^ entry(rest + 3, word, 4) ^ entry(rest + 2, word, 5)
