@@ -337,7 +337,7 @@ def clients(programs: str) -> list[Operation]:
             f"it is in {baseline.RELEASED}",
             *words,
         )
-        for commit in ("5b6f965", "7753f6d1", "c20d232a")
+        for commit in ("5b6f965", "7753f6d1", "c20d232a", "3d58e7b6")
         for exists in [(baseline.RELEASED / commit).exists()]
     ]
     return [
