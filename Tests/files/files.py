@@ -19,8 +19,9 @@ HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / "benchmarks"), str(HERE.parent / "matrix")]
 
 from cluster import Lab  # noqa: E402
+from harness import TIMEOUT_SECONDS  # noqa: E402
 from setting import JSON, Fault  # noqa: E402
-from testbed import TIMEOUT_SECONDS, Testbed, eventually, run  # noqa: E402
+from testbed import Testbed, eventually, run  # noqa: E402
 
 PREFIX = "10.213.94"
 GIT_ADDRESS, GIT_PORT = f"{PREFIX}.1", 9418

@@ -5,6 +5,8 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, Flag, auto
 from typing import TYPE_CHECKING, Any
 
+from harness.commands import Fault as Fault
+
 if TYPE_CHECKING:
     from service import Service
 
@@ -105,7 +107,3 @@ class Setting:
             return False
         is_named = other.name in self.excludes.split() or self.name in other.excludes.split()
         return is_named or bool(self.group) and self.group == other.group
-
-
-class Fault(Exception):
-    """The product has not done what its manual says."""

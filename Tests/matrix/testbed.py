@@ -4,22 +4,20 @@ import contextlib
 import io
 import itertools
 import json
-import os
 import shutil
 import subprocess
 import tarfile
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
-from cluster import PYTHON, Lab, add_libraries
+import harness
+from harness import PYTHON, Lab, add_libraries, eventually, run
+from harness.testbed import MANAGER
 from setting import JSON, Fault
 from settings import SETTINGS
 
 HERE = Path(__file__).resolve().parent
-MANAGER = "n1"
 WORKERS = {"n2": "a", "n3": "b"}
 # Drained nodes, which become managers for a change of the leader. Only labs with such an operation have them.
 SPARES = ("n4", "n5")
@@ -33,44 +31,6 @@ MOUNT_SMALL_DISK = f"""
 # The links keep the disk full when swarmd removes a record.
 FILL_SMALL_DISK = f"cd {SMALL_DISK} && mkdir ballast && (cp -al records ballast; ! cat /dev/zero >ballast/zeros)"
 DAEMON_OPTIONS = ("--generic-resource", "ssd=1000", "--label", "rack=1")
-# Limit for a command or a condition, which normally takes seconds.
-TIMEOUT_SECONDS = int(os.environ.get("MATRIX_TIMEOUT_SECONDS", "120"))
-POLL_SECONDS = 0.25
-
-
-def eventually(check: Callable[[], object], seconds: float = TIMEOUT_SECONDS) -> None:
-    """Repeats a check until it raises no Fault."""
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            check()
-            return
-        except Fault as fault:
-            if time.monotonic() > deadline:
-                raise Fault(f"still after {seconds} s: {fault}") from None
-        time.sleep(POLL_SECONDS)
-
-
-def run(*command: str, must_succeed: bool = True, **environment: str) -> subprocess.CompletedProcess[str]:
-    """Runs a command, with both of its streams in `stdout`."""
-    words = " ".join([Path(command[0]).name, *(word for word in command[1:] if "/" not in word and word != "-H")])
-    try:
-        result = subprocess.run(
-            command,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            check=False,
-            errors="replace",
-            timeout=TIMEOUT_SECONDS,
-            env=os.environ | environment,
-        )
-    except subprocess.TimeoutExpired as error:
-        raise Fault(f"`{words}` has not ended after {TIMEOUT_SECONDS} s: {(error.stdout or b'')[-400:]!r}") from None
-    if must_succeed and result.returncode != 0:
-        raise Fault(f"`{words}` exits with {result.returncode}: {result.stdout[-600:]}")
-    return result
 
 
 def add_program(archive: str, tag: str) -> None:
@@ -90,38 +50,15 @@ def add_program(archive: str, tag: str) -> None:
             image.addfile(entry, io.BytesIO(content))
 
 
-class Testbed:
+class Testbed(harness.Testbed):
     def __init__(self, lab: Lab, work: Path):
-        self.lab, self.work = lab, work
+        super().__init__(lab, work)
         self.drained: set[str] = set()
-        self.lost: set[str] = set()
         # Only the lost node's swarmd is away, not its network.
         self.is_daemon_away = False
         # Services' numbers are part of their ports and subnets.
         self.numbers = itertools.cycle(range(100, 250))
         self.hostnames = {node["ID"]: node["Description"]["Hostname"] for node in self.get("/nodes")}
-
-    @property
-    def reachable(self) -> list[str]:
-        return [node for node in self.lab.nodes if node not in self.lost]
-
-    def address(self, node: str) -> str:
-        return f"{self.lab.prefix}.{10 + int(node[1:])}"
-
-    def socket(self, node: str = MANAGER) -> str:
-        return f"unix://{self.lab.folder}/{node}/swarm.sock"
-
-    def call(self, method: str, path: str, body: object = None, node: str = MANAGER, **query: object) -> Any:
-        api = self.lab.api(node)
-        try:
-            return api.call(method, path, body, query)
-        except (OSError, RuntimeError) as error:
-            raise Fault(f"{node}: {error}") from None
-        finally:
-            api.connection.close()
-
-    def get(self, path: str, node: str = MANAGER, **query: object) -> Any:
-        return self.call("GET", path, node=node, **query)
 
     def swarmctl(self, *words: str, node: str = MANAGER, must_succeed: bool = True) -> subprocess.CompletedProcess[str]:
         return run(self.lab.swarmctl, "-H", self.socket(node), *words, must_succeed=must_succeed)
@@ -133,20 +70,6 @@ class Testbed:
         path.write_text(json.dumps(file, indent=1, ensure_ascii=False))
         words = ("stack", "deploy", "--resolve-image", "never", "-c", str(path), *options, stack)
         return self.swarmctl(*words, must_succeed=must_succeed)
-
-    def control(self, action: str, *words: str) -> str:
-        return run(self.lab.swarmctl, "lab", action, "--dir", self.lab.folder, *words).stdout
-
-    def on(self, node: str, *command: str) -> str:
-        return self.control("exec", node, "--", *command)
-
-    def wait_for_nodes(self) -> None:
-        def check() -> None:
-            states = {node["Description"]["Hostname"]: node["Status"]["State"] for node in self.get("/nodes")}
-            if states != {node: "down" if node in self.lost else "ready" for node in self.lab.nodes}:
-                raise Fault(f"the nodes are {states}")
-
-        eventually(check)
 
     def start_daemon(self, node: str) -> None:
         self.control("start", node, "--", *DAEMON_OPTIONS)

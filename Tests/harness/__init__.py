@@ -1,0 +1,24 @@
+"""What lab tests in Python are built on. Tests/README.md shows how to write one."""
+
+from .case import CLIENTS, IMAGE, LabCase, Result, slow
+from .commands import TIMEOUT_SECONDS, Fault, eventually, run, wait_for
+from .lab import PYTHON, ROOT, Lab, add_libraries
+from .testbed import Testbed
+
+__all__ = [
+    "CLIENTS",
+    "IMAGE",
+    "PYTHON",
+    "ROOT",
+    "TIMEOUT_SECONDS",
+    "Fault",
+    "Lab",
+    "LabCase",
+    "Result",
+    "Testbed",
+    "add_libraries",
+    "eventually",
+    "run",
+    "slow",
+    "wait_for",
+]
