@@ -26,7 +26,7 @@ DEPS += libicu-dev libyaml-0-2
 LIBRARIES := libsodium libseccomp libarchive libisal libnftables libzstd liblzma zlib
 # Servers and tools that the tests use.
 TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
-TEST_DEPS += systemd openssh-server sudo git
+TEST_DEPS += systemd openssh-server sudo git xz-utils zstd bzip2
 TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
@@ -137,6 +137,10 @@ test-one: ## Run the tests whose names match T. They start the programs of the l
 test-all: test-deps ## Run all tests in pieces, the oldest results first: for MINUTES, only STEPS, with built PROGRAMS.
 	@Tests/scripts/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
 
+.PHONY: test-promise
+test-promise: test-deps build ## Run all or some SCENARIOS also on the last release, or on BASELINE; fail where only it passes.
+	@Tests/scenarios/run.py $(RELEASE) --promise --lanes=3 $(SCENARIOS)
+
 .PHONY: test-matrix
 test-matrix: test-deps build ## Take every setting of a service through every operation. MATRIX=--help lists the options.
 	@Tests/scripts/inside.sh Tests/matrix/matrix.py $(RELEASE) $(MATRIX)
@@ -191,7 +195,8 @@ test-package: package-deps build ## Test the package in a Debian virtual machine
 .PHONY: kubernetes-deps
 kubernetes-deps: test-deps ## Install what `make test-kubernetes` needs, with micromamba; starts no service.
 	@Tests/scripts/install.sh "to judge manifests" etcd-server python3-yaml
-	@[ -x $(KUBERNETES)/bin/kube-apiserver ] || micromamba create -qy -p $(abspath $(KUBERNETES)) -c conda-forge \
+	@[ -x $(KUBERNETES)/bin/kube-apiserver ] || ! command -v micromamba >/dev/null || \
+	    micromamba create -qy -p $(abspath $(KUBERNETES)) -c conda-forge \
 	    kubernetes-server=1.34 kubernetes-client=1.34
 
 .PHONY: test-kubernetes

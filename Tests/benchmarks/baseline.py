@@ -5,24 +5,18 @@ the release with the highest version. PEERS=0 leaves out Docker, runc and etcd.
 """
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
-import tempfile
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
 from cluster import Lab, table
+from harness.releases import PROGRAMS, RELEASED, UNPACKED, find
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASED = ROOT.parent / "shared/released"
-# The lab's tests unpack to the same place.
-UNPACKED = ROOT / ".build/released"
-ARCHIVE = "programs.tar.xz"
-PROGRAMS = ("swarmd", "swarmctl", "container-init")
 BASELINE = os.environ.get("BASELINE", "")
 PEERS = os.environ.get("PEERS") or "1"
 WITH_PEERS = PEERS == "1"
@@ -60,45 +54,13 @@ def fail(message: str) -> NoReturn:
     sys.exit(f"{Path(sys.argv[0]).name}: {message}")
 
 
-def unpack(commit: str) -> Path:
-    folder = UNPACKED / commit
-    if not folder.exists():
-        UNPACKED.mkdir(parents=True, exist_ok=True)
-        # Rename the folder once it is complete, since a test may unpack concurrently.
-        with tempfile.TemporaryDirectory(dir=UNPACKED) as work:
-            part = Path(work, commit)
-            part.mkdir()
-            subprocess.run(["tar", "-xJf", RELEASED / commit / ARCHIVE, "-C", part], check=True)
-            try:
-                part.rename(folder)
-            except OSError:
-                if not folder.exists():
-                    raise
-    return folder
-
-
-def version(commit: str) -> list[int]:
-    """Empty for the first release, which has no `--version`."""
-    answer = subprocess.run([unpack(commit) / "swarmd", "--version"], capture_output=True, text=True, check=False)
-    if answer.returncode not in (0, os.EX_USAGE):
-        fail(f"swarmd of {commit} does not run: {answer.stderr.strip()}")
-    return [int(number) for number in re.findall(r"\d+", answer.stdout)]
-
-
 def find_release() -> Side | None:
     if BASELINE == "none":
         return None
-    commits = sorted(path.parent.name for path in RELEASED.glob(f"*/{ARCHIVE}"))
-    if not BASELINE and not commits:
-        print(f"the comparison with a release is skipped: there is none in {RELEASED}", file=sys.stderr)
+    if not (folder := find(BASELINE)):
+        print(f"skipped: the comparison with a release: there is none in {RELEASED}", file=sys.stderr)
         return None
-    name = BASELINE or max(commits, key=version)
-    if name in commits:
-        return Side(str(unpack(name)), name)
-    if missing := [program for program in PROGRAMS if not os.access(Path(name, program), os.X_OK)]:
-        fail(f"BASELINE={name} is neither a release in {RELEASED} ({', '.join(commits) or 'it has none'}), "
-             f"nor a folder with {', '.join(missing)}")
-    return Side(os.path.abspath(name), "baseline")
+    return Side(str(folder), folder.name if folder.parent == UNPACKED else "baseline")
 
 
 def check_peers(are_optional: bool) -> None:

@@ -78,12 +78,13 @@ class LabCase(unittest.TestCase):
         # The clients must not see the contexts and credentials of whoever runs the tests.
         for name in [name for name in os.environ if name.startswith(("DOCKER_", "XDG_")) or name == "SWARM_HOST"]:
             del os.environ[name]
-        os.environ["HOME"] = str(work)
+        os.environ.update(HOME=str(work), SWARM_CHECK_INVARIANTS="1")
         (work / ".docker").mkdir()
         (work / ".docker/cli-plugins").symlink_to(DOCKER_CLIENTS / "config/cli-plugins")
         lab = Lab(cls.programs, cls.managers, cls.workers, f"/run/{work.name}", PREFIX, cls.lab_options)
         cls.lab = cls.enterClassContext(lab)
         cls.bed, cls.nodes = Testbed(lab, work), lab.nodes
+        cls.addClassCleanup(cls.bed.check_for_crashes)
 
         def extend(archive: str) -> None:
             with tarfile.open(archive, "a") as image:

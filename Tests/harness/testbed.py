@@ -50,3 +50,13 @@ class Testbed:
                 raise Fault(f"the nodes are {states}")
 
         eventually(check)
+
+    def check_for_crashes(self) -> None:
+        """Like `lab check`, which also needs a cluster at rest."""
+        folder = Path(self.lab.folder)
+        found = [path.read_text() for path in folder.glob("crashes")]
+        for log in folder.glob("*/swarmd.log"):
+            lines = log.read_text(errors="replace").splitlines()
+            found += [line for line in lines if "Fatal error" in line or "is started again: it crashed" in line]
+        if any(found):
+            raise Fault("\n".join(found))

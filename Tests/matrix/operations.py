@@ -8,15 +8,14 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
 
-import baseline
-from cluster import PYTHON
+from harness import PYTHON, ROOT, releases
 from effects import expect
 from service import BROKEN, SETTLE_SECONDS, Service, flattened
 from setting import SCALABLE, Fault, Mode, Setting, Trait
 from testbed import FULL, IMAGE, OTHER_IMAGE, Testbed, eventually, run
 from traffic import IdleClient
 
-BUILD = baseline.ROOT / ".build"
+BUILD = ROOT / ".build"
 # The worker that is drained, and the one that is lost.
 DRAINED, LOST = "n2", "n3"
 DOCKER_PY = """
@@ -333,12 +332,12 @@ def clients(programs: str) -> list[Operation]:
     releases = [
         client(
             f"swarmctl of {commit}",
-            baseline.unpack(commit) / "swarmctl" if exists else None,
-            f"it is in {baseline.RELEASED}",
+            releases.unpack(commit) / "swarmctl" if exists else None,
+            f"it is in {releases.RELEASED}",
             *words,
         )
         for commit in ("5b6f965", "7753f6d1", "c20d232a", "3d58e7b6")
-        for exists in [(baseline.RELEASED / commit).exists()]
+        for exists in [(releases.RELEASED / commit).exists()]
     ]
     return [
         client("swarmctl", Path(programs, "swarmctl"), "make build", *words),

@@ -8,8 +8,8 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from harness import ROOT
-from harness.outcomes import State, summary, write_xunit
+from harness import ROOT, promise, releases
+from harness.outcomes import Outcome, State, summary, write_xunit
 from harness.runner import discover, run_suites
 
 
@@ -18,6 +18,7 @@ def main() -> int:
     parser.add_argument("programs", type=Path, help="the folder with swarmd, swarmctl and container-init")
     parser.add_argument("names", nargs="*", help="only these modules, classes or tests")
     parser.add_argument("--all", action="store_true", help="also the slow ones")
+    parser.add_argument("--promise", action="store_true", help="fail where only the last release, or BASELINE, passes")
     parser.add_argument("--list", action="store_true", help="print each class with its budget, and run nothing")
     parser.add_argument("--lanes", type=int, default=os.environ.get("LAB_LANES", "1"), help="labs at a time")
     parser.add_argument("--xunit", type=Path, help="write the outcomes to this file")
@@ -33,7 +34,14 @@ def main() -> int:
         return 0
     if not (options.programs / "swarmctl").exists():
         parser.error(f"{options.programs} has no swarmctl: make build")
-    outcomes = run_suites(suites, options.programs, options.lanes, options.logs)
+    baseline = os.environ.get("BASELINE", "")
+    if not options.promise:
+        outcomes = run_suites(suites, options.programs, options.lanes, options.logs)
+    elif baseline != "none" and (release := releases.find(baseline)):
+        outcomes = promise.compare(suites, options.programs, release, options.lanes, options.logs)
+    else:
+        outcomes = [Outcome("the promise", State.SKIPPED, f"it needs a release in {releases.RELEASED}, or BASELINE")]
+        print(*outcomes)
     if options.xunit:
         write_xunit(outcomes, options.xunit)
     print(summary(outcomes))

@@ -20,7 +20,10 @@ command=("$bundle" --testing-library swift-testing --no-parallel --xunit-output 
 [ "$suite" != Roles ] || command=(Tests/roles/roles.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Users ] || command=(Tests/users/users.py "${bundle%/*}" --xunit "$work/$suite.xml")
 [ "$suite" != Teams ] || command=(Tests/teams/teams.py "${bundle%/*}" --xunit "$work/$suite.xml")
-timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "${command[@]}" >"$work/$suite.log" 2>&1
+command=(timeout --signal KILL $((4 * ${budget:-100})) Tests/scripts/inside.sh "${command[@]}")
+# A class of scenarios gets its namespaces and its timeout from their runner.
+[[ $suite != test_* ]] || command=(Tests/scenarios/run.py "${bundle%/*}" "$suite" ${SLOW_SCENARIOS:+--all} --xunit "$work/$suite.xml")
+"${command[@]}" >"$work/$suite.log" 2>&1
 status=$?
 echo "$((SECONDS - start)) $status" >"$work/$suite.result"
 exit $status

@@ -5,7 +5,7 @@ import sys
 import unittest
 from pathlib import Path
 
-result = unittest.TextTestRunner().run(unittest.defaultTestLoader.discover(sys.argv[1]))
+result = unittest.TextTestRunner().run(unittest.defaultTestLoader.discover(sys.argv[1], "test_*.py"))
 for test, reason in result.skipped:
     print(f"skipped: {test}: {reason}")
 if len(sys.argv) > 2:

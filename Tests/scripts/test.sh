@@ -1,7 +1,7 @@
 #!/bin/bash
 # test.sh [all]: runs the runtime tests on cgroup v2 in a virtual machine while the lab's tests compile, then those (as
 # root) while the other tests compile, then the unit and simulation tests. All tests use the optimized code of
-# `make build`, which users get. `all` adds the lab suites that `lab-budgets` reserves for it.
+# `make build`, which users get. `all` adds the slow scenarios, and the lab suites that `lab-budgets` reserves for it.
 # test.sh all PART runs one part, and builds nothing: unit, simulation, cgroup2, or `lab K N`, the Kth of N shares.
 # Prints each step's duration and its budget, which assumes two cores. The last line is "N passed, N failed";
 # skipped tests are in neither number.
@@ -15,7 +15,7 @@ export PROGRAMS=.build/test
 # needs the rest of the processors, and delay the daemons by seconds.
 lanes=${LAB_LANES:-3}
 runs=${1:-each} part=${2:-} share=${3:-1} shares=${4:-1}
-[ "$runs" != all ] || export SEEDS=${SEEDS:-400}
+[ "$runs" != all ] || export SEEDS=${SEEDS:-400} SLOW_SCENARIOS=1
 mkdir -p "$work"
 rm -rf "$work"/* .build/lab-logs
 passed=0
@@ -97,12 +97,13 @@ suites() {
         cat - <(printf '%s -\n' Teams Files Follow Guards Matrix Machines Roles Users) | while read -r name lab; do
         read -r budget when < <(awk -v name="$name" '$1 == name { print $2, $3 }' $here/lab-budgets)
         [ "${when:-$runs}" != "$runs" ] || echo "$name ${budget:-100} $lab"
-    done | sort -k 2,2nr -k 1,1 | sed -n "$share~${shares}p"
+    done | cat - "$work/scenarios" | sort -k 2,2nr -k 1,1 | sed -n "$share~${shares}p"
 }
 
 lab_tests() {
     [ -n "$root" ] || { echo "skipped: the lab's tests need root"; return; }
     start=$SECONDS
+    Tests/scenarios/run.py $PROGRAMS --list ${SLOW_SCENARIOS:+--all} >"$work/scenarios" || failed=$((failed + 1))
     suites >"$work/suites"
     awk '{ print $1, $2 }' "$work/suites" | xargs -P "$lanes" -L 1 $here/lab-suite.sh
     while read -r suite budget lab; do
@@ -114,13 +115,14 @@ lab_tests() {
         [ "$status" = 0 ] || [ $failed -gt $before ] || failed=$((failed + 1))
         took "$suite" "$seconds" "$budget"
         [ "$status" != 0 ] || continue
+        [[ $suite != test_* ]] || grep -v '^✔' "$work/$suite.log" | cut -c 1-1000 | head -120
         for log in .build/lab-logs/lab-"$lab"/*; do
             [ -e "$log" ] || continue
             echo "--- $log"
             tail -n 25 "$log"
         done
     done <"$work/suites"
-    took "lab" $((SECONDS - start)) 1000
+    took "lab" $((SECONDS - start)) 1300
     $here/host-state.sh >"$work/after"
     # Ignore the cgroups of labs from other runs, which may disappear meanwhile.
     if diff <(grep -v /swarm-lab- "$work/before") <(grep -vxFf <(grep /swarm-lab- "$work/before") "$work/after") \

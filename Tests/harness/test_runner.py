@@ -1,0 +1,125 @@
+"""Tests of scenarios/run.py from outside, in a small project whose scenarios need no lab."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import textwrap
+import unittest
+from pathlib import Path
+from xml.etree import ElementTree
+
+TESTS = Path(__file__).resolve().parents[1]
+HEAD = """
+import os, threading, unittest
+from harness import LabCase, slow
+
+class Case(LabCase):
+    @classmethod
+    def setUpClass(cls): pass
+    def needs(self, feature): self.assertIn(feature, (self.programs / "features").read_text())
+"""
+FEATURES = """
+class Features(Case):
+    def test_a(self): self.needs("a")
+    def test_b(self): self.needs("b")
+"""
+
+
+@unittest.skipUnless(os.geteuid() == 0, "namespaces need root")
+class RunnerTests(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.tests = self.folder / "project/Tests"
+        shutil.copytree(TESTS / "harness", self.tests / "harness")
+        for name in ("scenarios/run.py", "scripts/inside.sh"):
+            (self.tests / name).parent.mkdir()
+            shutil.copy(TESTS / name, self.tests / name)
+        self.today = self.programs("1.0.0", "a")
+
+    def programs(self, version: str, features: str) -> Path:
+        folder = self.folder / version
+        folder.mkdir()
+        (folder / "features").write_text(features)
+        for name in ("swarmd", "swarmctl", "container-init"):
+            (folder / name).write_text(f"#!/bin/sh\necho {version}\n")
+            (folder / name).chmod(0o755)
+        return folder
+
+    def release(self, name: str, version: str, features: str) -> None:
+        shutil.make_archive(str(self.folder / "shared/released" / name), "xztar", self.programs(version, features))
+
+    def outcomes(self, source: str, *words: str, status: int, baseline: str = "") -> dict[str, str]:
+        (self.tests / "scenarios/test_it.py").write_text(HEAD + textwrap.dedent(source))
+        xunit = self.folder / "xunit"
+        xunit.write_text("<testsuite/>")
+        command = [self.tests / "scenarios/run.py", self.today, "--xunit", xunit, *words]
+        done = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"BASELINE": baseline})
+        self.output = done.stdout + done.stderr
+        self.assertEqual(done.returncode, status, self.output)
+        cases = ElementTree.parse(xunit).getroot()
+        return {case.get("name").rpartition(".test_")[2]: case[0].tag if len(case) else "passed" for case in cases}
+
+    def test_only_a_whole_run_passes(self) -> None:
+        source = """
+            class Parts(Case):
+                def test_whole(self): pass
+                def test_skips_a_part(self):
+                    with self.subTest(): self.skipTest("no input")
+                def test_fails_a_part(self):
+                    with self.subTest(): self.fail("\\0")
+            class Crashes(Case):
+                def test_crashes(self): os._exit(0)
+            class NoInput(Case):
+                @classmethod
+                def setUpClass(cls): raise unittest.SkipTest("no input")
+                def test_no_input(self): pass
+            class NoLab(Case):
+                @classmethod
+                def setUpClass(cls): raise OSError
+                def test_no_lab(self): pass
+            class Hangs(Case):
+                budget_seconds = 0.1
+                def test_hangs(self): threading.Event().wait()
+        """
+        expected = {"whole": "passed", "skips_a_part": "skipped", "no_input": "skipped"}
+        expected |= dict.fromkeys(("fails_a_part", "crashes", "no_lab", "hangs"), "failure")
+        self.assertEqual(self.outcomes(source, status=1), expected)
+
+    def test_slow_ones_need_all(self) -> None:
+        source = FEATURES.replace("def test_b", "@slow\n    def test_b")
+        self.assertEqual(self.outcomes(source, status=0), {"a": "passed"})
+        self.assertEqual(self.outcomes(source, "--all", status=1), {"a": "passed", "b": "failure"})
+
+    def test_running_nothing_is_no_success(self) -> None:
+        self.outcomes(FEATURES, "test_c", status=1)
+        self.outcomes(FEATURES + "import missing", "--list", status=1)
+        self.outcomes(FEATURES, "--promise", status=1, baseline="missing")
+
+    def test_promise_fails_where_only_the_release_passes(self) -> None:
+        self.release("last/programs", "0.10.0", "ab")
+        self.release("older", "0.9.0", "a")
+        self.assertEqual(self.outcomes(FEATURES, "--promise", status=1), {"a": "passed", "b": "failure"})
+        self.assertIn("only the release passes", self.output)
+        found = self.outcomes(FEATURES, "--promise", status=0, baseline="older.tar.xz")
+        self.assertEqual(found, {"a": "passed", "b": "skipped"})
+        (self.today / "features").write_text("ab")
+        self.assertEqual(
+            self.outcomes(FEATURES, "--promise", status=0, baseline="older"), {"a": "passed", "b": "passed"}
+        )
+
+    def test_a_mended_fault_hides_no_broken_promise(self) -> None:
+        source = """
+            class Story(Case):
+                is_spoilt = False
+                def test_a(self): Story.is_spoilt = True; self.needs("a"); Story.is_spoilt = False
+                def test_b(self): self.assertFalse(self.is_spoilt); self.needs("b")
+        """
+        found = self.outcomes(source, "--promise", status=1, baseline=str(self.programs("0.9.0", "b")))
+        self.assertEqual(found, {"a": "passed", "b": "failure"})
+
+    def test_promise_needs_a_release_that_works(self) -> None:
+        self.assertEqual(self.outcomes(FEATURES, "--promise", status=0), {"the promise": "skipped"})
+        self.assertRegex(self.output, "^skipped: .*\n0 passed")
+        self.release("broken", "0.9.0", "")
+        self.assertEqual(self.outcomes(FEATURES, "--promise", "test_a", status=1)["the release"], "failure")
