@@ -9,7 +9,7 @@ from planner import Piece, Refusal
 SCRIPTS = "Tests/scripts"
 INSIDE = f"{SCRIPTS}/inside.sh"
 PROGRAMS = ".build/release"
-LAB_SHARES = 5
+LAB_SHARES = 6
 
 
 def tests() -> list[Piece]:
@@ -54,8 +54,11 @@ def benchmarks(makefile: str) -> list[Piece]:
 def all_pieces(root: Path) -> list[Piece]:
     runtimes = f"RUNTIMES_TIMEOUT_SECONDS=1200 ROUNDS=1 RUNS=2 {SCRIPTS}/runtimes.sh"
     dashboard = f"{INSIDE} Tests/dashboard/screenshots.sh {PROGRAMS} .build/screenshots"
+    kubernetes = f"{INSIDE} Tests/kubernetes/export.py {PROGRAMS} .build/kubernetes/bin"
     return [
         *tests(),
+        Piece("promise", f"Tests/scenarios/run.py {PROGRAMS} --promise --lanes=3", 1200),
+        Piece("mutants", f"{SCRIPTS}/mutants.py", 1800),
         *matrix(root, "matrix", "--all --shrink", 900),
         *matrix(root, "release", "--seed 2 --release", 1100),
         Piece("oracle", f"Tests/oracle/oracle.py {PROGRAMS}", 600, ("bench-deps",)),
@@ -63,6 +66,12 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("docker-py", f"{SCRIPTS}/docker-py.sh {PROGRAMS}", 800, ("client-deps",)),
         Piece("shop", f"{SCRIPTS}/shop.sh {PROGRAMS}", 1100, ("client-deps",)),
         Piece("shop/follow", f"{SCRIPTS}/shop.sh {PROGRAMS} Tests/follow/shop.py", 1100, ("client-deps",)),
+        Piece("shop/teams", f"{SCRIPTS}/shop.sh {PROGRAMS} Tests/teams/shop.sh", 900, ("client-deps",)),
+        # It takes the images that the piece `shop` has built.
+        Piece("shop/migration", f"Tests/migration/migration.py {PROGRAMS} shop", 600, ("bench-deps",)),
+        Piece("teams", f"{INSIDE} Tests/teams/teams.py {PROGRAMS} real_files_pass_after_stack_allow", 300),
+        Piece("apparmor", f"PROGRAMS={PROGRAMS} {SCRIPTS}/apparmor.sh", 400),
+        Piece("kubernetes", kubernetes, 400, ("kubernetes-deps",)),
         Piece("machines", f"{INSIDE} Tests/machines/machines.py {PROGRAMS} long", 700),
         *benchmarks((root / "Makefile").read_text()),
         Piece("package/files", f"{SCRIPTS}/package.sh files", 300, ("package-deps",)),

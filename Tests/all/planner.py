@@ -1,5 +1,6 @@
 """Decides which pieces of `make test-all` run, and words their results. No I/O and no clock."""
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -31,6 +32,8 @@ class Outcome(StrEnum):
     PASSED = "passed"
     FAILED = "FAILED"
     SKIPPED = "skipped"
+    # Some of its tests passed, and the others lacked their inputs.
+    PARTLY_SKIPPED = "partly skipped"
 
 
 @dataclass(frozen=True)
@@ -73,11 +76,13 @@ def plan(pieces: Sequence[Piece], results: Results, seconds: float) -> list[Piec
     return planned
 
 
-def outcome_of(status: int | None, last_line: str) -> Outcome:
-    """`status` is None after a timeout."""
+def outcome_of(status: int | None, lines: Sequence[str]) -> Outcome:
+    """`status` is None after a timeout. `lines` is the output, with at least one line."""
     if status != 0:
         return Outcome.FAILED
-    return Outcome.SKIPPED if last_line.startswith("skipped: ") else Outcome.PASSED
+    if re.search(r"^skipped: |\b0 passed", lines[-1]):
+        return Outcome.SKIPPED
+    return Outcome.PARTLY_SKIPPED if any("skipped: " in line for line in lines) else Outcome.PASSED
 
 
 def table(pieces: Sequence[Piece], results: Results, remarks: Mapping[str, str]) -> str:
@@ -97,8 +102,9 @@ def summary(outcomes: Mapping[str, Outcome], chosen_count: int, seconds: float) 
     text = f"test-all: {len(names[Outcome.PASSED])} steps passed, {len(names[Outcome.FAILED])} failed"
     if names[Outcome.FAILED]:
         text += f": {' '.join(names[Outcome.FAILED])}"
-    if names[Outcome.SKIPPED]:
-        text += f", {len(names[Outcome.SKIPPED])} skipped"
+    for kind in (Outcome.SKIPPED, Outcome.PARTLY_SKIPPED):
+        if names[kind]:
+            text += f", {len(names[kind])} {kind}"
     if chosen_count > len(outcomes):
         text += f", {chosen_count - len(outcomes)} not run"
     return f"{text}, in {seconds:.0f} s"

@@ -144,7 +144,7 @@ class Run:
             with log.open("a") as file:
                 print(f"test-all: ended at the limit of {PIECE_TIMEOUT_SECONDS} s", file=file)
         lines = [line[:SHOWN_LINE_CHARACTERS] for line in log.read_text(errors="replace").splitlines()] or [""]
-        result = Result(planner.outcome_of(status, lines[-1]), commit, round(time.monotonic() - start), time.time())
+        result = Result(planner.outcome_of(status, lines), commit, round(time.monotonic() - start), time.time())
         self.records.write(piece, result)
         self.results[piece.name], self.outcomes[piece.name], self.remarks[piece.name] = result, result.outcome, "ran"
         if result.outcome is Outcome.FAILED:

@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 import pieces
-from planner import Outcome, Piece, Refusal, Result, outcome_of, plan, select
+from planner import Outcome, Piece, Refusal, Result, outcome_of, plan, select, summary
 
 PIECES = [Piece("a/1", "", 100), Piece("a/2", "", 500), Piece("ab", "", 100)]
 
@@ -43,10 +43,19 @@ class PlannerTests(unittest.TestCase):
                 select(PIECES, ["a", step])
 
     def test_outcome(self) -> None:
-        self.assertIs(outcome_of(0, "3 passed, 1 skipped"), Outcome.PASSED)
-        self.assertIs(outcome_of(0, "skipped: no shop"), Outcome.SKIPPED)
-        self.assertIs(outcome_of(1, "skipped: no shop"), Outcome.FAILED)
-        self.assertIs(outcome_of(None, "3 passed"), Outcome.FAILED)
+        for status, output, expected in [
+            (0, "10 passed, 0 failed, 0 skipped", Outcome.PASSED),
+            (0, "skipped: no shop", Outcome.SKIPPED),
+            (0, "skipped: no corpus\nteams: 0 passed, 0 failed", Outcome.SKIPPED),
+            (0, 'Test loads() skipped: "no corpus"\n10 passed, 0 failed', Outcome.PARTLY_SKIPPED),
+            (1, "skipped: no shop", Outcome.FAILED),
+            (None, "3 passed", Outcome.FAILED),
+        ]:
+            self.assertIs(outcome_of(status, output.splitlines()), expected, output)
+
+    def test_skipped_pieces_have_not_passed(self) -> None:
+        text = summary({"a": Outcome.SKIPPED, "b": Outcome.PARTLY_SKIPPED}, 2, 1)
+        self.assertEqual(text, "test-all: 0 steps passed, 0 failed, 1 skipped, 1 partly skipped, in 1 s")
 
     def test_each_benchmark_is_a_piece(self) -> None:
         makefile = (Path(__file__).resolve().parents[2] / "Makefile").read_text()

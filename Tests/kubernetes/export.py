@@ -124,6 +124,9 @@ def main():
     if not CORPUS.is_dir():
         print(f"skipped: the corpus is not in {CORPUS.resolve()}")
         return 0
+    if not (kubernetes / "kube-apiserver").exists():
+        print(f"skipped: there is no kube-apiserver in {kubernetes}: make kubernetes-deps, with micromamba")
+        return 0
     with ExitStack() as cleanup:
         work = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         kubectl = start_kubernetes(kubernetes, work, cleanup)
@@ -144,7 +147,7 @@ def main():
             verdicts.append(judge(file, swarmctl, apply, work))
             print(verdicts[-1], flush=True)
     passed, failed = (sum(verdict.startswith(word) for verdict in verdicts) for word in ["ok", "not ok"])
-    print(f"kubernetes: {passed} passed, {failed} failed")
+    print(f"kubernetes: {passed} passed, {failed} failed, {len(verdicts) - passed - failed} skipped")
     return 1 if failed or not passed else 0
 
 

@@ -14,7 +14,6 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from xml.sax.saxutils import quoteattr
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "benchmarks"))
@@ -24,6 +23,7 @@ import coverage
 import runner
 import serving
 from baseline import Side
+from harness.outcomes import Outcome, State, summary, write_xunit
 from operations import Operation, operations
 from plan import PLAIN_CASES, Case, all_pairs, unavailable
 from runner import Result
@@ -171,14 +171,6 @@ def report_known_faults(results: list[Result]) -> None:
     say(f"cases with a known fault: {len(known)} ran, {sum(bool(result.fault) for result in known)} of them failed")
 
 
-def write_xunit(path: Path, outcomes: list[tuple[str, str | None]]) -> None:
-    cases = "".join(
-        f"<testcase name={quoteattr(name)}>{f'<failure message={quoteattr(fault)}/>' if fault else ''}</testcase>\n"
-        for name, fault in outcomes
-    )
-    path.write_text(f"<testsuite name='matrix'>\n{cases}</testsuite>\n")
-
-
 def main() -> None:
     options = arguments()
     labs = chosen_labs(options)
@@ -186,11 +178,10 @@ def main() -> None:
         say("\n".join(labs))
         return
     os.environ["SWARM_CHECK_INVARIANTS"] = "1"
-    for name in unavailable():
-        say(f"skipped: the setting {name} needs {SETTINGS[name].requires[0]}")
-    for operation in operations(options.programs):
-        if operation.obstacle:
-            say(f"skipped: {operation.name}: {operation.obstacle}")
+    skips = [f"the setting {name} needs {SETTINGS[name].requires[0]}" for name in unavailable()]
+    skips += [f"{row.name}: {row.obstacle}" for row in operations(options.programs) if row.obstacle]
+    for reason in skips:
+        say(f"skipped: {reason}")
     cases = [case for share in labs.values() for case in share.cases]
     say(
         f"{len(cases)} services with {len({name for case in cases for name in case.names})} of {len(SETTINGS)} settings"
@@ -210,9 +201,11 @@ def main() -> None:
     failures = [(name, fault) for name, fault in outcomes if fault]
     for name, fault in failures:
         say(f"✘ {fault}\n    {name}")
+    counted = [Outcome(name, State.FAILED if fault else State.PASSED, fault or "") for name, fault in outcomes]
+    counted += [Outcome(reason, State.SKIPPED) for reason in skips]
     if options.xunit:
-        write_xunit(options.xunit, outcomes)
-    say(f"matrix: {len(outcomes) - len(failures)} passed, {len(failures)} failed")
+        write_xunit(counted, options.xunit)
+    say(f"matrix: {summary(counted)}")
     sys.exit(bool(failures))
 
 

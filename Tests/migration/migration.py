@@ -335,6 +335,10 @@ def main(programs, *parts):
         sys.exit(__doc__)
     if os.getpid() != 1:
         os.execv(f"{HERE}/../scripts/inside.sh", ["inside.sh", sys.executable, *sys.argv])
+    if "shop" in parts and not os.path.exists(f"{SHOP}/images.tar"):
+        print("skipped: the shop, whose images Tests/scripts/shop.sh builds")
+        if not (parts := [part for part in parts if part != "shop"]):
+            return
     folder = tempfile.mkdtemp()
     run("mount", "-t", "tmpfs", "tmpfs", folder)
     for name in ("DOCKER_HOST", "SWARM_HOST"):
@@ -343,12 +347,10 @@ def main(programs, *parts):
     os.environ["DOCKER_CONFIG"] = f"{folder}/client"
     try:
         with two_machines(folder) as machines, tasks_on_failure(machines[0]):
-            if "shop" in parts and os.path.exists(f"{SHOP}/images.tar"):
+            if "shop" in parts:
                 shop(machines[0])
                 machines[0].docker("stack", "rm", "shop")
                 machines[0].swarmctl("stack", "rm", "shop")
-            elif "shop" in parts:
-                print("skipped the shop: Tests/scripts/shop.sh builds its images")
             if {"ledger", "kills"} & set(parts):
                 ledger = Ledger(machines, folder)
                 if "ledger" in parts:

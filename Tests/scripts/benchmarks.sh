@@ -22,6 +22,7 @@ for name; do
     # The timeout runs inside the namespaces, so that the benchmark gets SIGTERM and can clean up.
     if BASELINE=$baseline BENCH_SHORT=1 Tests/scripts/inside.sh timeout --kill-after 30 $limit "Tests/benchmarks/$name.py" "$programs" \
         >"$logs/$name.log" 2>&1; then
+        grep "skipped: " "$logs/$name.log"
         echo "bench-$name: $((SECONDS - start)) s${baseline:+, BASELINE=$baseline}"
     else
         echo "bench-$name: failed after $((SECONDS - start)) s:"

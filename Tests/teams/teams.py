@@ -346,7 +346,7 @@ def main():
     tests = {name: known[name] for name in options.tests or [test.__name__ for test in quick]}
     if options.shop:
         tests = {"teams_deploy_the_shop": lambda: teams_deploy_the_shop(options.shop)}
-    if missing := [tool for tool in ("docker", "busybox", "curl") if not shutil.which(tool)]:
+    if missing := [tool for tool in ("docker", "busybox", "curl", str(BUILDX)) if not shutil.which(tool)]:
         print(f"skipped: teams: {', '.join(missing)} is missing: make test-deps")
         marks = ["<skipped/>"] * len(tests)
     else:

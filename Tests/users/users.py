@@ -16,6 +16,7 @@ import sys
 import time
 import traceback
 from pathlib import Path
+from unittest import SkipTest
 
 PREFIX = Path("/mnt/prefix")
 WORK = Path("/mnt/work")
@@ -260,24 +261,22 @@ def ssh_keys():
 
 def streams_and_builds():
     """Input that ends before the output, and buildx's connections, by both ways in."""
+    if not BUILDX.exists():
+        raise SkipTest(f"{BUILDX} is missing: make test-deps")
     enrol("tls", "--admin")
     run(*admin("user", "update", "tls", "--ssh-key-add", ssh_key("tls")))
     run("swarmctl", "context", "create", "ssh", "--host", "ssh://swarm-git@tls")
     task = run(*admin("ps", "-q", "--filter", "name=shop_web", node="n2"))
     text = "0123456789abcdef" * (1 << 19)
     (WORK / "image/Dockerfile").write_text("FROM scratch\nCOPY bin /bin\n")
-    if BUILDX.exists():
-        (WORK / ".docker/cli-plugins").mkdir()
-        (WORK / ".docker/cli-plugins/docker-buildx").symlink_to(BUILDX.resolve())
-    else:
-        print(f"skipped: builds use the classic builder, because {BUILDX} is missing: make test-deps")
+    (WORK / ".docker/cli-plugins").mkdir()
+    (WORK / ".docker/cli-plugins/docker-buildx").symlink_to(BUILDX.resolve())
     for context in ("tls", "ssh"):
         for program in ("docker", "swarmctl"):
             echo = run(*laptop(program, context, "exec", "-i", task, "/bin/busybox", "cat"), input=text)
             is_whole = echo == text
             assert is_whole, f"{program} by {context}: {len(echo)} of {len(text)} bytes"
-        build = ("buildx", "build") if BUILDX.exists() else ("build",)
-        run(*laptop("docker", context, *build, "-t", f"built:{context}", WORK / "image"))
+        run(*laptop("docker", context, "buildx", "build", "-t", f"built:{context}", WORK / "image"))
         run(*admin("image", "inspect", f"built:{context}"))
     run(*admin("user", "rm", "tls"))
 
@@ -435,6 +434,9 @@ def result_of(test):
         # A listener that is still open presents the authority of the previous test's users.
         wait_for_closed_listeners()
         test()
+    except SkipTest as reason:
+        print(f"skipped: {test.__name__}: {reason}", flush=True)
+        return "<skipped/>"
     except Exception:
         print(f"✘ {test.__name__} recorded an issue:\n{traceback.format_exc()}", flush=True)
         print(attempt("tail", "-n", "15", WORK / "sshd.log", *Path(lab).glob("n*/*.log")).stdout)
