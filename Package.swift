@@ -11,12 +11,6 @@ let programsOnly = Context.environment["PROGRAMS_ONLY"] == "1"
 let testKind = Context.environment["TESTS"]
 precondition([nil, "lab", "unit"].contains(testKind), "TESTS is lab or unit")
 
-// MUTANT=TARGET,…/NAME enables one deliberate bug (`#if MUTANT_NAME`) for `make simulate-mutants`. Only these targets get
-// the flag, so the others are not rebuilt.
-let mutant = Context.environment["MUTANT"]?.split(separator: "/").map(String.init) ?? []
-precondition(mutant.isEmpty || mutant.count == 2, "MUTANT is TARGET,…/NAME")
-let mutated = mutant.first?.split(separator: ",").map(String.init) ?? []
-
 let language: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
@@ -102,11 +96,7 @@ func folder(of target: String) -> String {
 }
 
 func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: Optimization = .speed) -> Target {
-    .target(
-        name: name, dependencies: dependencies, path: folder(of: name),
-        swiftSettings: (mutated.contains(name) ? language + [.define("MUTANT_" + mutant[1])] : settings) + [
-            goal.setting
-        ])
+    .target(name: name, dependencies: dependencies, path: folder(of: name), swiftSettings: settings + [goal.setting])
 }
 
 func program(_ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared) -> Target {
@@ -195,7 +185,7 @@ let core: [Target] = [
     program("simulator", ["Primitives", "Simulation"]),
     tests(
         "Simulation", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "simulator"],
-        resources: [.copy("testdata"), .copy("mutants.sh")]),
+        resources: [.copy("testdata")]),
     module("OverlayProtocol", ["Primitives", "ClusterModel", "Sealing", "CSodium"]),
     tests("OverlayProtocol", ["Primitives", "ClusterModel", "Sealing", "TestSupport"]),
     module("NameService", ["Primitives"]),

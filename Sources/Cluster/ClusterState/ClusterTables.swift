@@ -266,11 +266,9 @@ extension ClusterTables {
             return StateChange(before: nil, after: object)
         case .update(var object, let bySpec):
             guard let current = self[object.key] else { throw .notFound(object.key) }
-            #if !MUTANT_VERSION_CHECK_DROPPED
-                guard current.meta.version == object.meta.version else {
-                    throw .stale(object.key, expected: object.meta.version, found: current.meta.version)
-                }
-            #endif
+            guard current.meta.version == object.meta.version || isMutant("VERSION_CHECK_DROPPED") else {
+                throw .stale(object.key, expected: object.meta.version, found: current.meta.version)
+            }
             try checkName(of: object, current: current)
             var meta = current.meta
             meta.version = index
@@ -316,10 +314,9 @@ extension ClusterTables {
     /// Refuses a create in a retried transaction if anything was removed since the first attempt: the object may have
     /// been created and removed. Ids are random, so no other transaction creates it.
     private func requireNew(_ change: Change) throws(TransactionRefusal) {
-        #if !MUTANT_REMOVALS_FORGOTTEN
-            guard case .create(let object) = change else { return }
-            throw self[object.key] == nil ? .perhapsRemoved(object.key) : .exists(object.key)
-        #endif
+        if isMutant("REMOVALS_FORGOTTEN") { return }
+        guard case .create(let object) = change else { return }
+        throw self[object.key] == nil ? .perhapsRemoved(object.key) : .exists(object.key)
     }
 
     /// Observations do not bump the version, so they never make another write stale.

@@ -1,4 +1,5 @@
 public import ClusterModel
+import Primitives
 
 /// The outcomes of the transactions that a manager applied last, for proposers that missed the reply.
 ///
@@ -33,9 +34,7 @@ public struct RecentOutcomes: Sendable {
     ///
     /// - Parameter transaction: nil for an entry without a transaction.
     public mutating func note(_ transaction: Transaction?, isMade: Bool) {
-        #if MUTANT_REFUSAL_TAKEN_FOR_MADE
-            let isMade = true
-        #endif
+        let isMade = isMade || isMutant("REFUSAL_TAKEN_FOR_MADE")
         let mark = (transaction?.id ?? 0) & ~1 | (isMade ? 1 : 0)
         if marks.count < RecentOutcomes.capacity { marks.append(mark) } else { marks[slot(of: last + 1)] = mark }
         last += 1

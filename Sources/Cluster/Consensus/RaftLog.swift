@@ -55,9 +55,7 @@ struct RaftLog {
 
     /// Whether a log with this last index and term is at least as up to date as ours (paper §5.4.1).
     func isUpToDate(lastIndex index: LogIndex, lastTerm term: Term) -> Bool {
-        #if MUTANT_UP_TO_DATE_CHECK_DROPPED
-            return true
-        #endif
+        if isMutant("UP_TO_DATE_CHECK_DROPPED") { return true }
         return term > lastTerm || (term == lastTerm && index >= lastIndex)
     }
 
@@ -144,15 +142,13 @@ extension RaftLog {
     /// any.
     mutating func merge(_ received: [LogEntry]) throws(ProtocolViolation) -> LogIndex? {
         var cut: LogIndex?
-        #if MUTANT_MATCHING_SUFFIX_TRUNCATED
-            if let last = received.last?.index, last >= committed, last < lastIndex { truncate(from: last + 1) }
-        #endif
+        if isMutant("MATCHING_SUFFIX_TRUNCATED"), let last = received.last?.index, last >= committed, last < lastIndex {
+            truncate(from: last + 1)
+        }
         for (position, entry) in received.enumerated() {
             if entry.index <= lastIndex {
                 if matches(index: entry.index, term: entry.term) { continue }
-                #if MUTANT_CONFLICT_NOT_TRUNCATED
-                    continue
-                #endif
+                if isMutant("CONFLICT_NOT_TRUNCATED") { continue }
                 guard entry.index > committed else {
                     throw ProtocolViolation(
                         "entry \(entry.index) of term \(entry.term) contradicts a committed one (through \(committed))",

@@ -38,9 +38,7 @@ extension RaftNode {
         _ changes: [MembershipChange], data: [UInt8] = []
     ) throws(ProposalRefused) -> Proposed {
         try requireLeadership()
-        #if MUTANT_TWO_CHANGES_IN_FLIGHT
-            leadership?.pendingMembershipIndex = 0
-        #endif
+        if isMutant("TWO_CHANGES_IN_FLIGHT") { leadership?.pendingMembershipIndex = 0 }
         let pending = leadership?.pendingMembershipIndex ?? 0
         guard pending <= log.applied else { throw .membershipChangePending(index: pending) }
         guard hasCommittedInTerm else { throw .termNotCommitted }
@@ -112,13 +110,10 @@ extension RaftNode {
     mutating func confirmReads() {
         guard let round = leadership?.reads.round, leadership?.reads.hasWaiting == true || configuration.usesLeases
         else { return }
-        #if MUTANT_READ_WITHOUT_QUORUM
-            let confirmed = round
-        #else
-            let confirmed = membership.majorityReached { member in
-                member == id ? round : slot(of: member).map { peers[$0].acknowledgedRead } ?? 0
-            }
-        #endif
+        var confirmed = membership.majorityReached { member in
+            member == id ? round : slot(of: member).map { peers[$0].acknowledgedRead } ?? 0
+        }
+        if isMutant("READ_WITHOUT_QUORUM") { confirmed = round }
         leadership?.lease?.confirm(round: confirmed)
         for read in leadership?.reads.takeConfirmed(round: confirmed) ?? [] {
             let state = ReadState(index: read.index, context: read.request.context)

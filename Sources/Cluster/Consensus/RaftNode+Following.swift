@@ -56,9 +56,7 @@ extension RaftNode {
     }
 
     private mutating func respond(_ response: AppendResponse, to peer: RaftID) {
-        #if MUTANT_ACKNOWLEDGED_BEFORE_FSYNC
-            return send(.appendResponse(response), to: peer)
-        #endif
+        if isMutant("ACKNOWLEDGED_BEFORE_FSYNC") { return send(.appendResponse(response), to: peer) }
         hold(.appendResponse(response), to: peer, term: term)
     }
 }

@@ -26,9 +26,7 @@ extension RaftNode {
     /// committed only through a newer one (paper §5.4.2, figure 8).
     mutating func advanceCommit() throws(ProtocolViolation) {
         let reached = membership.majorityReached { member in slot(of: member).map { peers[$0].match } ?? 0 }
-        #if MUTANT_OLD_TERM_COMMITTED_BY_COUNT
-            return try log.commit(to: min(reached, log.lastIndex))
-        #endif
+        if isMutant("OLD_TERM_COMMITTED_BY_COUNT") { return try log.commit(to: min(reached, log.lastIndex)) }
         guard reached > log.committed, log.term(at: reached) == term else { return }
         try log.commit(to: reached)
     }

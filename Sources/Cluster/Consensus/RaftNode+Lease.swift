@@ -40,9 +40,7 @@ struct Lease {
     mutating func holds(at now: ClockReading, for duration: Duration) -> Bool {
         guard let start else { return false }
         let monotonic = now.monotonic - start.monotonic
-        #if MUTANT_LEASE_AFTER_CLOCK_JUMP
-            return monotonic < duration
-        #endif
+        if isMutant("LEASE_AFTER_CLOCK_JUMP") { return monotonic < duration }
         let boottime = now.boottime - start.boottime
         let apart = monotonic < boottime ? boottime - monotonic : monotonic - boottime
         if monotonic < .zero || boottime < .zero || apart > RaftLimits.maximumClockDifference {
@@ -62,11 +60,8 @@ extension RaftNode {
 
     /// Whether this member may have promised a leader not to vote for others.
     var isBoundByLease: Bool {
-        #if MUTANT_LEASE_BINDING_DROPPED
-            return false
-        #else
-            return configuration.usesLeases && quietTicks < configuration.electionTicks
-        #endif
+        if isMutant("LEASE_BINDING_DROPPED") { return false }
+        return configuration.usesLeases && quietTicks < configuration.electionTicks
     }
 
     /// The election timeout minus one tick, which may have almost elapsed when the heartbeat arrived, and minus a

@@ -45,11 +45,8 @@ extension RaftNode {
             offeredHardState = hardState
             unofferedSnapshot = nil
         }
-        #if MUTANT_VOTE_NOT_PERSISTED
-            let written = HardState(term: term, vote: nil, commit: log.committed)
-        #else
-            let written = hardState
-        #endif
+        let written =
+            isMutant("VOTE_NOT_PERSISTED") ? HardState(term: term, vote: nil, commit: log.committed) : hardState
         return PersistRequest(
             number: number, snapshot: unofferedSnapshot, hardState: hardState == offeredHardState ? nil : written,
             truncatesFrom: unoffered.truncatesFrom, entries: unoffered.entries)

@@ -50,9 +50,7 @@ public struct AsideSnapshot<Files: LogFiles> {
             }
         }
         try files.write(name, sealer.finish(), at: offset)
-        #if !MUTANT_SNAPSHOT_FSYNC_DROPPED
-            try files.sync(name)
-        #endif
+        if !isMutant("SNAPSHOT_FSYNC_DROPPED") { try files.sync(name) }
         return count
     }
 

@@ -184,9 +184,7 @@ public struct SegmentedLog<Files: LogFiles> {
         try files.create(segment.name, bytes: sizes.segmentBytes)
         try files.write(segment.name, segment.header, at: 0)
         try files.sync(segment.name)
-        #if !MUTANT_FOLDER_FSYNC_DROPPED
-            try files.syncFolder()
-        #endif
+        if !isMutant("FOLDER_FSYNC_DROPPED") { try files.syncFolder() }
         segments.append(segment)
         offset = Segment.headerBytes
     }

@@ -31,9 +31,7 @@ public struct SegmentedStorage<Files: LogFiles> {
                 try Membership(encoded: snapshot.metadata)
             }
             restored.snapshot = SnapshotMetadata(index: snapshot.index, term: snapshot.term, membership: membership)
-            #if !MUTANT_APPLIED_INDEX_NOT_RESTORED
-                restored.applied = snapshot.index
-            #endif
+            if !isMutant("APPLIED_INDEX_NOT_RESTORED") { restored.applied = snapshot.index }
             // A snapshot becomes durable before its hard state does.
             if restored.hardState.term < snapshot.term {
                 restored.hardState = HardState(term: snapshot.term, vote: nil, commit: snapshot.index)
@@ -156,11 +154,8 @@ extension LogEntry {
 
 extension SnapshotMetadata {
     fileprivate var membershipOfSnapshot: [UInt8] {
-        #if MUTANT_SNAPSHOT_WITHOUT_MEMBERSHIP
-            return Membership().encoded
-        #else
-            return membership.encoded
-        #endif
+        if isMutant("SNAPSHOT_WITHOUT_MEMBERSHIP") { return Membership().encoded }
+        return membership.encoded
     }
 }
 

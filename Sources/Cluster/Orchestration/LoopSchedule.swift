@@ -149,11 +149,7 @@ public struct LoopSchedule: Sendable {
             entries[index].pending = []
             entries[index].wakeAt = output.wakeAt
             if output.transactions.isEmpty { continue }
-            #if MUTANT_TRANSACTION_IN_FLIGHT_IGNORED
-                entries[index].pending = nil
-            #else
-                isUnderWay = true
-            #endif
+            if isMutant("TRANSACTION_IN_FLIGHT_IGNORED") { entries[index].pending = nil } else { isUnderWay = true }
             let kind = entries[index].kind
             // Only allocation is checked for conflicts. An automatic rollback may request a port that another service
             // has taken since; its tasks then wait and report that. If refused, it would be proposed forever.

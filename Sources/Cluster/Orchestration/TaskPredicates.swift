@@ -54,9 +54,7 @@ extension ClusterTables {
     /// service has its nodes stop them, they get time for that: ``endOfFencing(in:of:now:)``. A successor that needs
     /// their volumes waits for the node.
     func hasPredecessor(in slot: [ClusterTask], of task: TaskID? = nil, now: Timestamp) -> Bool {
-        #if MUTANT_PREDECESSOR_IGNORED
-            return false
-        #endif
+        if isMutant("PREDECESSOR_IGNORED") { return false }
         return slot.contains { $0.id != task && (isStopping($0) || !$0.isActive && !$0.isGone && hasVolumes($0)) }
             || endOfFencing(in: slot, of: task, now: now) != nil
     }
@@ -105,11 +103,8 @@ extension ClusterTables {
 
     /// Whether clients of the task's published ports may reach it.
     func holdsPorts(_ task: ClusterTask) -> Bool {
-        #if MUTANT_PORT_FREED_EARLY
-            return task.holdsPorts
-        #else
-            return task.holdsPorts || (!task.ports.isEmpty && isStopping(task))
-        #endif
+        if isMutant("PORT_FREED_EARLY") { return task.holdsPorts }
+        return task.holdsPorts || (!task.ports.isEmpty && isStopping(task))
     }
 
     /// The service's active tasks, in no particular order.

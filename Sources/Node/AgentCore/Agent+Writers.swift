@@ -6,9 +6,7 @@ import Primitives
 extension Agent {
     /// The status of a prepared task that has to wait; nil if it may start.
     func statusAwaitingWriter(_ record: TaskRecord) -> TaskStatus? {
-        #if MUTANT_SECOND_WRITER
-            if record.phase == .prepared { return nil }
-        #endif
+        if isMutant("SECOND_WRITER"), record.phase == .prepared { return nil }
         let task = record.task
         if task.spec.container.mounts.isEmpty, task.volumeBindings.isEmpty { return nil }
         let rivals = records.values.filter { ($0.isRunning || $0.phase == .starting) && $0.isRival(of: task) }

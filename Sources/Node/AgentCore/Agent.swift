@@ -270,9 +270,9 @@ public struct Agent: Sendable {
                 status: TaskStatus(state: .accepted, timestamp: wallClock, message: "accepted"))
         }
         // The task was started here before: a power failure ended its container and lost its latest record.
-        #if !MUTANT_LOST_TASK_STARTED_AGAIN
-            if record.phase == .accepted, task.status.state >= .starting { record.loseContainer(at: wallClock) }
-        #endif
+        if !isMutant("LOST_TASK_STARTED_AGAIN"), record.phase == .accepted, task.status.state >= .starting {
+            record.loseContainer(at: wallClock)
+        }
         let isNews = records[task.id]?.status != record.status
         records[task.id] = record
         return [.save(record)] + (isNews ? [.report(task.id, record.status)] : [])
@@ -397,9 +397,7 @@ public struct Agent: Sendable {
         _ id: TaskID, _ exit: ContainerExit, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase != .ended else { return [] }
-        #if MUTANT_EXIT_IGNORED
-            if record.phase == .running { return [] }
-        #endif
+        if isMutant("EXIT_IGNORED"), record.phase == .running { return [] }
         health[id] = nil
         failures[id] = nil
         var status = TaskStatus(

@@ -41,11 +41,8 @@ public enum VolumeAdmission: Hashable, Sendable {
         if let copy = volume?.copy, identity?.after(copy.transfer).continues(binding.identity) ?? true {
             return .awaitPromotion
         }
-        #if MUTANT_AGENT_CREATES_BOUND_VOLUME
-            return .create
-        #else
-            return .refuse(identity.map { .otherData($0.relation(to: binding.identity)) } ?? .missing)
-        #endif
+        if isMutant("AGENT_CREATES_BOUND_VOLUME") { return .create }
+        return .refuse(identity.map { .otherData($0.relation(to: binding.identity)) } ?? .missing)
     }
 
     /// The present name of chosen data: a copy goes aside when its transfer ends, which may precede the task.

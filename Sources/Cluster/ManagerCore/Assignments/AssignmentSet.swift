@@ -106,9 +106,9 @@ extension ClusterTables {
             let fencing = fencingSpecs(of: task, spec)
             $0.stopsAfter = fencing.compactMap { $0.disconnect(.stopAfter) }.min()
             $0.killsAfter = fencing.compactMap(\.killAfter).min()
-            #if !MUTANT_STANDBY_UNFENCED
-                if task.desiredState == .running, awaitsLease(task) { $0.desiredState = .ready }
-            #endif
+            if !isMutant("STANDBY_UNFENCED"), task.desiredState == .running, awaitsLease(task) {
+                $0.desiredState = .ready
+            }
             if !task.spec.writtenStores.isEmpty || !task.volumeBindings.isEmpty {
                 // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
                 $0.rivals = spec == nil ? [ServiceID(value: 0)] : rivals(of: task.serviceID)

@@ -243,11 +243,10 @@ public struct Dispatcher: Sendable {
         guard let node = sessions[id]?.node else { return [] }
         let own = statuses.compactMap { report -> (task: TaskID, status: TaskStatus)? in
             guard let task = tables.tasks[report.task], task.nodeID == node else { return nil }
-            #if !MUTANT_LOST_END_REPORTED_AGAIN
-                // Keep the stored terminal state: an agent that lost the exit record in a power failure reports the
-                // task as lost.
-                guard !task.status.state.isTerminal || report.status.state == task.status.state else { return nil }
-            #endif
+            // Keep the stored terminal state: an agent that lost the exit record in a power failure reports the
+            // task as lost.
+            let endsAgain = task.status.state.isTerminal && report.status.state != task.status.state
+            if endsAgain, !isMutant("LOST_END_REPORTED_AGAIN") { return nil }
             return (report.task, report.status.bounded.storable(in: tables).timed(behind: task.status, now: wallClock))
         }
         return stride(from: 0, to: own.count, by: AssignmentLimits.statusesPerTransaction).map { start in

@@ -174,9 +174,7 @@ struct Withdrawals: Sendable {
             let slowest = SlowestNodes(laggards.values.filter { !$0.isGivenUp }.map { ($0.round, $0.networks) })
             for (id, task) in tasks {
                 guard let round = task.round else { continue }
-                #if !MUTANT_STOPPED_UNHEARD
-                    if slowest.isBehind(round, in: task.networks) { continue }
-                #endif
+                if !isMutant("STOPPED_UNHEARD"), slowest.isBehind(round, in: task.networks) { continue }
                 letGo(id)
             }
         }

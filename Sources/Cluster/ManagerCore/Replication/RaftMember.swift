@@ -355,9 +355,7 @@ extension RaftMember {
     }
 
     public mutating func onInstalled(_ metadata: SnapshotMetadata) {
-        #if !MUTANT_OLDER_SNAPSHOT_ADOPTED
-            snapshotIndex = metadata.index
-        #endif
+        if !isMutant("OLDER_SNAPSHOT_ADOPTED") { snapshotIndex = metadata.index }
         bytesSinceSnapshot = 0
         received?.isInstalled = true
         node.onApplied(through: metadata.index)

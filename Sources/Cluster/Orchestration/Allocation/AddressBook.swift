@@ -97,9 +97,7 @@ struct AddressBook {
         }
         tables.services.forEachUnordered { service in
             for virtual in service.virtualIPs {
-                #if !MUTANT_VIRTUAL_IP_GIVEN_TWICE
-                    pools[virtual.network]?.insert(virtual.address.value)
-                #endif
+                if !isMutant("VIRTUAL_IP_GIVEN_TWICE") { pools[virtual.network]?.insert(virtual.address.value) }
                 pools[virtual.network]?.virtualIPs += 1
             }
         }

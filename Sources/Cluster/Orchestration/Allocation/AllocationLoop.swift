@@ -241,9 +241,7 @@ public struct AllocationLoop: CachingLoop {
 
     private func deleteRemoved(_ tables: ClusterTables, _ book: AddressBook, _ batch: inout ChangeBatch) {
         for network in tables.networks.sorted where network.isRemoved {
-            #if !MUTANT_NETWORK_FREED_EARLY
-                if book.isInUse(network.id) { continue }
-            #endif
+            if !isMutant("NETWORK_FREED_EARLY"), book.isInUse(network.id) { continue }
             batch.add(.delete(.network(network.id), version: network.meta.version))
         }
     }

@@ -30,9 +30,7 @@ public struct NetworkAllocator: Sendable {
                 return
             }
             networks.append((network.spec.name, allocation.subnet, network.isRemoved))
-            #if !MUTANT_IDENTIFIER_GIVEN_TWICE
-                identifiers.insert(allocation.vni)
-            #endif
+            if !isMutant("IDENTIFIER_GIVEN_TWICE") { identifiers.insert(allocation.vni) }
         }
         networks.sort { ($0.subnet.address, $0.name) < ($1.subnet.address, $1.name) }
     }

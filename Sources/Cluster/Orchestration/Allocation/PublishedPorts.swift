@@ -58,9 +58,8 @@ enum PublishedPorts {
         mutating func add(_ ports: [PortConfig], of service: Service) {
             for port in ports where port.publishedPort != 0 {
                 let owner = Owner(service: service.id, name: service.spec.name, mode: port.mode)
-                #if !MUTANT_PORT_GIVEN_TWICE
-                    owners[Key(port: port.publishedPort, protocol: port.protocol), default: []].append(owner)
-                #endif
+                if isMutant("PORT_GIVEN_TWICE") { continue }
+                owners[Key(port: port.publishedPort, protocol: port.protocol), default: []].append(owner)
             }
         }
 

@@ -76,9 +76,7 @@ struct TaskHoldings: Sendable {
 extension ClusterTask {
     /// A task keeps its addresses while it is stopping, and while its node is down and may come back.
     fileprivate var heldAddresses: [NetworkAttachment] {
-        #if MUTANT_ADDRESS_FREED_EARLY
-            guard desiredState <= .running else { return [] }
-        #endif
+        if isMutant("ADDRESS_FREED_EARLY"), desiredState > .running { return [] }
         return status.state.isTerminal ? [] : networks
     }
 }

@@ -65,11 +65,7 @@ struct JobRun {
 extension JobRun.Outcome {
     fileprivate init(of tasks: [ClusterTask], _ policy: RestartPolicy, _ now: Timestamp) {
         if tasks.contains(where: { $0.status.state == .complete }) {
-            #if MUTANT_JOB_DONE_AGAIN
-                self = .vacant
-            #else
-                self = .complete
-            #endif
+            self = isMutant("JOB_DONE_AGAIN") ? .vacant : .complete
             return
         }
         let live = tasks.filter { $0.isActive && !$0.status.state.isTerminal }

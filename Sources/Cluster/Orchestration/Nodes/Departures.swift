@@ -78,9 +78,7 @@ struct Departures {
     mutating func keep(
         _ task: ClusterTask, _ outlook: inout Outlook, _ batch: inout ChangeBatch, _ random: inout SeededRandom
     ) -> Bool {
-        #if MUTANT_DRAINED_AT_ONCE
-            return false
-        #endif
+        if isMutant("DRAINED_AT_ONCE") { return false }
         guard task.slot > 0, task.status.isServing, tables.isDrained(task),
             let service = tables.services[task.serviceID], !service.spec.mode.isJob,
             outlook.volumeTie(of: service) != .firm,

@@ -55,9 +55,9 @@ public struct RolePlan: Sendable {
     /// The next step; nil when nothing is to be done, or nothing can be done now.
     public func next() -> Step? {
         let leaving = leaving
-        #if MUTANT_RETIRED_BEFORE_REMOVED
-            if let gone = leaving.first(where: { $0.member != own }) { return .retire(gone.node) }
-        #endif
+        if isMutant("RETIRED_BEFORE_REMOVED"), let gone = leaving.first(where: { $0.member != own }) {
+            return .retire(gone.node)
+        }
         if let gone = leaving.first(where: { !membership.contains($0.member) }) { return .retire(gone.node) }
         // Raft leaves a joint membership automatically; outgoing members vote until then.
         if membership.isJoint { return nil }
@@ -74,12 +74,11 @@ public struct RolePlan: Sendable {
         let isAffordable = lossOfQuorum(without: Set(leaving), with: promoted) == nil
         let removed = leaving.filter { $0 != own && (isAffordable || !membership.isVoter($0)) }
         var changes = promoted.map(MembershipChange.addVoter) + removed.map(MembershipChange.remove)
-        #if !MUTANT_LEFT_OUTSIDE
-            // The demotion was reverted just after Raft removed the member. It is not a worker yet, so it still has its
-            // log.
-            let back = managers { $0.spec.role == .manager }.map(\.member).filter { !membership.contains($0) }
-            changes += back.map(MembershipChange.addLearner)
-        #endif
+        if isMutant("LEFT_OUTSIDE") { return changes }
+        // The demotion was reverted just after Raft removed the member. It is not a worker yet, so it still has its
+        // log.
+        let back = managers { $0.spec.role == .manager }.map(\.member).filter { !membership.contains($0) }
+        changes += back.map(MembershipChange.addLearner)
         return changes
     }
 

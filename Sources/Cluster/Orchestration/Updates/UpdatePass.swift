@@ -146,11 +146,9 @@ struct UpdatePass {
         let up = progress.slots.count { $0.isServing || $0.isAtRest || $0.failure != nil }
         var spare = parallelism - max(0, progress.wanted - up)
         for slot in progress.slots where slot.isBeingPrepared {
-            #if MUTANT_STOPPED_UNREADY
-                let ready = slot.current
-            #else
-                let ready = slot.current.filter { tables.canTakeOver($0, from: slot.outdated, now: now) }
-            #endif
+            let ready = slot.current.filter {
+                tables.canTakeOver($0, from: slot.outdated, now: now) || isMutant("STOPPED_UNREADY")
+            }
             guard let task = ready.first else {
                 if slot.current.contains(where: { tables.awaitsAddress($0, of: slot.outdated) }) {
                     progress.wake(at: now + OrchestrationLimits.addressHandoverInterval)

@@ -119,9 +119,7 @@ struct UpdateProgress {
     /// A version that fits nowhere still fails in the slots whose old task runs on. That needs prepared successors:
     /// without them, the update would empty one slot after the other.
     private mutating func excuseVacantSlots(_ tasks: SlotTable, _ service: Service, _ tables: ClusterTables) {
-        #if MUTANT_WAITING_REPLICA_AWAITED
-            return
-        #endif
+        if isMutant("WAITING_REPLICA_AWAITED") { return }
         let vacant = slots.indices.filter { index in
             let slot = slots[index]
             return !slot.current.isEmpty && slot.current.allSatisfy(\.findsNoNode)

@@ -16,9 +16,7 @@ extension ClusterTables {
     /// Decides about every deletion by a transfer: of a cancelled one's copy, and of the volumes that a move leaves
     /// on its source.
     func retention(after transfer: VolumeTransfer, on node: Node) -> CopyRetention {
-        #if MUTANT_COPY_DELETED_EARLY
-            if !transfer.volumes.isEmpty { return .delete }
-        #endif
+        if isMutant("COPY_DELETED_EARLY"), !transfer.volumes.isEmpty { return .delete }
         let isSource = node.id == transfer.source
         let volumes = isSource ? transfer.volumes.compactMap(node.volumes.named) : node.completeCopies(for: transfer)
         // The copy may have become complete after the node's last report.

@@ -32,9 +32,9 @@ extension ClusterTables {
             return nodes[transfer.source].flatMap { $0.status.since - dataTime > limit ? .tooOld : nil }
         }
         if copy.stage == .final || sender.run != 0 && copy.lastOfRun == sender.run { return nil }
-        #if !MUTANT_STALE_TAKEOVER
-            if sender.hasEnded || sender.idleSince.map({ $0 > dataTime }) == true { return .lastWrites }
-        #endif
+        if !isMutant("STALE_TAKEOVER"), sender.hasEnded || sender.idleSince.map({ $0 > dataTime }) == true {
+            return .lastWrites
+        }
         return sender.overdueAt.flatMap { $0 - dataTime > limit ? .tooOld : nil }
     }
 

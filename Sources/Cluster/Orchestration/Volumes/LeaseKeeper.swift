@@ -127,15 +127,11 @@ public struct LeaseKeeper: Sendable {
     }
 
     private func hasEnded(_ lease: WriterLease, _ note: Notes, _ now: Instant) -> Bool {
-        #if !MUTANT_LEADER_LEASE_IGNORED
-            if now < note.renewedAt + lease.expiry { return false }
-        #endif
-        #if !MUTANT_GRANTOR_LEASE_IGNORED
-            if lease.grantor != nil, !note.hasEndedAtGrantor {
-                // A removed node stops granting when the managers refuse it, and cannot report that.
-                return note.grantorRemovedSince.map { now >= $0 + LeaseLimits.silence + lease.expiry } ?? false
-            }
-        #endif
+        if !isMutant("LEADER_LEASE_IGNORED"), now < note.renewedAt + lease.expiry { return false }
+        if !isMutant("GRANTOR_LEASE_IGNORED"), lease.grantor != nil, !note.hasEndedAtGrantor {
+            // A removed node stops granting when the managers refuse it, and cannot report that.
+            return note.grantorRemovedSince.map { now >= $0 + LeaseLimits.silence + lease.expiry } ?? false
+        }
         return true
     }
 

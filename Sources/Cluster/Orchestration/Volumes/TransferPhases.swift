@@ -38,11 +38,10 @@ extension TransferPass {
             !tables.activeTasks(of: $0.id).isEmpty
         }
         guard let patience = waiting.compactMap({ $0.spec.disconnect(.replaceAfter) }).max() else { return transfer }
-        #if !MUTANT_STANDBY_UNFENCED
-            guard hasSourceStopped(transfer, patience: patience, since: source.status.since) else {
-                return transfer.with("")
-            }
-        #endif
+        guard hasSourceStopped(transfer, patience: patience, since: source.status.since) || isMutant("STANDBY_UNFENCED")
+        else {
+            return transfer.with("")
+        }
         guard let dataTime, group.volumes == transfer.volumes else {
             let hasEarlier = transfers.contains { $0.keepsCopy && $0.slots.contains(where: transfer.slots.contains) }
             return transfer.with(
@@ -172,11 +171,8 @@ extension TransferPass {
         if source.status.state == .ready, let fault = misfit(of: transfer, on: target) {
             return transfer.cancelled(fault, at: now)
         }
-        #if MUTANT_SWITCHED_EARLY
-            let isComplete = !tasks.contains { $0.nodeID == source.id && $0.isActive }
-        #else
-            let isComplete = target.copy(for: transfer)?.stage == .final
-        #endif
+        var isComplete = target.copy(for: transfer)?.stage == .final
+        if isMutant("SWITCHED_EARLY") { isComplete = !tasks.contains { $0.nodeID == source.id && $0.isActive } }
         if isComplete, target.isAvailable, target.isHeard { return transfer.entering(.switched, at: now) }
         if let fault = reasonToGiveUp(transfer, from: source, to: target, tasks) {
             return transfer.cancelled(fault, at: now)

@@ -31,9 +31,7 @@ extension ClusterTables {
     ///
     /// - Parameter users: precomputed for this state, when looking up the homes of many tasks.
     func home(of task: ClusterTask, _ users: VolumeUsers? = nil) -> NodeID? {
-        #if MUTANT_VOLUME_LEFT_BEHIND
-            return nil
-        #endif
+        if isMutant("VOLUME_LEFT_BEHIND") { return nil }
         return home(by: slotData(of: task, users), transfer(leading: task))
     }
 
@@ -45,9 +43,7 @@ extension ClusterTables {
 
     /// The home of a firmly tied slot without bindings, judged by the names of volumes and their last users.
     func homeByName(of task: ClusterTask, _ service: Service, _ users: VolumeUsers?) -> NodeID? {
-        #if MUTANT_VOLUME_LEFT_BEHIND
-            return nil
-        #endif
+        if isMutant("VOLUME_LEFT_BEHIND") { return nil }
         let spec = service.spec
         if spec.isSticky {
             // Use the home that `ReplicasLoop` is about to record.

@@ -51,9 +51,7 @@ struct ServingRule: Sendable {
         } else {
             waits = (otherServes || !routed.isEmpty) && openFor < AgentLimits.furtherPortTimeout
         }
-        #if MUTANT_CLOSED_PORT_IGNORED
-            if !isYoung { return .serves }
-        #endif
+        if isMutant("CLOSED_PORT_IGNORED"), !isYoung { return .serves }
         if !lost.isEmpty { return Verdict(takesClients: !waits, awaited: lost, failsUpdate: true) }
         return waits ? Verdict(takesClients: false, awaited: closed) : .serves
     }

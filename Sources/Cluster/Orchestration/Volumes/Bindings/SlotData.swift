@@ -33,11 +33,7 @@ extension ClusterTables {
             service.spec.volumeTie == .firm || !service.volumeBindings.isEmpty || !proposals.isEmpty
             || (users?.services.contains(service.id) ?? handsOnVolumes(service))
         guard isTied else { return nil }
-        #if MUTANT_BINDING_IGNORED || MUTANT_VOLUME_LEFT_BEHIND
-            let isBound = false
-        #else
-            let isBound = !task.isOfJob
-        #endif
+        let isBound = !task.isOfJob && !isMutant("BINDING_IGNORED") && !isMutant("VOLUME_LEFT_BEHIND")
         guard isBound else { return SlotData(home: homeByName(of: task, service, users)) }
         var pass = SlotPass(trace: trace, service: service, users: users, node: node)
         return pass.run(service.volumeBindings.filter { $0.slot == task.slot } + proposals)
