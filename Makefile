@@ -222,7 +222,7 @@ simulate: ## Simulate SEEDS (1000) faulty clusters from seed FIRST (1) on.
 
 .PHONY: simulate-mutants
 simulate-mutants: ## Check that the simulator finds each deliberate bug.
-	@SEEDS=$(SEEDS) Tests/SimulationTests/mutants.sh
+	@Tests/scripts/mutants.py $(MUTANTS)
 
 .PHONY: fuzz
 fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test, from seed FUZZ_FIRST on.

@@ -1,6 +1,7 @@
 import Foundation
-import Simulation
 import Testing
+
+@testable import Simulation
 
 /// The output and exit status of `simulator --seeds`.
 @Suite struct CampaignTests {
@@ -8,7 +9,9 @@ import Testing
 
     private func report(of count: UInt64) -> CampaignReport {
         var report = CampaignReport(count: count)
-        for _ in 0..<count { report.onPassed(simulated: Self.run.simulated, counts: Self.run.coverage.counts) }
+        for seed in 0..<count {
+            report.onPassed(seed: seed, simulated: Self.run.simulated, counts: Self.run.coverage.counts)
+        }
         return report
     }
 
@@ -18,6 +21,23 @@ import Testing
         let many = report(of: CampaignReport.completeCount)
         #expect(many.exitCode == 3)
         #expect(many.lines(seconds: 1).contains { $0.hasPrefix("never occurred in 1000 seeds: ") })
+    }
+
+    @Test func knownFaultsAreSummedAndPrintedWithTheirFirstSeed() {
+        var coverage = Coverage()
+        coverage.note(.startBeforeReport)
+        var report = report(of: 5)
+        for seed: UInt64 in [9, 7, 8] { report.onPassed(seed: seed, simulated: 1, counts: coverage.counts) }
+        let lines = report.lines(seconds: 1)
+        #expect(lines.contains { $0.hasPrefix("known fault startBeforeReport: 3, first in seed 7 (") })
+        #expect(lines.contains { $0.hasPrefix("known fault startAfterRemoval: 0 (") })
+        #expect(lines.last?.hasSuffix("\"known_faults\":3}") == true)
+        #expect(report.exitCode == 0)
+    }
+
+    @Test func theOrdinaryBuildHasNoMutants() throws {
+        let (status, text) = try SimulatorProgram.run("1", "--mutant", "EXIT_IGNORED")
+        #expect(status == 64 && text.contains("this build has no mutants"), "\(text)")
     }
 
     @Test func theWorstFailureIsTheExitCode() {

@@ -36,6 +36,9 @@ import Testing
         try checker.checkStart(of: writer, coverage)
     }
 
+    /// One element for each time that a known fault was counted.
+    private var known: [KnownFault] { KnownFault.allCases.flatMap { repeatElement($0, count: coverage.value[$0]) } }
+
     @Test func emptyOlderAndBranchedDataAreRefused() throws {
         var branch = data(2)
         branch.writes += data(5, createdAt: 50).writes
@@ -56,24 +59,49 @@ import Testing
         checker.note(.empty, to: "db", at: 100)
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(0, createdAt: 99)) }
         try start(on: 2, data(0, createdAt: 100))
+        #expect(known.isEmpty)
     }
 
-    @Test func anAnnouncementHoldsOnlyForItsDataAndTheNextStart() throws {
-        checker.note(.announced([data(2)]), to: "db", at: 1)
+    @Test(arguments: [true, false]) func anOfferExpiresWithTheStartOfALaterTask(isLater: Bool) throws {
+        checker.note(.copy(data(1)), to: "db", at: isLater ? 1 : 10)
+        try start(on: 1, data(3))
+        try start(on: 2, data(1))
+        #expect(known == (isLater ? [.startOnExpiredOffer] : []))
+    }
+
+    @Test func anAnnouncementIsAKnownFaultOnlyForItsDataAndTheNextStart() throws {
+        checker.note(.copy(data(2)), to: "db", at: 1, as: .startOnAnnouncedData)
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(0, createdAt: 100)) }
         try start(on: 2, data(3))
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
-        checker.note(.announced([data(2)]), to: "db", at: 1)
+        checker.note(.copy(data(2)), to: "db", at: 1, as: .startOnAnnouncedData)
         try start(on: 2, data(2))
-        checker.note(.announced([]), to: "db", at: 1)
+        checker.note(.empty, to: "db", at: 1, as: .startOnAnnouncedData)
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
         try start(on: 2, data(0, createdAt: 100))
+        #expect(known == [.startOnAnnouncedData, .startOnAnnouncedData])
     }
 
-    @Test(arguments: [true, false]) func removedOrUnreportedDataMayBeLeft(isRemoved: Bool) throws {
+    @Test(arguments: [true, false]) func leavingRemovedOrUnreportedDataIsAKnownFault(isRemoved: Bool) throws {
         try start(on: 2, data(2, createdAt: 100), isReported: isRemoved, isRemoved: isRemoved)
         #expect(checker.content(of: "db") == data(2, createdAt: 100))
+        #expect(known == [isRemoved ? .startAfterRemoval : .startBeforeReport])
+    }
+
+    @Test func aSecondWriterOnUnrelatedDataIsAKnownFault() throws {
+        let first = writer(on: 1, data(3))
+        let second = writer(on: 2, data(0, createdAt: 100))
+        try checker.checkAlone(second, among: [first, second], coverage)
+        #expect(known == [.writersOfUnrelatedData])
+    }
+
+    @Test func aRestoreIsAKnownFaultOnlyForTheDataOfNodesThatItsBackupLacks() throws {
+        checker.noteRestore(to: DataChecker(), without: [NodeID(value: 3)])
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
+        checker.noteRestore(to: DataChecker(), without: [NodeID(value: 1)])
+        try start(on: 2, data(2))
+        #expect(known == [.nodeUnknownToBackup])
     }
 
     @Test func aSecondWriterIsRefusedUnlessAnOperatorVouchedForItsEnd() throws {

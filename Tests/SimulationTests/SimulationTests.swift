@@ -1,8 +1,9 @@
+import ClusterModel
 import Foundation
 import Simulation
 import Testing
 
-/// `SEED=n` runs one seed, `SEEDS=n` the first n. The fault phase is short, because `make test-core` is not optimized.
+/// `SEED=n` runs one seed, `SEEDS=n` the first n. Their fault phase is short, because `make test-core` is not optimized.
 @Suite struct SimulationTests {
     private static let environment = ProcessInfo.processInfo.environment
     private static let faultSeconds = 3
@@ -40,6 +41,18 @@ import Testing
         #expect(coverage[.nodeRetired] > Self.seeds.count / 10)
         #expect(coverage[.managersSwapped] > 0)
         #expect(coverage[.clusterConverged] == Self.seeds.count)
+    }
+
+    /// Two or more seeds of every kind, beyond those of `make simulate`, with their whole fault phases.
+    @Test func clustersKeepTheirInvariantsUnderFaultsThatOutlastALease() {
+        var coverage = Coverage()
+        for seed: UInt64 in 1_001...1_048 {
+            let faultSeconds = SimulationOptions(seed: seed).faultSeconds
+            #expect(Duration.seconds(faultSeconds) > LeaseLimits.duration)
+            coverage += run(seed, faultSeconds: faultSeconds).coverage
+        }
+        #expect(coverage[.leaseRanOut] > 0)
+        #expect(coverage[.standbyTookOver] > 0)
     }
 
     /// Each line has a seed, the length of its fault phase, and the bug that it found.

@@ -150,20 +150,20 @@ extension Simulation {
         }
     }
 
-    /// Restores a backup that has the present workers. They find the new manager one by one.
+    /// Restores any backup. Its workers find the new manager one by one. Workers that joined later are turned away, and
+    /// run their tasks until their machines are emptied.
     private func restoreCluster() throws {
-        let present = Set(agents.filter { !$0.isLeaving }.map(\.id))
-        guard present.count == agents.count,
-            let (backup, data) = chance.pick(
-                badDay.clusterBackups.filter { Set(workers($0.tables).map(\.id)) == present })
-        else { return }
+        guard let (backup, data) = chance.pick(badDay.clusterBackups) else { return }
+        let strangers = agents.filter { backup.nodes[$0.id] == nil && !backup.roster.isRevoked($0.id) }
+        if Set(workers(backup).map(\.id)) != Set(agents.map(\.id)) { coverage.note(.restoredWithOtherWorkers) }
         begin("restore the cluster at \(backup.index)")
         badDay.clusterBackups.removeAll { $0.tables.index > backup.index }
         facts.reported = facts.reported.filter { $0.value <= backup.index }
         facts.renames = facts.renames.mapValues { $0 < backup.index ? $0 : .max }
-        dataChecker.noteRestore(to: data)
+        dataChecker.noteRestore(to: data, without: strangers.map(\.id))
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }
+        for agent in strangers where !agent.isLeaving { replaceLater(agent) }
         coverage.note(.clusterRestored)
     }
 
@@ -246,10 +246,14 @@ extension Simulation {
     private func finishRemovals(through process: ManagerProcess) {
         if let (node, until) = badDay.vacating, until < now || !process.tables.isVacating(node) {
             badDay.vacating = nil
-            if let agent = agent(node) { remove(agent, isAnnounced: true, through: process) }
+            if agent(node) != nil { remove(node, isAnnounced: true, through: process) }
         }
         for agent in agents where agent.isRetired && !agent.isLeaving && (isCalm || chance.percent(2)) {
-            remove(agent, through: process)
+            remove(agent.id, through: process)
+        }
+        // A restore brings back nodes whose machines are gone.
+        for node in workers(process.tables) where agent(node.id) == nil && (isCalm || chance.percent(2)) {
+            remove(node.id, through: process)
         }
     }
 }

@@ -72,7 +72,7 @@ extension Simulation {
 
     // MARK: The managers
 
-    /// Records the state from which changes are proposed: a decision is judged by what the managers knew.
+    /// Records the state from which changes are proposed, which tells the known faults from new ones.
     func noteProposal(_ changes: [Change], in tables: ClusterTables) {
         for change in changes {
             switch change {
@@ -114,7 +114,7 @@ extension Simulation {
     }
 
     /// Notes what `swarmctl node rm` prints about the data that slots continue with unasked, by the rules of its
-    /// `RemovalNotice` and from the same lists. The checker accepts no other data.
+    /// `RemovalNotice` and from the same lists. A start on that data is a known fault, and on other data a violation.
     func announceRemoval(of node: NodeID, in tables: ClusterTables) {
         var announced: [String: [WriteHistory]] = [:]
         let copied = tables.transfers.filter {
@@ -158,7 +158,9 @@ extension Simulation {
                 badDay.hasBegun = true
                 facts.abandoned.formUnion(facts.owned[node.id] ?? [])
                 for (database, contents) in facts.announcements.removeValue(forKey: node.id) ?? [:] {
-                    dataChecker.note(.announced(contents), to: database, at: now)
+                    for offer in contents.isEmpty ? [.empty] : contents.map(DataChecker.Offer.copy) {
+                        dataChecker.note(offer, to: database, at: now, as: .startOnAnnouncedData)
+                    }
                 }
                 for database in facts.databases.values {
                     noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
@@ -224,10 +226,14 @@ extension Simulation {
 
     func checkStart(of writer: DataChecker.Writer) {
         trace("task \(writer.task) of \(writer.database) starts on node \(writer.node) with \(writer.content)")
+        let before = coverage.value
         do throws(Violation) {
             try dataChecker.checkAlone(writer, among: agents.flatMap(\.writers), coverage)
             try dataChecker.checkStart(of: writer, coverage)
         } catch { fail(error) }
+        for known in KnownFault.allCases where coverage.value[known] > before[known] {
+            trace("known fault \(known): \(known.explanation)")
+        }
     }
 
     /// - Parameter transfer: the one whose order deletes the folder; nil if the node overwrites it.

@@ -158,18 +158,21 @@ extension Simulation {
             agent.cutOff(until: now + chance.pick(45_000_000...90_000_000))
         }
         if isDue(options.shutdowns) { shutDown(agent) }
-        if isDue(options.dataDiskLosses), agent.daemon != nil, !agent.volumes.folders.isEmpty {
-            coverage.note(.dataDiskLost)
-            trace("agent \(agent.description.hostname) loses its data disk")
-            badDay.hasBegun = true
-            crash(agent, isReboot: true)
-            agent.loseVolumes()
-        }
+        if isDue(options.dataDiskLosses) { loseDataDisk(of: agent) }
         if isDue(options.agentCutOffs) {
             coverage.note(.agentCutOff)
             trace("agent \(agent.description.hostname) is cut off")
             agent.cutOff(until: now + chance.pick(500_000...20_000_000))
         }
+    }
+
+    func loseDataDisk(of agent: SimulatedAgent) {
+        guard agent.daemon != nil, !agent.volumes.folders.isEmpty else { return }
+        coverage.note(.dataDiskLost)
+        trace("agent \(agent.description.hostname) loses its data disk")
+        badDay.hasBegun = true
+        crash(agent, isReboot: true)
+        agent.loseVolumes()
     }
 
     /// Half of the shutdowns hit the source of a standby copy instead, while the copy's daemon is down.

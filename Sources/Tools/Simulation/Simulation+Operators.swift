@@ -28,14 +28,13 @@ extension Simulation {
         replaceRemoved(tables)
         if tables.cluster == nil {
             propose(foundation, through: process)
-        } else if let newcomer = agents.first(where: { tables.nodes[$0.id] == nil && !tables.roster.isRevoked($0.id) })
-        {
+        } else if let newcomer = agents.first(where: { tables.nodes[$0.id] == nil && !$0.isLeaving }) {
             // A removed node rejoins under a new id.
             propose([.create(.node(newcomer.joining))], through: process)
         } else if isCalm {
             propose(restorations(tables), through: process)
         } else if chance.perMinute(options.nodeRemovals, every: Self.interval) {
-            if let agent = chance.pick(agents) { remove(agent, through: process) }
+            if let agent = chance.pick(agents) { remove(agent.id, through: process) }
         } else if chance.perMinute(options.volumeOperations, every: Self.interval) {
             propose(volumeOperation(tables), through: process)
         } else if chance.perMinute(options.listenerOperations, every: Self.interval) {
@@ -60,19 +59,23 @@ extension Simulation {
     /// Force-removes a node without its machine knowing. The machine is later wiped and joins again.
     ///
     /// - Parameter isAnnounced: whether the command has printed its warning before, and then waited for moves.
-    func remove(_ agent: SimulatedAgent, isAnnounced: Bool = false, through process: ManagerProcess) {
-        if !isAnnounced { announceRemoval(of: agent.id, in: process.tables) }
-        let removal = Transaction([.delete(.node(agent.id), version: nil)], time: wallClock(of: process.id))
+    func remove(_ node: NodeID, isAnnounced: Bool = false, through process: ManagerProcess) {
+        if !isAnnounced { announceRemoval(of: node, in: process.tables) }
+        let removal = Transaction([.delete(.node(node), version: nil)], time: wallClock(of: process.id))
         process.propose(removal)
     }
 
     private func replaceRemoved(_ tables: ClusterTables) {
         for agent in agents where tables.roster.isRevoked(agent.id) && !agent.isLeaving {
             trace("node \(agent.description.hostname) is removed")
-            agent.isLeaving = true
-            scheduler.after(chance.pick(100_000...(options.isBadDay && !isCalm ? 60_000_000 : 4_000_000))) { [self] in
-                replaceAgent(agent.id)
-            }
+            replaceLater(agent)
+        }
+    }
+
+    func replaceLater(_ agent: SimulatedAgent) {
+        agent.isLeaving = true
+        scheduler.after(chance.pick(100_000...(options.isBadDay && !isCalm ? 60_000_000 : 4_000_000))) { [self] in
+            replaceAgent(agent.id)
         }
     }
 
@@ -251,7 +254,7 @@ extension Simulation {
             return "the removed network \(network.spec.name) is still there"
         }
         for agent in agents {
-            if agent.isEnding { return "\(agent.description.hostname) is shutting down" }
+            if agent.isEnding || agent.isLeaving { return "\(agent.description.hostname) is shutting down" }
             guard tables.nodes[agent.id] != nil else { return "\(agent.description.hostname) is not a node yet" }
             for (id, container) in agent.containers.sorted(by: { $0.key < $1.key }) {
                 guard let task = tables.tasks[id] else { return "a container of task \(id) is left, an orphan" }

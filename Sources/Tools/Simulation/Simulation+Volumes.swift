@@ -24,7 +24,7 @@ extension Simulation {
         if services.count < Self.volumeServices, services.isEmpty || chance.percent(40) {
             return [.create(.service(newStore(besides: services, tables)))]
         }
-        guard let service = chance.pick(services), let database = service.spec.task.database,
+        guard !options.isOfTakeovers, let service = chance.pick(services), let database = service.spec.task.database,
             let name = service.volumeBindings.first?.volume ?? service.spec.task.volumeName,
             let source = chance.pick(tables.holders(ofVolume: name)),
             let target = chance.pick(workers(tables).filter { $0.id != source.id })
@@ -79,7 +79,7 @@ extension Simulation {
             container.stopGracePeriod = .seconds(chance.pick([5, 20, 90]) ?? 0)
         }
         let name = shared?.volumeName ?? (options.isBadDay && chance.percent(25) ? "" : database)
-        let isProtected = !name.isEmpty && chance.percent(70)
+        let isProtected = !name.isEmpty && (options.isOfTakeovers || chance.percent(70))
         let definition = VolumeDefinition(labels: isProtected ? [Standby.label: "\(chance.pick(1...8))s"] : [:])
         container.mounts = [
             Mount(

@@ -117,6 +117,7 @@ public final class Simulation {
         for agent in agents { agent.start() }
         if !agents.isEmpty { planOperations() }
         if !agents.isEmpty { planVolumeSteps() }
+        if options.isOfTakeovers { planSourceLoss() }
         planFaults()
         planRoles()
         try run(until: options.faultSeconds * 1_000_000)
@@ -340,6 +341,7 @@ public final class Simulation {
         for agent in agents {
             agent.cutOffUntil = 0
             agent.partedFrom = [:]
+            agent.leases.partedFromWorkersUntil = 0
             agent.tablesBusyUntil = 0
             agent.start()
         }

@@ -1,7 +1,8 @@
 /// The parsed command line.
 enum Request: Equatable {
     case seeds(first: UInt64, count: UInt64, stopsAtFailure: Bool)
-    case one(seed: UInt64, faultSeconds: Int?, isTraced: Bool)
+    case one(seed: UInt64, faultSeconds: Int?, isTraced: Bool, mutant: String?)
+    case kinds(count: UInt64)
     /// Runs a share of the seeds for the parent process.
     case worker(first: UInt64, count: UInt64)
     case help
@@ -18,6 +19,8 @@ extension Request {
                simulator SEED                           run one seed
                simulator --trace SEED                   run one seed and tell its story
                          [--fault-seconds N]            with a phase of faults of that length
+                         [--mutant NAME]                with a deliberate bug, in the build of `make simulate-mutants`
+               simulator --kinds COUNT                  list the first seeds, each with what it is about
 
         Exit codes: 0 all is well, 1 something happened that must never happen, 2 something did not happen that must
         happen when nothing fails any more, 3 a fault, a directive or a checker's case did not occur in 1,000 seeds or
@@ -32,6 +35,7 @@ extension Request {
         var isWorker = false
         var faultSeconds: Int?
         var stopsAtFailure = false
+        var mutant: String?
         var rest = arguments[...]
         func number(_ name: String) throws(UsageError) -> UInt64 {
             guard let text = rest.popFirst(), let value = UInt64(text) else {
@@ -46,6 +50,13 @@ extension Request {
                 return
             case "--seeds": count = try number(argument)
             case "--first": first = try number(argument)
+            case "--kinds":
+                guard arguments.count == 2 else { throw UsageError(description: "--kinds takes only a number") }
+                self = .kinds(count: try number(argument))
+                return
+            case "--mutant":
+                mutant = rest.popFirst()
+                if mutant == nil { throw UsageError(description: "--mutant needs a name") }
             case "--worker": isWorker = true
             case "--fault-seconds": faultSeconds = Int(clamping: try number(argument))
             case "--until-failure": stopsAtFailure = true
@@ -64,8 +75,9 @@ extension Request {
             if stopsAtFailure || isWorker || first != nil {
                 throw UsageError(description: "--until-failure and --first are for several seeds")
             }
-            self = .one(seed: seed, faultSeconds: faultSeconds, isTraced: isTraced)
+            self = .one(seed: seed, faultSeconds: faultSeconds, isTraced: isTraced, mutant: mutant)
         case (nil, let count?):
+            if mutant != nil { throw UsageError(description: "--mutant is for one seed") }
             if faultSeconds != nil { throw UsageError(description: "--fault-seconds is for one seed") }
             self =
                 isWorker

@@ -96,8 +96,8 @@ struct Campaign {
             switch SeedRunner.Line(line) {
             case .begun(let seed)?: children[index].current = seed
             case .passed(let time, let counts)?:
+                if let seed = children[index].current { report.onPassed(seed: seed, simulated: time, counts: counts) }
                 children[index].current = nil
-                report.onPassed(simulated: time, counts: counts)
             case .failed(let seed, let isLiveness, let text)?:
                 children[index].current = nil
                 fail(seed, isLiveness ? .liveness : .safety, text)

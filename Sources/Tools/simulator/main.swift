@@ -11,7 +11,12 @@ enum ExitCode {
 
 func runOne(_ seed: UInt64, faultSeconds: Int?, isTraced: Bool) -> Int32 {
     let result = Simulation(seed: seed, faultSeconds: faultSeconds, story: isTraced ? { print($0) } : nil).run()
-    if !isTraced { print("options: \(SimulationOptions(seed: seed))") }
+    if !isTraced {
+        print("options: \(SimulationOptions(seed: seed))")
+        for known in KnownFault.allCases where result.coverage[known] > 0 {
+            print("known fault \(known): \(result.coverage[known]) (\(known.explanation))")
+        }
+    }
     print("seed \(seed): \(Double(result.simulated) / 1_000_000) simulated seconds, digest \(result.digest)")
     switch result.violation {
     case nil:
@@ -26,13 +31,28 @@ func runOne(_ seed: UInt64, faultSeconds: Int?, isTraced: Bool) -> Int32 {
     }
 }
 
+func run(withMutant name: String, _ body: () -> Int32) throws(UsageError) -> Int32 {
+    #if MUTANTS
+        Mutants.choose(name)
+        let status = body()
+        if !Mutants.wasReached { print("the run has not come to a mutant \(name)") }
+        return status
+    #else
+        throw UsageError(description: "this build has no mutants: `make simulate-mutants` makes one in .build/mutants")
+    #endif
+}
+
 Invariants.configure(getenv(Invariants.variable).map { String(cString: $0) })
 
 do throws(UsageError) {
     switch try Request(Array(CommandLine.arguments.dropFirst())) {
     case .help: print(Request.usage)
     case .worker(let first, let count): SeedRunner.run(first: first, count: count)
-    case .one(let seed, let faultSeconds, let isTraced):
+    case .kinds(let count):
+        for seed in (0...count).dropFirst() { print(seed, SimulationOptions(seed: seed).kind.rawValue) }
+    case .one(let seed, let faultSeconds, let isTraced, let mutant?):
+        exit(try run(withMutant: mutant) { runOne(seed, faultSeconds: faultSeconds, isTraced: isTraced) })
+    case .one(let seed, let faultSeconds, let isTraced, nil):
         exit(runOne(seed, faultSeconds: faultSeconds, isTraced: isTraced))
     case .seeds(let first, let count, let stopsAtFailure):
         var campaign = Campaign(first: first, count: count, stopsAtFailure: stopsAtFailure)

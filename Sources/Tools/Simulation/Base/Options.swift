@@ -112,6 +112,8 @@ public struct SimulationOptions: Sendable {
     public let stubbornPercent: Int
     /// Whether the managers' machines and their network are left alone, so that more happens to the volumes.
     public let sparesManagers: Bool
+    /// Whether the nodes of databases with standby copies are lost one after the other, and operators only watch.
+    public let isOfTakeovers: Bool
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -121,7 +123,9 @@ public struct SimulationOptions: Sendable {
         // that all other runs draw the same options.
         let isBadDay = seed % 12 == 4
         self.isBadDay = isBadDay
-        let isOfVolumes = seed % 12 == 10 || isBadDay
+        let isOfTakeovers = seed % 24 == 11
+        self.isOfTakeovers = isOfTakeovers
+        let isOfVolumes = seed % 12 == 10 || isBadDay || isOfTakeovers
         limitsReplicas = seed % 12 == 5
         let isOfListeners = seed % 24 == 23
         managers = chance.pick(isBadDay ? [1, 1, 3] : [1, 2, 3, 3, 3, 3, 3, 4, 5, 5]) ?? 1
@@ -135,12 +139,12 @@ public struct SimulationOptions: Sendable {
             isOfVolumes || limitsReplicas || isOfListeners
             ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3)
-        operations = chance.pick(5...(isOfListeners || isBadDay ? 15 : 60))
+        operations = isOfTakeovers ? 0 : chance.pick(5...(isOfListeners || isBadDay ? 15 : 60))
         heartbeatSeconds = chance.pick(1...4)
         taskFailuresPerMille = rate(60)
-        agentKills = rate(10)
-        agentReboots = rate(6)
-        agentCutOffs = rate(8)
+        agentKills = rate(isOfTakeovers ? 1 : 10)
+        agentReboots = rate(isOfTakeovers ? 1 : 6)
+        agentCutOffs = isOfTakeovers ? 0 : rate(8)
         readPercent = chance.pick(20...70)
         thinkMilliseconds = chance.pick(10...400) + (isOfVolumes || isOfListeners ? 2_000 : 0)
         valueBytes = chance.pick(0...200)
@@ -175,7 +179,7 @@ public struct SimulationOptions: Sendable {
         transfers = rate(8)
         driftPerMille = rate(80)
         agentPartitions = rate(12)
-        nodeRemovals = isBadDay ? 0 : rate(4)
+        nodeRemovals = isBadDay || isOfTakeovers ? 0 : rate(4)
         replacements = changesMembership || isBadDay || chance.percent(40) ? 0 : chance.pick(2...20)
         quickRestartPercent = rate(60)
         restartsUnderLease = usesLeases ? rate(40) : 0
@@ -186,7 +190,7 @@ public struct SimulationOptions: Sendable {
         volumePercent = rate(60)
         lateWithdrawalPercent = rate(100)
         volumeOperations = isOfVolumes ? chance.pick(6...40) : 0
-        agentOutages = isOfVolumes ? rate(2) : 0
+        agentOutages = isOfVolumes && !isOfTakeovers ? rate(2) : 0
         listenerOperations = isOfListeners ? chance.pick(6...20) : 0
         func badDayRate(_ most: Int) -> Int { isBadDay ? rate(most) : 0 }
         shutdowns = badDayRate(3)
@@ -198,7 +202,7 @@ public struct SimulationOptions: Sendable {
         clusterRestores = badDayRate(1)
         agentClockErrorSeconds = badDayRate(1_200)
         stubbornPercent = badDayRate(100)
-        sparesManagers = isBadDay && chance.percent(50)
+        sparesManagers = (isBadDay || isOfTakeovers) && chance.percent(50)
     }
 }
 

@@ -9,6 +9,8 @@ import Primitives
 /// 4. An orderly end of its node loses nothing without saying so.
 ///
 /// A database is what operators regard as one set of data, whatever its services and volumes are called.
+///
+/// What the managers knew excuses no start. It only tells a ``KnownFault``, which is counted, from a violation.
 struct DataChecker {
     /// A running container and its volume.
     struct Writer {
@@ -22,21 +24,41 @@ struct DataChecker {
         var content: WriteHistory
     }
 
-    /// Data that a database may continue with, although it lacks some of its writes.
+    /// Data that a database may continue with, although it lacks some of its writes. An offer holds for one
+    /// start, and expires when a task that was placed after it starts on other data.
     enum Offer: Equatable {
         /// A standby copy that has taken over, or the choice of `volume use`. A copy may still grow.
         case copy(WriteHistory)
         case restored(WriteHistory)
         case empty
-        /// The volumes with which `node rm` has said that the database continues; without any, it has said "empty".
-        /// This holds for the next start only.
-        case announced([WriteHistory])
 
-        var contents: [WriteHistory] {
+        var content: WriteHistory? {
             switch self {
-            case .copy(let content), .restored(let content): [content]
-            case .announced(let contents): contents
-            case .empty: []
+            case .copy(let content), .restored(let content): content
+            case .empty: nil
+            }
+        }
+
+        fileprivate var interest: Interest {
+            switch self {
+            case .copy: .startedOnOlderCopy
+            case .restored: .startedOnRestoredData
+            case .empty: .startedEmptyOnRequest
+            }
+        }
+    }
+
+    private struct OpenOffer {
+        var offer: Offer
+        var time: Microseconds
+        /// What a start on it counts as; nil while it is an operator's choice or a takeover.
+        var fault: KnownFault?
+
+        func isTaken(by content: WriteHistory) -> Bool {
+            switch offer {
+            case .copy(let offered): content.contains(offered)
+            case .restored(let offered): content == offered
+            case .empty: content.writes.isEmpty && content.origin.time >= time
             }
         }
     }
@@ -75,18 +97,21 @@ struct DataChecker {
     }
 
     private var databases: [String: Database] = [:]
-    private var offers: [String: [(offer: Offer, time: Microseconds)]] = [:]
+    private var offers: [String: [OpenOffer]] = [:]
     private var placements: [TaskID: Placement] = [:]
     /// For each database: when an operator last went on without a node, and so vouched that its tasks have ended.
     private var overruled: [String: [NodeID: Microseconds]] = [:]
+    /// Nodes that joined after the backup from which the cluster was restored.
+    private var strangers: Set<NodeID> = []
 
     /// The data that counts; nil before the database's first start.
     func content(of database: String) -> WriteHistory? { databases[database].flatMap { $0.contents[$0.node] } }
 
     mutating func note(_ placement: Placement, of task: TaskID) { placements[task] = placement }
 
-    mutating func note(_ offer: Offer, to database: String, at time: Microseconds) {
-        offers[database, default: []].append((offer, time))
+    /// - Parameter fault: for data that the product is known to continue with, although no operator has chosen it.
+    mutating func note(_ offer: Offer, to database: String, at time: Microseconds, as fault: KnownFault? = nil) {
+        offers[database, default: []].append(OpenOffer(offer: offer, time: time, fault: fault))
     }
 
     mutating func noteOverruling(of node: NodeID, for database: String, at time: Microseconds) {
@@ -95,8 +120,11 @@ struct DataChecker {
 
     /// Notes a restore of the cluster. The tasks in its backup are their databases' latest again.
     ///
-    /// - Parameter backup: the checker at the time of the backup.
-    mutating func noteRestore(to backup: DataChecker) {
+    /// - Parameters:
+    ///   - backup: the checker at the time of the backup.
+    ///   - unknown: the present nodes that the backup lacks.
+    mutating func noteRestore(to backup: DataChecker, without unknown: [NodeID]) {
+        strangers.formUnion(unknown)
         for name in databases.keys {
             databases[name]?.placedAt = 0
             databases[name]?.atBackup = backup.content(of: name)
@@ -109,13 +137,13 @@ struct DataChecker {
             !contents.contains(where: { $0.contains(due) })
         else { return }
         databases[database]?.atBackup = nil
-        note(.copy(known), to: database, at: time)
+        note(.copy(known), to: database, at: time, as: .startOnDataOfBackup)
     }
 
-    /// A volume that a task creates in place of removed data stays allowed if only its successor starts.
+    /// A volume that a task creates in place of removed data is the same fault if only its successor starts.
     mutating func noteCreation(by task: TaskID, of database: String, at time: Microseconds) {
         guard let due = content(of: database), placements[task]?.removed.contains(due.origin) == true else { return }
-        note(.empty, to: database, at: time)
+        note(.empty, to: database, at: time, as: .startAfterRemoval)
     }
 
     mutating func noteWrite(of writer: Writer) {
@@ -136,26 +164,30 @@ struct DataChecker {
         var database = databases[writer.database] ?? Database(node: writer.node, placedAt: placement.time)
         // A node that has not heard of a task's successor starts the task on what it has. Rule 2 judges that.
         let isUninformed = content(of: writer.database).map { !placement.reported.contains($0.origin) } ?? false
-        let isSuperseded = placement.time < database.placedAt && (isUninformed || isOverruled(writer, placement))
+        let isSuperseded =
+            placement.time < database.placedAt
+            && (isUninformed || isOverruled(writer, placement) || strangers.contains(writer.node))
         if let due = database.contents[isSuperseded ? writer.node : database.node], !due.writes.isEmpty {
             if let left = database.left[writer.volume], writer.content.contains(left) {
                 // A rollback names the former volume again, and gets it as it was left.
             } else if database.parallel == writer.content, writer.content.lastWrite.time >= due.lastWrite.time {
                 database.parallel = nil
+                coverage.note(.startBeforeReport)
             } else if !writer.content.contains(due) {
-                coverage.note(try reason(of: writer, toLack: due, placement))
+                try judge(writer, lacking: due, of: database.node, placement, coverage)
             } else if !isSuperseded, writer.node != database.node {
                 coverage.note(.startedOnHandedOverData)
                 // A copy that lacks nothing uses up its offer too.
                 offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
             }
         }
-        offers[writer.database]?.removeAll { offer, time in
-            if case .announced = offer { time <= placement.time } else { false }
-        }
+        expireOffers(to: writer.database, until: placement.time)
         var isBesideSuccessor = false
         if isUninformed, let due = content(of: writer.database), due.origin != writer.content.origin {
             database.parallel = isSuperseded ? writer.content : due
+            if isSuperseded, !due.writes.isEmpty, database.contents[writer.node]?.writes.isEmpty != false {
+                coverage.note(.startBeforeReport)
+            }
             isBesideSuccessor = isSuperseded && writer.node == database.node
         }
         if !isSuperseded, database.volume != writer.volume {
@@ -168,27 +200,31 @@ struct DataChecker {
         databases[writer.database] = database
     }
 
-    /// Uses up the offer that the task takes.
-    private mutating func reason(
-        of writer: Writer, toLack due: WriteHistory, _ placement: Placement
-    ) throws(Violation) -> Interest {
-        let index = offers[writer.database]?.lastIndex { offer, time in
-            switch offer {
-            case .copy(let content): writer.content.contains(content)
-            case .restored(let content): writer.content == content
-            case .empty, .announced([]): writer.content.writes.isEmpty && writer.content.origin.time >= time
-            case .announced(let contents): contents.contains(where: writer.content.contains)
-            }
+    private mutating func expireOffers(to database: String, until time: Microseconds) {
+        offers[database] = offers[database]?.compactMap { open in
+            guard open.time <= time else { return open }
+            if open.fault == .startOnAnnouncedData { return nil }
+            return OpenOffer(offer: open.offer, time: open.time, fault: open.fault ?? .startOnExpiredOffer)
         }
-        switch index.flatMap({ offers[writer.database]?.remove(at: $0).offer }) {
-        case .announced([]): return .startedEmptyAfterRemoval
-        case .copy, .announced: return .startedOnOlderCopy
-        case .restored: return .startedOnRestoredData
-        case .empty: return placement.removed.contains(due.origin) ? .startedEmptyAfterRemoval : .startedEmptyOnRequest
-        case nil: break
-        }
-        if placement.removed.contains(due.origin) { return .startedEmptyAfterRemoval }
-        if !placement.reported.contains(due.origin) { return .startedBeforeFirstReport }
+    }
+
+    private mutating func takeOffer(for writer: Writer, where fits: (KnownFault?) -> Bool) -> OpenOffer? {
+        let index = offers[writer.database]?.lastIndex { fits($0.fault) && $0.isTaken(by: writer.content) }
+        return index.flatMap { offers[writer.database]?.remove(at: $0) }
+    }
+
+    /// Judges a start that lacks writes, which the database has made on `node`.
+    private mutating func judge(
+        _ writer: Writer, lacking due: WriteHistory, of node: NodeID, _ placement: Placement,
+        _ coverage: CoverageCounter
+    ) throws(Violation) {
+        if let open = takeOffer(for: writer, where: { $0 == nil }) { return coverage.note(open.offer.interest) }
+        let expected = takeOffer(for: writer) { $0 != .startOnExpiredOffer }?.fault
+        if strangers.contains(node) { return coverage.note(.nodeUnknownToBackup) }
+        if let expected { return coverage.note(expected) }
+        if placement.removed.contains(due.origin) { return coverage.note(.startAfterRemoval) }
+        if !placement.reported.contains(due.origin) { return coverage.note(.startBeforeReport) }
+        if takeOffer(for: writer, where: { _ in true }) != nil { return coverage.note(.startOnExpiredOffer) }
         throw .safety(
             "\(writer.database) had \(due), and starts unasked on \(writer.content): task \(writer.task) on node \(writer.node)"
         )
@@ -213,7 +249,7 @@ struct DataChecker {
         case .requested: return note(.copy(copy), to: database, at: now)
         }
         // Other data than the database's may change nodes, but no task may start on it.
-        let offered = (offers[database] ?? []).flatMap(\.offer.contents)
+        let offered = (offers[database] ?? []).compactMap(\.offer.content)
         let originals = ([content(of: database)].compactMap { $0 } + offered).filter { $0.contains(copy) }
         guard let original = originals.first else { return }
         guard originals.contains(where: { copy.contains($0.at(time)) }) else {
@@ -229,11 +265,17 @@ struct DataChecker {
     func checkAlone(_ writer: Writer, among running: [Writer], _ coverage: CoverageCounter) throws(Violation) {
         for other in running where other.database == writer.database && other.task != writer.task {
             if other.node == writer.node, !(other.isServer && writer.isServer) { continue }
-            // Unrelated data is no copy. Rule 1 judges how the database came by it.
-            if other.content.origin != writer.content.origin { continue }
             if other.node != writer.node {
                 let (own, others) = (try placement(of: writer), try placement(of: other))
                 if isOverruled(writer, own) || isOverruled(other, others) { continue }
+                if !strangers.isDisjoint(with: [writer.node, other.node]) {
+                    coverage.note(.nodeUnknownToBackup)
+                    continue
+                }
+            }
+            if other.content.origin != writer.content.origin {
+                coverage.note(.writersOfUnrelatedData)
+                continue
             }
             throw .safety(
                 "\(writer.database) has two writers: task \(writer.task) starts on node \(writer.node), and "
@@ -272,5 +314,4 @@ struct DataChecker {
         }
         coverage.note(.copyOutlivedBySuccessor)
     }
-
 }

@@ -18,6 +18,8 @@ struct SimulatedLeases {
     var isTicking = false
     /// Other workers reach the machine until this time, although managers do not.
     var bridgedUntil: Microseconds = 0
+    /// No other worker reaches the machine until this time, although managers may.
+    var partedFromWorkersUntil: Microseconds = 0
 }
 
 /// The shell of ``LeaseHolder`` and ``LeaseGrantor``, as `NodeLeases` and `FenceProgram` are on real machines.
@@ -51,6 +53,7 @@ extension SimulatedAgent {
         let running = leases.covered.filter { containers[$0.key]?.state == .running }.sorted { $0.key < $1.key }
         for (task, slot) in running where expired.contains(slot) {
             world.trace("the fence of \(description.hostname) kills task \(task)")
+            world.coverage.note(.leaseRanOut)
             containers[task]?.state = .exited(137)
             act { $0.onExited(task, ContainerExit(code: 137, finishedAt: wallClock), now: now, wallClock: wallClock) }
         }
@@ -102,7 +105,9 @@ extension SimulatedAgent {
         tellLeases()
     }
 
-    var reachesWorkers: Bool { cutOffUntil <= world.now || world.now < leases.bridgedUntil }
+    var reachesWorkers: Bool {
+        leases.partedFromWorkersUntil <= world.now && (cutOffUntil <= world.now || world.now < leases.bridgedUntil)
+    }
 
     /// Without the daemon, `GrantorProgram` renews until the machine reboots.
     private var isGranting: Bool { daemon != nil || leases.hasStandIn && !isRetired }

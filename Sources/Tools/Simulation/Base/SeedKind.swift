@@ -1,0 +1,15 @@
+/// What a run is about.
+public enum SeedKind: String, Sendable {
+    case managers, services, volumes, badDay, takeovers, waitingReplicas, closedPorts
+}
+
+extension SimulationOptions {
+    public var kind: SeedKind {
+        if isBadDay { return .badDay }
+        if isOfTakeovers { return .takeovers }
+        if volumeOperations > 0 { return .volumes }
+        if limitsReplicas { return .waitingReplicas }
+        if listenerOperations > 0 { return .closedPorts }
+        return workers > 0 ? .services : .managers
+    }
+}

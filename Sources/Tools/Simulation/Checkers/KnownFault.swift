@@ -1,0 +1,20 @@
+/// A way in which the product is known to break a rule of ``DataChecker``. A run counts it and goes on.
+///
+/// Once the product is mended, the case goes, and what it has counted fails the run.
+public enum KnownFault: Int, CaseIterable, Sendable {
+    case startAfterRemoval, startOnAnnouncedData, startBeforeReport, startOnExpiredOffer, startOnDataOfBackup
+    case writersOfUnrelatedData, nodeUnknownToBackup
+
+    public var explanation: String {
+        switch self {
+        case .startAfterRemoval:
+            "a database starts on other data, as `node rm` or `service rm` has left none of its own"
+        case .startOnAnnouncedData: "a database starts on older data or empty, and `node rm` has only warned of that"
+        case .startBeforeReport: "a database starts on other data, as the managers have no report of its own"
+        case .startOnExpiredOffer: "a database goes back to data that was offered for an earlier start"
+        case .startOnDataOfBackup: "a restored cluster continues with older data, as no disk has the later data"
+        case .writersOfUnrelatedData: "two tasks of a database write at once, to unrelated volumes"
+        case .nodeUnknownToBackup: "a restored cluster ignores the data or the writer on a node that joined later"
+        }
+    }
+}
