@@ -80,6 +80,7 @@ import Testing
         Checked("TransferOrder", TransferOrder.self), Checked("BackupOrder", BackupOrder.self),
         Checked("CopyMessage", CopyMessage.self), Checked("CopyStart", CopyStart.self),
         Checked("CopyStart.Volume", CopyStart.Volume.self), Checked("CopyAnswer", CopyAnswer.self),
+        Checked("RefreshMark", RefreshMark.self),
         Checked("VolumeUsage", VolumeUsage.self), Checked("RestoreOrder", RestoreOrder.self),
         Checked("BackupProgress", BackupProgress.self), Checked("RepositoryCheck", RepositoryCheck.self),
         Checked("FrontDoor", FrontDoor.self), Checked("ACMESettings", ACMESettings.self),

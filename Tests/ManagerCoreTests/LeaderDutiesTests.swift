@@ -187,6 +187,31 @@ import Testing
         }
     }
 
+    @Test mutating func theHighestCountOfACopyIsStoredOnceEveryNodeReadsIt() throws {
+        var withheld = WithheldFacts()
+        let node = try #require(tables.nodes.sorted.first).id
+        var volume = NodeVolume(
+            name: "a", usedAt: .zero, copy: VolumeCopy(transfer: TransferID(value: 1), stage: .consistent),
+            data: VolumeData(identity: VolumeIdentity(lineage: LineageID(value: 1))))
+        var stored: [NodeVolume] = []
+        let steps: [(version: String, reported: UInt64, expected: [UInt64])] = [
+            ("0.5.0", 8, [0, 0]), ("0.6.0", 9, [9, 0]), ("0.6.0", 4, [4, 9]), ("0.6.0", 5, [5, 9]),
+            ("0.6.0", 9, [9, 0]),
+        ]
+        for (version, reported, expected) in steps {
+            var told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
+            told.volumes = stored
+            let reports = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
+            _ = try tables.apply(Transaction(reports, time: .zero), at: tables.index + 1).get()
+            #expect(Transaction(reports.forOlderNodes, time: .zero).features(above: 5).isEmpty)
+            volume.copy?.refreshes = reported
+            stored = withheld.readable(.init(present: [volume], removed: []), of: node, tables)?.present ?? []
+            let copy = try #require(stored.first?.copy)
+            #expect([copy.refreshes, copy.revertedFrom] == expected && stored.first?.data == volume.data)
+        }
+        #expect(tables.format == 6)
+    }
+
     /// A volume that a database has had mounted for a year has an old `usedAt`.
     @Test func serviceVolumesTakePriorityAtTheVolumeLimit() {
         let other = (0..<1_000).map {

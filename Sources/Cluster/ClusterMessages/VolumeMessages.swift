@@ -46,16 +46,19 @@ public struct CopyStart: Hashable, Sendable {
         public var usedBy: String
         /// Nil from a node before 0.5.0.
         public var identity: VolumeIdentity?
+        /// See ``RefreshMark``; nil from a node before 0.6.0.
+        public var refreshes: UInt64?
 
         public init(
             name: String, labels: [String: String], createdAt: Timestamp?, usedBy: String,
-            identity: VolumeIdentity? = nil
+            identity: VolumeIdentity? = nil, refreshes: UInt64? = nil
         ) {
             self.name = name
             self.labels = labels
             self.createdAt = createdAt
             self.usedBy = usedBy
             self.identity = identity
+            self.refreshes = refreshes
         }
     }
 
@@ -95,6 +98,7 @@ extension CopyStart.Volume: StructMessage {
         try coder.field(3, "created_at", &createdAt)
         try coder.field(4, "used_by", &usedBy)
         try coder.field(5, "identity", &identity)
+        try coder.field(6, "refreshes", &refreshes)
     }
 }
 
@@ -104,6 +108,8 @@ public enum CopyAnswer: Hashable, Sendable {
     case inventory([UInt8])
     /// The copy's state, which is on the disk: after the inventory, and after each commit.
     case state(VolumeCopy)
+    /// The only answer to a source whose count is lower than the copy's.
+    case newer(RefreshMark)
 }
 
 extension CopyAnswer: ChoiceMessage {
@@ -111,6 +117,7 @@ extension CopyAnswer: ChoiceMessage {
         switch self {
         case .inventory(let bytes): coder.write(1, bytes)
         case .state(let copy): coder.write(2, copy)
+        case .newer(let mark): coder.write(3, mark)
         }
     }
 
@@ -118,6 +125,7 @@ extension CopyAnswer: ChoiceMessage {
         switch number {
         case 1: .inventory(try coder.next("inventory"))
         case 2: .state(try coder.next("state"))
+        case 3: .newer(try coder.next("newer"))
         default: nil
         }
     }

@@ -65,6 +65,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case access
     /// A stack's repository and key.
     case stackSource
+    /// The counts of a ``VolumeCopy``.
+    case refreshCount
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -80,12 +82,17 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
+        case .refreshCount: EngineVersion(0, 6, 0)
         }
     }
 
     /// The format of transactions that use the feature, and of all later snapshots. Features of the same version share
     /// a format.
-    public var format: UInt8 { since < EngineVersion(0, 3, 0) ? 3 : since < EngineVersion(0, 5, 0) ? 4 : 5 }
+    public var format: UInt8 {
+        if since < EngineVersion(0, 3, 0) { return 3 }
+        if since < EngineVersion(0, 5, 0) { return 4 }
+        return since < EngineVersion(0, 6, 0) ? 5 : 6
+    }
 
     /// The feature's bit in `MessageCoder.marks`. It is never stored.
     var mark: UInt64 {
@@ -139,6 +146,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .volumeProtection: "the state of a volume's protection"
         case .access: "a user or a confined stack"
         case .stackSource: "a stack's repository or key"
+        case .refreshCount: "the count of a copy's refreshes"
         case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"
         }

@@ -186,14 +186,19 @@ public actor Worker {
             isolatesIngress = protections.isolatesIngress
             runtime.setAppArmorDefault(protections.usesAppArmor)
         }
-        act { $0.onAssignments(message, now: $1, wallClock: $2) }
+        act { [identities = runtime.volumes.identities] agent, now, wallClock in
+            let directives = agent.onAssignments(message, now: now, wallClock: wallClock)
+            // The marks must be in place before any task of these assignments claims a volume.
+            if let orders = agent.volumeOrders { identities.follow(orders.values.flatMap(\.marks)) }
+            return directives
+        }
         if message.wantsAnswer { unanswered = message.sequence }
         updateNetworks()
         if session != nil, message.kind == .incremental || message.isLast {
             confirmedVolumeOrders = agent.volumeOrders.map { Array($0.values) } ?? []
             leases.follow(confirmedVolumeOrders, isNewSession: message.kind == .complete)
         }
-        if let orders = agent.volumeOrders, orders != toldOrders {
+        if let orders = agent.volumeOrders?.mapValues(\.withoutMarks), orders != toldOrders {
             toldOrders = orders
             orderFeed.yield(orders.sorted { $0.key < $1.key }.map(\.value))
         }

@@ -84,6 +84,7 @@ public struct RandomObjects: Sendable {
     public mutating func volumeCopy() -> VolumeCopy {
         var copy = VolumeCopy(transfer: id(), stage: pick(), dataTime: maybe { $0.timestamp() })
         copy.lastOfRun = number()
+        (copy.refreshes, copy.revertedFrom) = (copy.lastOfRun / 3, copy.lastOfRun / 2)
         return copy
     }
 

@@ -10,18 +10,30 @@ public enum CopyReuse: Hashable, Sendable {
     case keepAside
     /// The source has other data, and the leader decides which of the two the tasks continue with.
     case refuse
+    /// The source has an earlier state of the copy's data. The copy stays, and the source gets its mark.
+    case outdate(RefreshMark)
 
     /// - Parameters:
     ///   - held: the copy's identity.
     ///   - offered: the identity of the source's volume.
     ///   - isSameCreation: both have the same creation time, which is all that older nodes send.
+    ///   - mark: the copy's, if it has been counted.
+    ///   - refreshes: the source's count; nil from a node before 0.6.0.
     public init(
         _ copy: VolumeCopy, held: VolumeIdentity?, offered: VolumeIdentity?, isSameCreation: Bool,
-        for transfer: VolumeTransfer
+        mark: RefreshMark?, refreshes: UInt64?, for transfer: VolumeTransfer
     ) {
         let isOwn = copy.transfer == transfer.id
         guard copy.stage >= .consistent else {
             self = .overwrite
+            return
+        }
+        if let mark, let offered, let refreshes, offered.continues(mark.identity),
+            mark.outdates(mark.identity, refreshes: refreshes)
+        {
+            // After a handover, earlier data is wanted. Without `sender`, the leader may be unable to let tasks wait.
+            let waits = mark.outdates(offered, refreshes: refreshes) && isSameCreation && transfer.sender != nil
+            self = waits ? .outdate(mark) : .keepAside
             return
         }
         switch held.flatMap({ offered?.relation(to: $0) }) ?? .same {

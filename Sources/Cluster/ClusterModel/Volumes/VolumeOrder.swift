@@ -41,6 +41,8 @@ public struct TransferOrder: Hashable, Sendable {
     /// For the target of a standby copy: stand-ins for the tasks that would start there, with only their images and
     /// registry accounts.
     public var standIns: [ClusterTask] = []
+    /// For the source: the counts that the target's copies have reached.
+    public var marks: [RefreshMark] = []
 
     public init(transfer: VolumeTransfer, peerName: String, peerAddress: String) {
         self.transfer = transfer
@@ -57,6 +59,7 @@ extension TransferOrder: StructMessage {
         try coder.field(2, "peer_name", &peerName)
         try coder.field(3, "peer_address", &peerAddress)
         try coder.list(40, "stand_ins", &standIns)
+        try coder.list(41, "marks", &marks)
     }
 }
 

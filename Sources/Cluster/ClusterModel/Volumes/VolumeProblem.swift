@@ -7,6 +7,7 @@ public struct VolumeProblem: Hashable, Sendable {
         case standbyStale = "standby-stale"
         case standbyFailing = "standby-failing"
         case standbyLacksImage = "standby-lacks-image"
+        case olderData = "older-data"
         case moveWaiting = "move-waiting"
         case backupOverdue = "backup-overdue"
         case backupFailing = "backup-failing"

@@ -155,6 +155,15 @@ public struct VolumeCopy: Hashable, Sendable {
     public var dataTime: Timestamp?
     /// The source's ``SenderStatus/run``, if it made this refresh after its tasks had ended for a shutdown or to leave.
     public var lastOfRun: UInt64 = 0
+    /// See ``RefreshMark``; 0 if the copy is incomplete or empty, or its source is older than 0.6.0.
+    public var refreshes: UInt64 = 0
+    /// Set by the leader while ``refreshes`` is lower than this number, which the node has reported before.
+    public var revertedFrom: UInt64 = 0
+
+    /// Whether the copy can be the one by whose report the managers have handed the volume over.
+    public func suffices(for phase: VolumeTransfer.Phase) -> Bool {
+        stage >= (phase == .switched ? .final : .consistent)
+    }
 
     public init(transfer: TransferID, stage: Stage = .partial, dataTime: Timestamp? = nil) {
         self.transfer = transfer
@@ -171,6 +180,9 @@ extension VolumeCopy: StructMessage {
         try coder.field(2, "stage", &stage)
         try coder.field(3, "data_time", &dataTime)
         try coder.field(20, "last_of_run", &lastOfRun)
+        try coder.field(21, "refreshes", &refreshes)
+        try coder.field(22, "reverted_from", &revertedFrom)
+        coder.uses(.refreshCount, if: refreshes != 0 || revertedFrom != 0)
         coder.uses(.volumeIdentity, if: lastOfRun != 0)
     }
 }

@@ -51,6 +51,7 @@ struct OwnAssignments: Hashable, Sendable {
         var order = TransferOrder(
             transfer: transfer, peerName: peer?.hostname ?? id.description, peerAddress: peer?.agentAddress ?? "")
         if id == transfer.source { order.standIns = tables.standIns(for: transfer) }
+        if id == transfer.target { order.marks = peer?.marks(for: transfer) ?? [] }
         add(.volume(.transfer(order)))
     }
 }
@@ -189,7 +190,9 @@ extension ClusterTables {
             if before.manager != after.manager { return .everybody }
             if before.agentAddress != after.agentAddress, !transfers.isEmpty { return .everybody }
             let isSame = before.wantedRole == after.wantedRole && before.attachments == after.attachments
-            return isSame ? .nobody : .some([after.id])
+            let refreshed = transfers.filter { $0.target == after.id && before.marks(for: $0) != after.marks(for: $0) }
+            let affected = refreshed.map(\.source) + (isSame ? [] : [after.id])
+            return affected.isEmpty ? .nobody : .some(Set(affected))
         case (.node(let node), nil), (nil, .node(let node)): return node.manager == nil ? .nobody : .everybody
         case (.service(let before), .service(let after)):
             if before.spec.sharesVolumes != after.spec.sharesVolumes { return .everybody }

@@ -37,6 +37,22 @@ extension TaskStatus {
     }
 }
 
+extension [Change] {
+    /// The reports without the fields of the newest version that they use.
+    var forOlderNodes: [Change] {
+        var wasCounted = false
+        let uncounted = map { change -> Change in
+            guard case .observeNode(let id, let status, var description) = change, let volumes = description?.volumes,
+                volumes.contains(where: \.isCounted)
+            else { return change }
+            wasCounted = true
+            description?.volumes = volumes.map(\.uncounted)
+            return .observeNode(id, status, description)
+        }
+        return wasCounted ? uncounted : map(\.forOlderNodes)
+    }
+}
+
 extension Change {
     /// The report as nodes before 0.5.0 can read it.
     var forOlderNodes: Change {

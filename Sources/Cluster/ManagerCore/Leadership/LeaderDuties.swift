@@ -355,7 +355,7 @@ public struct LeaderDuties: Sendable {
         }
         // An older node may have joined since the reports were queued.
         let isUnreadable = (refusal as? Failure)?.code == .failedPrecondition
-        observations.putBack(isUnreadable ? underWay.map(\.forOlderNodes) : underWay)
+        observations.putBack(isUnreadable ? underWay.forOlderNodes : underWay)
         return .comesAgain(after: LeaderLimits.reportRetry)
     }
 }

@@ -1,6 +1,16 @@
 import ClusterModel
 
 extension NodeVolume {
+    var isCounted: Bool { copy.map { $0.refreshes != 0 || $0.revertedFrom != 0 } ?? false }
+
+    /// The report as nodes before 0.6.0 can read it.
+    var uncounted: NodeVolume {
+        var volume = self
+        volume.copy?.refreshes = 0
+        volume.copy?.revertedFrom = 0
+        return volume
+    }
+
     /// The report as nodes before 0.5.0 can read it. It lists the fields that they know, so newer ones are left out.
     var forOlderNodes: NodeVolume {
         NodeVolume(

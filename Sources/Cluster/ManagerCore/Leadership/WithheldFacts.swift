@@ -7,7 +7,7 @@ import Primitives
 struct WithheldFacts {
     private static let features: [StoredFeature] = [.genericResource, .agentPort]
     /// One feature for each version that added to the reports about volumes, oldest first.
-    private static let volumeFeatures: [StoredFeature] = [.nodeVolume, .volumeIdentity]
+    private static let volumeFeatures: [StoredFeature] = [.nodeVolume, .volumeIdentity, .refreshCount]
 
     /// Sessions whose agents must register again.
     private var sessions: Set<SessionID> = []
@@ -45,12 +45,17 @@ struct WithheldFacts {
 
     /// - Returns: nil if the volumes are withheld for now.
     mutating func readable(_ report: Volumes, of node: NodeID, _ tables: ClusterTables) -> Volumes? {
+        let former = tables.nodes[node]?.description?.volumes ?? []
         let full = Volumes(
-            present: report.present.bounded, removed: Array(report.removed.suffix(ModelLimits.removedVolumesPerNode)))
+            present: report.present.bounded.map { $0.copy == nil ? $0 : $0.succeeding(former.named($0.name)) },
+            removed: Array(report.removed.suffix(ModelLimits.removedVolumesPerNode)))
         for feature in Self.volumeFeatures { volumes[feature]?[node] = nil }
-        guard let awaited = Self.volumeFeatures.first(where: { StoredFeature.refusal(of: [$0], in: tables) != nil })
+        let isCounted = full.present.contains(where: \.isCounted)
+        let used = Self.volumeFeatures.filter { $0 != .refreshCount || isCounted }
+        guard let awaited = used.first(where: { StoredFeature.refusal(of: [$0], in: tables) != nil })
         else { return full }
         volumes[awaited, default: [:]][node] = full
+        if awaited == .refreshCount { return Volumes(present: full.present.map(\.uncounted), removed: full.removed) }
         return awaited == .nodeVolume ? nil : Volumes(present: full.present.map(\.forOlderNodes), removed: [])
     }
 

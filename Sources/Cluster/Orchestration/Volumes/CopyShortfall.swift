@@ -9,12 +9,15 @@ public enum CopyShortfall: Hashable, Sendable, CustomStringConvertible {
     case lastWrites
     /// The slot has continued with other data, such as a restored backup.
     case superseded
+    /// The copy's node has reported a later refresh before.
+    case reverted
 
     public var description: String {
         switch self {
         case .tooOld: "is too old to take over by itself"
         case .lastWrites: "lacks the last writes before the tasks were stopped, so they wait for their node"
         case .superseded: "is from before the volume was replaced"
+        case .reverted: "has gone back in time on that node's disk"
         }
     }
 }
@@ -25,6 +28,7 @@ extension ClusterTables {
         guard let target = nodes[transfer.target], let copy = target.copy(for: transfer), let dataTime = copy.dataTime
         else { return nil }
         if isSuperseded(transfer, on: target) { return .superseded }
+        if target.completeCopies(for: transfer).contains(where: { $0.copy?.revertedFrom != 0 }) { return .reverted }
         let asked = standbyServices(of: transfer, on: target).compactMap(\.spec.standbyInterval).min()
         let limit = (asked ?? transfer.interval) + OrchestrationLimits.standbyLag
         guard let sender = transfer.sender else {

@@ -35,6 +35,13 @@ extension TransferPass {
             return transfer.phase == .standby
                 ? nil : transfer.cancelled("node \(source.hostname) no longer has the volume", at: now)
         }
+        // The volume's disk may yet be mounted, or a user may have put the earlier data there on purpose.
+        if source.status.state != .down,
+            let older = orphans.first(where: { source.volumes.named($0.name)?.isReverted == true })
+        {
+            let fault = "the volume \(older.name) on node \(source.hostname) has older data than its copy"
+            return transfer.phase == .standby ? transfer.with(fault) : tables.withdrawn(transfer, fault, at: now)
+        }
         let loss = "node \(source.hostname) has lost the volume \(orphans[0].name)"
         let group = VolumeGroup(volumes: transfer.volumes, tasks: tasks.filter(\.isActive))
         guard !group.tasks.isEmpty, let dataTime = target.copy(for: transfer)?.dataTime else {

@@ -52,6 +52,9 @@ public enum VolumeMoves {
             }
             return (cluster, move)
         }
+        for volume in group.volumes.compactMap(source.volumes.named) {
+            if let problem = tables.reversion(of: volume, on: source) { throw refuse(problem.text) }
+        }
         var choice = TargetChoice(tables, now: now)
         if let other = related.first(where: { $0.phase.isMoving }) {
             // The same request again only follows the move.

@@ -33,8 +33,10 @@ struct ExtendedAttribute: Hashable {
     var value: [UInt8]
 
     /// Labels belong to the host's security policy. `SGI_ACL` is a second name that XFS lists for each ACL.
+    /// swarmd counts refreshes in `trusted.swarm.refreshes`, on each node by itself.
     private static let hostPrefixes = [
         "security.selinux", "security.SMACK64", "security.apparmor", "security.ima", "security.evm", "trusted.SGI_ACL_",
+        "trusted.swarm.",
     ].map { $0.utf8CString.dropLast() }
 
     static func isCopied(_ name: [CChar]) -> Bool { !hostPrefixes.contains { name.starts(with: $0) } }

@@ -33,7 +33,8 @@ extension SimulatedAgent {
     func isArriving(_ name: String) -> Bool {
         let copy = volumes.folders[name]?.volume.copy
         return orders(for: name).contains {
-            $0.id == copy?.transfer && ($0.phase == .switching || $0.phase.isHandedOver && copy?.dataTime != nil)
+            $0.id == copy?.transfer
+                && ($0.phase == .switching || $0.phase.isHandedOver && copy?.suffices(for: $0.phase) == true)
         }
     }
 
@@ -105,7 +106,7 @@ extension SimulatedAgent {
             let sending = transfers.sendings[order.id]
         else { return }
         let originals = order.volumes.compactMap { volumes.folders[$0] }.filter { $0.volume.copy == nil }
-        guard originals.count == order.volumes.count else { return }
+        guard originals.count == order.volumes.count, !originals.contains(where: \.volume.isReverted) else { return }
         let held = originals.compactMap { target.beginCopy(of: $0, for: order.id) }
         guard held.count == originals.count, held.contains(where: { $0.transfer != order.id || $0.stage != .final })
         else { return }
@@ -124,6 +125,7 @@ extension SimulatedAgent {
         var copy = VolumeCopy(
             transfer: order.id, stage: order.phase == .switching ? .final : .consistent, dataTime: wallClock)
         if transfers.isFlushing { copy.lastOfRun = sending.status.run }
+        copy.refreshes = countRound(of: originals, isFinal: copy.stage == .final)
         for original in originals { target.store(original, as: copy) }
         transfers.sendings[order.id] = .init(
             status: sending.status, lastRound: wallClock, isFlushed: transfers.isFlushing)
@@ -144,7 +146,9 @@ extension SimulatedAgent {
                 }
                 reuse = CopyReuse(
                     copy, held: folder.identity, offered: original.identity,
-                    isSameCreation: folder.creation == original.creation, for: order)
+                    isSameCreation: folder.creation == original.creation,
+                    mark: folder.identity.map { RefreshMark(volume: name, identity: $0, refreshes: folder.refreshes) },
+                    refreshes: original.refreshes, for: order)
             } else if folder.identity?.handovers.contains(transfer) == true
                 || orders.contains(where: { $0.source == id && $0.keptAs != nil })
             {
@@ -155,6 +159,9 @@ extension SimulatedAgent {
             case .overwrite: if folder.volume.copy?.transfer == transfer { return folder.volume.copy }
             case .keepAside where !isUsed(name): volumes.keepAside(name)
             case .keepAside, .refuse: return nil
+            case .outdate(let mark):
+                world.agent(order.source)?.compare(with: mark)
+                return nil
             }
         }
         // An incomplete copy shows no moment of the volume.
@@ -173,7 +180,8 @@ extension SimulatedAgent {
             data: original.volume.data)
         volume.data?.origin = .task
         volumes.folders[name] = .init(
-            volume: volume, content: original.content, creation: original.creation, isLocked: former?.isLocked ?? false)
+            volume: volume, content: original.content, creation: original.creation, isLocked: former?.isLocked ?? false,
+            refreshes: max(copy.refreshes, former?.refreshes ?? 0))
         if let former, !original.content.contains(former.content) { world.checkRemoval(of: former, on: self, by: nil) }
     }
 
@@ -183,7 +191,9 @@ extension SimulatedAgent {
             if isUsed(name) || orders.contains(where: \.phase.isSending) { return }
             return folder.isComplete ? volumes.keepAside(name) : delete(name, by: copy.transfer)
         }
-        if order.phase.isHandedOver, folder.isComplete, let identity = folder.identity {
+        if order.phase.isHandedOver, folder.isComplete, !copy.suffices(for: order.phase) {
+            if !isUsed(name) { volumes.keepAside(name) }
+        } else if order.phase.isHandedOver, folder.isComplete, let identity = folder.identity {
             volumes.folders[name]?.volume.copy = nil
             volumes.folders[name]?.volume.data?.identity = identity.after(order.id)
         } else if order.phase.isHandedOver || order.phase == .cancelled && !order.keepsCopy, !isUsed(name) {

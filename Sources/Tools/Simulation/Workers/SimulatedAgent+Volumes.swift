@@ -180,7 +180,7 @@ extension SimulatedAgent {
             identity: binding.identity, isWritten: !target.isEmpty || !source.content.writes.isEmpty, target: target)
         volumes.folders[name] = .init(
             volume: NodeVolume(name: name, usedAt: wallClock, data: data), content: source.content,
-            creation: world.nextWrite().number)
+            creation: world.nextWrite().number, refreshes: source.refreshes)
         world.coverage.note(source.isAnonymous && target.isEmpty ? .anonymousVolumeNamed : .choiceCarriedOut)
     }
 }

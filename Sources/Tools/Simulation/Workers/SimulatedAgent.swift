@@ -211,6 +211,7 @@ final class SimulatedAgent {
         heartbeat = message.heartbeatPeriod
         act { $0.onAssignments(message, now: now, wallClock: wallClock) }
         if message.kind == .complete, !message.isLast { return }
+        compareWithOrders()
         followLeases()
         delayWithdrawal()
         later(1...50, butNotBefore: tablesBusyUntil) { [self, session] in

@@ -9,6 +9,11 @@ struct SimulatedVolumes {
         /// Stands for the creation time, which copies keep, and which a restore or a choice renews.
         var creation: Int
         var isLocked = false
+        var refreshes: UInt64 = 0
+        /// The identity on the disk, while the node reports the volume as older than its copy.
+        var outdatedIdentity: VolumeIdentity?
+        /// For the checkers: the disk has gone back to this folder.
+        var isFromSnapshot = false
 
         var identity: VolumeIdentity? { volume.data?.identity }
         var isAnonymous: Bool { volume.data?.target.isEmpty == false }
@@ -33,6 +38,7 @@ struct SimulatedVolumes {
         }
         return all.map { folder in
             var volume = folder.volume
+            volume.copy?.refreshes = folder.refreshes
             let isFormer =
                 folder.isAnonymous && volume.copy == nil
                 && all.contains {
@@ -50,6 +56,7 @@ struct SimulatedVolumes {
             name: "\(name)-aside-\(asideCount)", usedAt: folder.volume.usedAt, data: folder.volume.data)
         kept.data?.target = ""
         kept.data?.asideOf = name
+        if let identity = folder.outdatedIdentity { kept.data?.identity = identity }
         folders[kept.name] = Folder(volume: kept, content: folder.content, creation: folder.creation)
     }
 }

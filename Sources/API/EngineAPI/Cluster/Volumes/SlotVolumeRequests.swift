@@ -170,7 +170,7 @@ extension Docker.SlotCandidate {
             case .ancestor: .earlier
             case .descendant: .later
             case .branch: .branch
-            case .unrelated: .unrelated
+            case .unrelated: data.identity == binding.identity.reverted ? .earlier : .unrelated
             }
     }
 }

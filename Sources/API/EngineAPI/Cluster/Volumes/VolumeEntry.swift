@@ -20,7 +20,7 @@ struct VolumeEntry {
     /// Whether a failover would lose more than the interval. An incomplete first copy does not count, because that of a
     /// large volume takes hours.
     var isStandbyStale: Bool {
-        problems.contains { [.standbyUnplaced, .standbyStale, .standbyFailing].contains($0.kind) }
+        problems.contains { [.standbyUnplaced, .standbyStale, .standbyFailing, .olderData].contains($0.kind) }
     }
 
     private struct Place: Hashable {
@@ -44,7 +44,7 @@ struct VolumeEntry {
         let copied = Set(protected.map(\.node) + transfers.keys.map(\.node))
         let nodes = tables.nodes.sorted.filter { node in
             !isForProblems || copied.contains(node.id)
-                || node.description?.volumes?.contains { $0.backup != nil } == true
+                || node.description?.volumes?.contains { $0.backup != nil || $0.isReverted } == true
         }
         return nodes.flatMap { node in
             let mounted = (node.description?.volumes ?? []).filter(\.isMounted)
@@ -83,7 +83,9 @@ struct VolumeEntry {
             if !backup.fault.isEmpty { note(.backupFailing, "its backup fails: \(backup.fault)") }
             problems += tables.repositoryProblems(of: volume, on: node)
         }
-        if let transfer, transfer.phase == .standby {
+        if let problem = tables.reversion(of: volume, on: node) {
+            problems.append(problem)
+        } else if let transfer, transfer.phase == .standby {
             noteStandby(transfer, tables, now)
         } else if let transfer, transfer.phase.isMoving {
             if let fault = tables.fault(of: transfer) {

@@ -172,6 +172,10 @@ private struct BindingPass {
                 tables.transfer(leading: task) == nil
             {
                 changedTasks.append(task.dropped)
+            } else if let node,
+                data.stored.contains(where: { node.volumes.named($0.volume)?.data?.identity == $0.identity.reverted })
+            {
+                changedTasks.append(task.dropped)
             } else if node != nil, task.desiredState < .running, task.volumeBindings.isEmpty, !data.bindings.isEmpty {
                 var bound = task
                 bound.volumeBindings = data.bindings

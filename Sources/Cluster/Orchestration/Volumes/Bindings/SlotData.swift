@@ -207,6 +207,7 @@ private struct SlotPass {
 
     private mutating func adopt(_ found: ReportedVolume, at target: String) {
         let binding = found.binding(slot: task.slot, target: target)
+        if found.identity.isReverted { return wait(binding.volume, .older(on: trace.hostname(found.node))) }
         if node == nil, trace.index != nil, !found.isOffered {
             let rivals = trace.originals(named: binding.volume).filter {
                 $0.identity.lineage == found.identity.lineage && !$0.isOffered && trace.fits($0.node)

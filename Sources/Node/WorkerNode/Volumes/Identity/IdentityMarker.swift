@@ -18,6 +18,8 @@ struct IdentityMarker: Equatable, StructMessage {
     var isEmptied = false
     /// Its files went to a standby copy, and no container has emptied it since.
     var expectsFiles = false
+    /// The mark that the data falls short of. It outlasts the copy, until the data is back or a user has chosen.
+    var outdatedBy: RefreshMark?
 
     static let blank = IdentityMarker(identity: .blank, origin: .task)
 
@@ -28,6 +30,7 @@ struct IdentityMarker: Equatable, StructMessage {
         try coder.field(4, "directory", &directory)
         try coder.field(5, "is_emptied", &isEmptied)
         try coder.field(6, "expects_files", &expectsFiles)
+        try coder.field(7, "outdated_by", &outdatedBy)
     }
 
     /// FS_IOC_GETVERSION on 64-bit Linux: the generation of an inode, which changes when its number is reused.

@@ -30,7 +30,11 @@ extension NodeVolumes {
         if volume.isMounted { return volume }
         var volume = volume
         switch identities.state(of: volume.name, isExact: isExact) {
-        case .present(let data): volume.data = data
+        case .present(let data):
+            volume.data = data
+            guard volume.copy?.dataTime != nil else { break }
+            let count = try? identities.counts.read(volume.name, of: data.identity)
+            volume.copy?.refreshes = count ?? 0
         case .unidentified: break
         case .missing, .unreadable: return nil
         }
@@ -40,10 +44,12 @@ extension NodeVolumes {
     /// Nil for a mounted volume, for one that goes with its container, and if the data is missing.
     func data(of name: String) -> VolumeData? { catalog[name].flatMap { described($0, isExact: true) }?.data }
 
-    /// Throws if a directory volume's data is missing, so that nothing copies the empty directory in its place.
+    /// Throws if a directory volume's data is missing, so that nothing copies the empty or older directory in its place.
     func checkData(of name: String) throws(Failure) {
         guard catalog[name]?.isMounted == false else { return }
         switch identities.state(of: name, isExact: false) {
+        case .present(let data) where data.identity.isReverted:
+            throw Failure(.dataLoss, "the volume \(name) has older data than its copy, in \(folders.data(name))")
         case .present, .unidentified: break
         case .unreadable(let failure): throw failure
         case .missing:

@@ -31,17 +31,21 @@ final class VolumeIdentities: Sendable {
         var comparedAt: Instant?
     }
 
+    let counts: RefreshCounts
     private let folders: VolumeFolders
     private let writes: VolumeWrites
     private let log: Logger
     private let entries = Mutex<[String: Entry]>([:])
     /// The volumes that each container has mounted.
     private let mounts = Mutex<[String: Set<String>]>([:])
+    /// The marks in the managers' orders, by volume.
+    private let marks = Mutex<[String: [RefreshMark]]>([:])
 
     init(_ folders: VolumeFolders, _ writes: VolumeWrites, log: Logger) {
         self.folders = folders
         self.writes = writes
         self.log = log
+        counts = RefreshCounts(folders)
     }
 
     /// Gives a volume its identity if it has none.
@@ -71,13 +75,37 @@ final class VolumeIdentities: Sendable {
                 entry.marker.isWritten = writes.content(of: data, filledAt: folders.fillMarker(name)) == .written
                 entry.comparedAt = Clock.now
             }
+            do throws(Failure) { try compareWithMarks(&entry, name) } catch { return .unreadable(error) }
             store(&entry, name)
             entries[name] = entry
+            if entry.marker.outdatedBy != nil {
+                return .present(
+                    VolumeData(identity: entry.marker.identity.reverted, isWritten: true, target: entry.target))
+            }
             return .present(
                 VolumeData(
                     identity: entry.marker.identity, origin: entry.marker.origin, isWritten: entry.marker.isWritten,
                     target: entry.target, asideOf: entry.asideOf))
         }
+    }
+
+    /// Takes the marks of all orders.
+    func follow(_ all: [RefreshMark]) { marks.withLock { $0 = Dictionary(grouping: all, by: \.volume) } }
+
+    /// Takes the mark with which a copy's node has refused a session.
+    func note(_ mark: RefreshMark) {
+        entries.withLock { $0[mark.volume]?.marker.outdatedBy = mark }
+        _ = state(of: mark.volume)
+    }
+
+    private func compareWithMarks(_ entry: inout Entry, _ name: String) throws(Failure) {
+        let known = marks.withLock { $0[name] ?? [] } + [entry.marker.outdatedBy].compactMap { $0 }
+        entry.marker.outdatedBy = nil
+        guard !known.isEmpty, entry.asideOf.isEmpty, (try? folders.copy(name)) == nil else { return }
+        let identity = entry.marker.identity
+        let count = try counts.read(name, of: identity)
+        entry.marker.outdatedBy = known.filter { $0.outdates(identity, refreshes: count) }
+            .max { $0.refreshes < $1.refreshes }
     }
 
     /// Whether the volume was found written at any time, even if its data is missing now.

@@ -96,6 +96,7 @@ struct CopyJournal: Sendable {
                     try File.synchronizeFolder(of: path)
                 }
             }
+            try await volumes.countRound(commit.copy, of: commit.volumes)
             try await volumes.note(commit.copy, of: commit.volumes)
         }
         try discard()

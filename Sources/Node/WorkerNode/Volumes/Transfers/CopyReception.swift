@@ -73,6 +73,7 @@ struct CopyReception {
         var (state, bases) = first
         var pass: Pass?
         var passes = 0
+        var counts = try transfer.volumes.map(volumes.refreshes)
         while let message = try await messages.next(isolation: #isolation) {
             try Task.checkCancellation()
             switch message {
@@ -93,12 +94,18 @@ struct CopyReception {
                     throw Failure(.conflict, "its copy was removed")
                 }
                 for name in transfer.volumes { try volumes.checkData(of: name) }
+                // A round has only the differences to the files that the copy had.
+                guard try transfer.volumes.map(volumes.refreshes) == counts else {
+                    throw Failure(.conflict, "its copy was replaced")
+                }
                 if state.dataTime != nil, passes > 0 || !bases.isEmpty {
                     try await journal.commit(next, of: transfer.volumes, bases: bases)
                 } else {
+                    try await volumes.countRound(next, of: transfer.volumes)
                     try await volumes.note(next, of: transfer.volumes)
                 }
                 (state, passes, bases) = (next, 0, [])
+                counts = try transfer.volumes.map(volumes.refreshes)
                 try await answers.write(.state(state))
             }
         }

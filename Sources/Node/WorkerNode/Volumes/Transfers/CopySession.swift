@@ -15,6 +15,8 @@ struct CopySession {
     /// The target's answers to commits. Ends with the call's error.
     private let states: AsyncThrowingStream<VolumeCopy, any Error>
     private var state: VolumeCopy
+    /// The volumes' counts of refreshes. They rise only in a session that the target has accepted.
+    private var counts: [UInt64]
     /// When the last round of this session began that left the copy consistent.
     private var lastRound: Instant?
     /// How long the last pass of a move took, and when it ended.
@@ -47,7 +49,11 @@ struct CopySession {
             let sender = TreeSender(roots: roots, key: key)
             var answers = answers.makeAsyncIterator()
             // First, because the writing side never runs if the call fails at once.
-            let state = try await readState(from: &answers, for: sender)
+            let state: VolumeCopy
+            do { state = try await readState(from: &answers, for: sender) } catch let newer as NewerCopy {
+                if transfer.volumes.contains(newer.mark.volume) { volumes.identities.note(newer.mark) }
+                throw Failure(.dataLoss, "the volume \(newer.mark.volume) has older data than its copy")
+            }
             sending.change { $0.copy = state }
             var found = writers.stream.makeAsyncIterator()
             guard let writer = await found.next() else { throw Failure(.unavailable, "the connection was lost") }
@@ -68,7 +74,8 @@ struct CopySession {
                 }
                 group.addTask {
                     var session = CopySession(
-                        sending: sending, sender: sender, writer: writer, states: states, state: state)
+                        sending: sending, sender: sender, writer: writer, states: states, state: state,
+                        counts: start.volumes.map { $0.refreshes ?? 0 })
                     try await session.runSteps()
                 }
                 try await group.next()
@@ -109,6 +116,7 @@ struct CopySession {
                 guard let sender else { throw Failure(.invalidArgument, "it sends an inventory during the session") }
                 try await OwnThread.run("volume-copy") { try sender.take(inventory: batch) }
             case .state(let copy): return copy
+            case .newer(let mark): throw NewerCopy(mark: mark)
             }
         }
         try Task.checkCancellation()
@@ -123,7 +131,7 @@ struct CopySession {
             if state.stage < .final, transfer.volumes.allSatisfy({ volumes.claims.activeUsers(of: $0).isEmpty }) {
                 let time = Clock.wallTime
                 try await send(isLast: true)
-                return try await commit(.final, time)
+                return try await commit(.final, time, isNews: true)
             }
         }
         if transfer.phase != .standby, state.dataTime == nil {
@@ -179,7 +187,8 @@ struct CopySession {
         var time = startTime
         let lastOfRun = sending.read { $0.endingRun }
         // If no file has changed since the last round, the copy still shows the present.
-        if try await send() || lastRound == nil {
+        let hasChanges = try await send() || lastRound == nil
+        if hasChanges {
             let folder = try volumes.stagingFolder()
             defer { try? File.removeTree(folder) }
             let spool = "\(folder)/changes"
@@ -194,7 +203,9 @@ struct CopySession {
             }
             try await send { stream in try BatchFile.read(spool, stream.emit) }
         }
-        try await commit(.consistent, time, lastOfRun: lastOfRun)
+        // No copy may get a higher count than the last round of a move, whose target continues the count.
+        let isNews = hasChanges && !transfer.volumes.contains(where: volumes.catalog.isLocked)
+        try await commit(.consistent, time, isNews: isNews, lastOfRun: lastOfRun)
         lastRound = start
         sending.change { $0.lastRound = start }
     }
@@ -253,11 +264,15 @@ struct CopySession {
         try await write(.endOfPass)
     }
 
-    private mutating func commit(_ stage: VolumeCopy.Stage, _ time: Timestamp?, lastOfRun: UInt64 = 0) async throws {
+    private mutating func commit(
+        _ stage: VolumeCopy.Stage, _ time: Timestamp?, isNews: Bool = false, lastOfRun: UInt64 = 0
+    ) async throws {
         // A volume that was replaced or removed meanwhile must not pass for the one that was copied.
         try sending.checkOriginals()
         var copy = VolumeCopy(transfer: transfer.id, stage: stage, dataTime: time)
         copy.lastOfRun = lastOfRun
+        counts = try await volumes.countRound(of: transfer.volumes, known: counts, isNews: isNews)
+        if stage >= .consistent { copy.refreshes = counts.min() ?? 0 }
         try await write(.commit(copy))
         state = try await nextState()
         sending.report("")
@@ -274,6 +289,7 @@ extension NodeVolumes {
         try checkData(of: name)
         return CopyStart.Volume(
             name: name, labels: volume.definition.labels, createdAt: volume.created,
-            usedBy: catalog.list.named(name)?.usedBy ?? "", identity: data(of: name)?.identity)
+            usedBy: catalog.list.named(name)?.usedBy ?? "", identity: data(of: name)?.identity,
+            refreshes: try refreshes(of: name))
     }
 }

@@ -78,8 +78,9 @@ extension NodeVolumes {
         let end = Clock.now + VolumeLimits.arrivalTimeout
         for claim in claims[container]?.claims ?? [] {
             while catalog.copy(of: claim.volume) != nil {
-                let isComplete = catalog.copy(of: claim.volume).map { $0.stage >= .consistent } ?? true
-                guard let phase = phase(of: claim.volume), phase == .switching || phase.isHandedOver && isComplete,
+                let copy = catalog.copy(of: claim.volume)
+                guard let phase = phase(of: claim.volume),
+                    phase == .switching || phase.isHandedOver && copy?.suffices(for: phase) != false,
                     Clock.now < end
                 else { throw Failure(.failedPrecondition, "the volume \(claim.volume) has not arrived on this node") }
                 try await Task.sleep(for: VolumeLimits.handoverInterval)
@@ -106,12 +107,16 @@ extension NodeVolumes {
                 var reuse = CopyReuse.keepAside
                 // A copy whose disk is away may get its data back.
                 if let known, (try? checkData(of: name)) != nil {
+                    let count = try refreshes(of: name)
                     reuse = CopyReuse(
                         known, held: held, offered: original.identity,
-                        isSameCreation: volume.created == original.createdAt, for: order)
+                        isSameCreation: volume.created == original.createdAt,
+                        mark: held.map { RefreshMark(volume: name, identity: $0, refreshes: count) },
+                        refreshes: original.refreshes, for: order)
                 }
                 switch reuse {
-                case .overwrite: break
+                case .overwrite: try await setRefreshes(0, of: name)
+                case .outdate(let mark): throw NewerCopy(mark: mark)
                 case .refresh: if let known, known.transfer != transfer { return known }
                 case .keepAside: try keepAside(volume)
                 case .refuse: throw Failure(.conflict, "its copy of \(name) has other data than the volume has now")
@@ -184,6 +189,8 @@ extension NodeVolumes {
                 switch end {
                 // The managers decided by a report of a complete copy, which the node has lost and begun again since.
                 case .promote where copy.stage < .consistent: try await delete(volume)
+                // The node's disk has gone back to before the move's last round. The source still has all of the data.
+                case .promote where phase(of: name).map(copy.suffices) == false: try keepAside(volume)
                 case .promote:
                     try noteHandover(transfer, of: name)
                     try folders.reclaim(name)
@@ -273,6 +280,7 @@ extension NodeVolumes {
 
     /// Ends all transfers of a node that leaves its cluster, without deleting complete data.
     func forgetTransfers() async throws {
+        identities.follow([])
         for name in catalog.lockedNames { try await setLocked(false, name) }
         for (transfer, names) in catalog.copies {
             try await CopyJournal(of: transfer, in: self).recover()

@@ -29,7 +29,9 @@ struct TransferService: RegistrableRPCService {
         }
         try await transfers.receive(start.transfer, from: caller) { [volumes = transfers.volumes] transfer in
             let reception = CopyReception(volumes: volumes, transfer: transfer, answers: answers)
-            try await reception.receive(&rest, after: try await reception.begin(start))
+            do {
+                try await reception.receive(&rest, after: try await reception.begin(start))
+            } catch let newer as NewerCopy { try await answers.write(.newer(newer.mark)) }
         }
     }
 
