@@ -14,6 +14,7 @@ extension Simulation {
         case shutdown, shutdownWithoutRefresh
         /// The managers send the next task before they hear that the data is gone.
         case diskLostAtRestart
+        case diskReverted, cutOffWithRevertedCopy
     }
 
     private static let interval: Microseconds = 2_000_000
@@ -31,12 +32,12 @@ extension Simulation {
                 let loss = chance.pick(SourceLoss.allCases)
             else { return planSourceLoss() }
             trace("agent \(source.description.hostname), the source of a standby copy: \(loss)")
-            inflict(loss, on: source)
+            inflict(loss, on: source, of: transfer)
             planSourceLoss(after: Self.outage)
         }
     }
 
-    private func inflict(_ loss: SourceLoss, on source: SimulatedAgent) {
+    private func inflict(_ loss: SourceLoss, on source: SimulatedAgent, of transfer: VolumeTransfer) {
         switch loss {
         case .cutOff, .cutOffFromManagers:
             source.cutOff(until: now + Self.outage)
@@ -49,6 +50,8 @@ extension Simulation {
         case .shutdownWithoutRefresh:
             source.leases.partedFromWorkersUntil = now + Self.outage
             scheduler.after(Self.interval) { [self] in if !isCalm { source.shutDown(for: Self.outage) } }
+        case .diskReverted: revertSource(of: transfer)
+        case .cutOffWithRevertedCopy: revertCopy(of: transfer, outage: Self.outage)
         case .diskLostAtRestart:
             guard source.endContainer() else { return }
             scheduler.after(chance.pick(0...300_000)) { [self] in if !isCalm { loseDataDisk(of: source) } }

@@ -10,7 +10,7 @@ public enum Fault: Int, CaseIterable, Sendable {
     case clockDrift, wallClockJump, machineSuspended
     case agentKilled, agentRebooted, agentCutOff, agentSessionBroken, containerFailed, agentRecordLost
     case agentPartedFromManager, agentSessionHalfOpen, agentWithdrawalLate, agentOutage
-    case agentShutDown, dataDiskLost, agentClockWrong, stopSignalIgnored
+    case agentShutDown, dataDiskLost, dataDiskReverted, agentClockWrong, stopSignalIgnored
 }
 
 /// The kinds of directive that a member gives its shell.

@@ -194,6 +194,7 @@ extension SimulatedAgent {
         if order.phase.isHandedOver, folder.isComplete, !copy.suffices(for: order.phase) {
             if !isUsed(name) { volumes.keepAside(name) }
         } else if order.phase.isHandedOver, folder.isComplete, let identity = folder.identity {
+            world.checkPromotion(of: folder, by: order.id)
             volumes.folders[name]?.volume.copy = nil
             volumes.folders[name]?.volume.data?.identity = identity.after(order.id)
         } else if order.phase.isHandedOver || order.phase == .cancelled && !order.keepsCopy, !isUsed(name) {
