@@ -111,6 +111,20 @@ import Testing
         }
     }
 
+    @Test func aProgramThatClosesItsOutputsGetsAllInput() async throws {
+        try await serve { engine in
+            let script = "exec >/dev/null 2>&1; test $(wc -c) = 3000000 && exit 7"
+            let id = try await exec(["sh", "-c", script], engine, takesInput: true)
+            let connection = try RawConnection(engine.socketPath)
+            await connection.post("/exec/\(id)/start", "{}", headers: Self.upgrade)
+            #expect(await connection.head().hasPrefix("HTTP/1.1 101"))
+            #expect(await connection.send(Array(repeating: 0, count: 3_000_000)) == 3_000_000)
+            connection.endSending()
+            #expect(await connection.rest() == [])
+            #expect(try await engine.containers.exec(id).exitCode == 7)
+        }
+    }
+
     /// Data sent before a half-close arrives, even if the half-close does not close the program's input.
     @Test func inputSentBeforeAHalfCloseIsDelivered() async throws {
         try await serve { engine in

@@ -66,12 +66,19 @@ final class ConnectionEnd: ChannelInboundHandler {
     static func cut(_ channel: any Channel) {
         channel.eventLoop.execute {
             // A closed connection has no handlers.
-            (try? channel.pipeline.syncOperations.context(handlerType: ConnectionEnd.self))?.close(promise: nil)
+            if let context = try? channel.pipeline.syncOperations.context(handlerType: ConnectionEnd.self) {
+                close(context)
+            }
         }
     }
 
+    private static func close(_ context: ChannelHandlerContext) {
+        try? context.pipeline.syncOperations.handler(type: ClientEnd.self).noteCut()
+        context.close(promise: nil)
+    }
+
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        if mayContinue() { context.fireChannelRead(data) } else { context.close(promise: nil) }
+        if mayContinue() { context.fireChannelRead(data) } else { ConnectionEnd.close(context) }
     }
 }
 

@@ -39,6 +39,8 @@ public struct EngineAPI: Sendable {
     let requests = RequestFigures()
     let scrapes = Scrapes()
     let remoteExecs = RemoteExecs()
+    let execLosses = ExecLosses()
+    let watchers = ContainerWatchers()
     let receipts = ContentReceipts()
     /// Whether a manager has checked the request, and forwarded it to this node.
     var isForwarded = false

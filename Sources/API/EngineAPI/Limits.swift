@@ -91,11 +91,18 @@ public enum EngineLimits {
     /// How long to wait for EOF after an exec exits, because its children may keep the output open. Docker waits as
     /// long.
     static let execEndWait = Duration.seconds(2)
-    /// How long to wait for the exit code after EOF, since a busy machine reports it late. The timeout expires if a
-    /// program closes its output and keeps running.
+    /// How long the start of an exec without any streams waits for its exit. Docker does not wait at all.
     static let exitCodeWait = Duration.seconds(10)
-    /// Maximum unread output that a program can leave behind when it exits: the default pipe size on Linux.
-    static let execLeftBytes = 64 << 10
+    /// Maximum number of execs for which a cut stream is remembered.
+    static let execLosses = 4_096
+    /// Upper bound for the bytes of one stream in all buffers between a program and its client.
+    static let bytesInTransit = 16 << 20
+    /// Interval between checks whether the last input of a client that has left is delivered.
+    static let lastInputPollInterval = Duration.milliseconds(50)
+    /// Background processes of an exited exec may write for this many times ``execEndWait``, and this many bytes. The
+    /// client stops waiting once both are reached.
+    static let lateOutputChecks = 5
+    static let lateOutputBytes = 128 << 10
     /// First and maximum polling interval for whether a client has read the response head of its stream.
     static let firstHeadPollInterval = Duration.microseconds(50)
     static let maxHeadPollInterval = Duration.milliseconds(5)

@@ -94,8 +94,8 @@ enum CommandLimits {
     static let streamPieceBytes = 1 << 16
     /// Size of the response head of a hijacked connection.
     static let answerHeadBytes = 1 << 16
-    /// Time for the client of a forwarded port to close its side after the program has.
-    static let lastInputSeconds = 10
+    /// How long the client of a forwarded port may leave its last output unread before it is disconnected.
+    static let lastOutputSeconds = 10
     /// How many containers of one command line are stopped, removed and so on at the same time.
     static let containersAtOnce = 50
     /// Concurrent connections to the daemon. Leaves room for requests besides those of ``containersAtOnce`` and

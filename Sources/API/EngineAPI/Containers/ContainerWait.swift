@@ -12,7 +12,8 @@ extension EngineAPI {
         guard let condition = WaitCondition(rawValue: text) else {
             throw Failure(.invalidArgument, "invalid condition: \"\(text)\"")
         }
-        let wait = ContainerWaiting(for: name, condition, containers)
+        let id = name.utf8.count == 64 ? name : (try? await containers.container(name).id) ?? name
+        let wait = ContainerWaiting(for: name, condition, containers, onEnd: watchers.add(.waiting, of: id))
         guard await wait.hasBegun else { return try Reply.json(Docker.ContainerWait(try await wait.end)) }
         let body = exchange.request.body
         return Response(
@@ -31,11 +32,15 @@ private final class ContainerWaiting: Sendable {
     private let work: Task<ContainerEnd, any Error>
     private let begun: AsyncStream<Void>
 
-    init(for name: String, _ condition: WaitCondition, _ port: any ContainerPort) {
+    init(for name: String, _ condition: WaitCondition, _ port: any ContainerPort, onEnd: @escaping @Sendable () -> Void)
+    {
         let (begun, continuation) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         self.begun = begun
         work = Task {
-            defer { continuation.finish() }
+            defer {
+                continuation.finish()
+                onEnd()
+            }
             return try await port.wait(for: name, condition) { continuation.yield() }
         }
     }

@@ -21,6 +21,7 @@ enum ExecRoute: SubjectRoute {
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         switch self {
         case .inspect(let id):
+            try api.execLosses.check(id)
             return try Reply.json(Docker.Exec(try await api.containers.exec(id)), defaults: ["ExitCode": nil])
         case .resize(let id):
             let size = try exchange.query.terminalSize()

@@ -1,5 +1,4 @@
 import NIOCore
-import Primitives
 import Synchronization
 
 /// Remembers the node of each exec that was created on another node, because an exec's id does not identify its
@@ -8,25 +7,11 @@ final class RemoteExecs: Sendable {
     private struct State {
         var places: [String: ContainerPlace] = [:]
         var order: [String] = []
-        var broken: Set<String> = []
     }
 
     private let state = Mutex(State())
 
-    /// - Throws: if the exec's streams broke off. Clients ask for the exit code next, and would take incomplete output
-    ///   for a success.
-    func place(of id: String) throws(Failure) -> ContainerPlace? {
-        let (place, isBroken) = state.withLock { ($0.places[id], $0.broken.contains(id)) }
-        guard let place, isBroken else { return place }
-        throw Failure(
-            .unavailable,
-            "node \(place.node) went away during the command, so its input or output is incomplete: run it again"
-        )
-    }
-
-    func noteBrokenStreams(of id: String) {
-        state.withLock { if $0.places[id] != nil { $0.broken.insert(id) } }
-    }
+    func place(of id: String) -> ContainerPlace? { state.withLock { $0.places[id] } }
 
     /// Records the node of the exec whose id is in the node's response, `{"Id":"…"}`.
     func note(_ answer: ByteBuffer, at place: ContainerPlace) {
@@ -39,7 +24,6 @@ final class RemoteExecs: Sendable {
             guard state.order.count > EngineLimits.remoteExecs else { return }
             let oldest = state.order.removeFirst()
             state.places[oldest] = nil
-            state.broken.remove(oldest)
         }
     }
 }

@@ -92,10 +92,11 @@ final class RemoteRequests: ChannelDuplexHandler {
         Task { [api, port, logger] in
             let result: Result<RemoteCall?, any Error>
             do {
+                if case .exec(let id) = target.subject { try api.execLosses.check(id) }
                 let place =
                     switch target.subject {
                     case .container(let name): await port.place(of: name)
-                    case .exec(let id): try api.remoteExecs.place(of: id)
+                    case .exec(let id): api.remoteExecs.place(of: id)
                     case .node(let id): await port.place(ofNode: id)
                     }
                 result = .success(
@@ -175,18 +176,41 @@ final class RemoteRequests: ChannelDuplexHandler {
         try encoder.channel.pipeline.syncOperations.addHandler(SplitResponseHead(), position: .before(client))
         try encoder.channel.syncOptions?.setOption(.autoRead, value: false)
         let terms = StreamTerms(
-            isTerminal: false, hasFrames: true, takesInput: true, endsInput: true, outlivesClient: false)
+            isTerminal: false, hasFrames: true, takesInput: true, halfClose: .endsInput, outlivesClient: false)
         let session = StreamSession(terms, client: client, api: api)
         let end = ProgramEnd(.socket, session)
         let pipeline = call.channel.pipeline.syncOperations
         let loss = Failure(.unavailable, "the connection to node \(call.place.node) was lost before it answered")
         try pipeline.addHandler(MissingAnswer(lastAnswer(loss)))
         if call.target.createsExec { try pipeline.addHandler(ExecAnswerReader(api.remoteExecs, call.place)) }
-        if let id = call.target.startedExec { try pipeline.addHandler(ExecLossReader(api.remoteExecs, id)) }
+        try reportLosses(of: call, client)
         try pipeline.addHandler(end)
         session.join([end])
         client.begin(session, head: ByteBuffer())
         session.start()
+    }
+
+    /// Keeps a client from getting an exit code for streams that were cut.
+    private func reportLosses(of call: RemoteCall, _ client: ClientEnd) throws {
+        let (losses, watchers, tunnel) = (api.execLosses, api.watchers, call.channel)
+        let pipeline = tunnel.pipeline.syncOperations
+        if let id = call.target.startedExec {
+            client.onCut = { losses.note(.closedByDaemon, of: id) }
+            try pipeline.addHandler(TunnelLoss { losses.note(.nodeLost(call.place.node), of: id) })
+        }
+        guard let role = call.target.watcherRole, let container = call.place.containerID else { return }
+        let remove: @Sendable () -> Void
+        switch role {
+        case .attached:
+            try pipeline.addHandler(TunnelLoss { watchers.notify(.waiting, of: container) })
+            let here = NIOLoopBound(client, eventLoop: client.eventLoop)
+            remove = watchers.add(role, of: container) { here.eventLoop.execute { here.value.makeRoom() } }
+        case .waiting:
+            remove = watchers.add(role, of: container) { tunnel.close(promise: nil) }
+            // Once a client has the exit code, no error can reach it, so its output must not depend on any daemon.
+            tunnel.closeFuture.whenComplete { _ in watchers.notify(.attached, of: container) }
+        }
+        tunnel.closeFuture.whenComplete { _ in remove() }
     }
 
     /// Flushes the body read so far to the other node, and reads more from the client only once that is written.
@@ -250,19 +274,15 @@ private final class ExecAnswerReader: ChannelInboundHandler {
     }
 }
 
-/// Records that the tunnel with an exec's streams has broken.
-private final class ExecLossReader: ChannelInboundHandler {
+/// Reports that a tunnel has broken before the end of its response.
+private final class TunnelLoss: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
-    private let execs: RemoteExecs
-    private let id: String
+    private let report: () -> Void
 
-    init(_ execs: RemoteExecs, _ id: String) {
-        self.execs = execs
-        self.id = id
-    }
+    init(_ report: @escaping () -> Void) { self.report = report }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        execs.noteBrokenStreams(of: id)
+        report()
         context.fireErrorCaught(error)
     }
 }

@@ -41,6 +41,16 @@ struct RemoteTarget: Sendable {
         return id
     }
 
+    /// Set if the request attaches to a container, or waits for it.
+    var watcherRole: ContainerWatchers.Role? {
+        guard case .container = subject else { return nil }
+        switch segments.dropFirst(index + 1).first ?? "" {
+        case "attach": return .attached
+        case "wait": return .waiting
+        default: return nil
+        }
+    }
+
     /// The request head for the other node, with the container's name replaced by its id.
     ///
     /// - Parameter caller: the text of a ``ForwardedCaller``.

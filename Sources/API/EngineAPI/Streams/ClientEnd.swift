@@ -1,3 +1,4 @@
+import Glibc
 import Logging
 import NIOCore
 import Primitives
@@ -23,6 +24,8 @@ final class ClientEnd: ChannelDuplexHandler {
     private var context: ChannelHandlerContext?
     private var hasEndedInput = false
     let eventLoop: any EventLoop
+    /// Called if the daemon closes the connection before all output is sent.
+    var onCut: () -> Void = {}
 
     init(eventLoop: any EventLoop) { self.eventLoop = eventLoop }
 
@@ -78,18 +81,35 @@ final class ClientEnd: ChannelDuplexHandler {
         state = .ending
         let here = NIOLoopBound(self, eventLoop: eventLoop)
         context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in here.value.close() }
+        guard case .ending = state else { return }
+        makeRoom()
+        // A client may read only once it has written all its input.
+        read()
+    }
+
+    /// Lets the kernel take all remaining output, so that a slow client gets it even if this daemon exits. Needs root.
+    func makeRoom() {
+        try? context?.channel.syncOptions?.setOption(
+            ChannelOptions.socketOption(.init(rawValue: SO_SNDBUFFORCE)), value: .init(EngineLimits.bytesInTransit))
     }
 
     /// Closes the connection, but only its write side if the client may still send. Closing a socket with unread input
     /// would discard the output that the client has not read yet.
     private func close() {
         guard let context else { return }
-        if hasEndedInput { return context.close(promise: nil) }
         state = .sent
+        if hasEndedInput { return context.close(promise: nil) }
         context.close(mode: .output, promise: nil)
         context.read()
+        closeOnceRead()
+    }
+
+    private func closeOnceRead() {
         let here = NIOLoopBound(self, eventLoop: eventLoop)
-        eventLoop.scheduleTask(in: .init(EngineLimits.lastInputWait)) { here.value.context?.close(promise: nil) }
+        eventLoop.scheduleTask(in: .init(EngineLimits.lastInputWait)) {
+            guard let context = here.value.context else { return }
+            if context.unreadBytes > 0 { here.value.closeOnceRead() } else { context.close(promise: nil) }
+        }
     }
 
     // MARK: Events from the client
@@ -154,5 +174,14 @@ final class ClientEnd: ChannelDuplexHandler {
         promise?.succeed()
     }
 
-    private func leave(_ context: ChannelHandlerContext) { context.close(promise: nil) }
+    private func leave(_ context: ChannelHandlerContext) {
+        noteCut()
+        context.close(promise: nil)
+    }
+
+    /// Call before the daemon closes the connection for a reason of its own.
+    func noteCut() {
+        if case .sent = state { return }
+        if context?.channel.isActive == true { onCut() }
+    }
 }

@@ -24,14 +24,19 @@ final class ProgramEnd: ChannelInboundHandler {
     /// Reading is paused until the client has caught up.
     var isHeld = false
     private(set) var hasEnded = false
+    /// Completes when all input is written and has ended; nil while more may follow.
+    private var inputEnd: EventLoopFuture<Void>?
+    let unread: UnreadOutput?
 
-    init(_ kind: Kind, _ session: StreamSession) {
+    init(_ kind: Kind, _ session: StreamSession, unread: UnreadOutput? = nil) {
+        self.unread = unread
         self.kind = kind
         self.session = session
     }
 
     var takesInput: Bool { if case .output = kind { false } else { true } }
     var givesOutput: Bool { if case .input = kind { false } else { true } }
+    var hasInputEnded: Bool { inputEnd != nil }
     var isWritable: Bool { context?.channel.isWritable ?? true }
 
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
@@ -48,11 +53,28 @@ final class ProgramEnd: ChannelInboundHandler {
 
     /// Closes the program's input after all pending writes.
     func endInput() {
-        guard let context else { return }
+        guard let context, inputEnd == nil else { return }
         let here = NIOLoopBound(self, eventLoop: context.eventLoop)
-        context.writeAndFlush(wrapOutboundOut(ByteBuffer())).whenComplete { _ in
+        inputEnd = context.writeAndFlush(wrapOutboundOut(ByteBuffer())).always { _ in
             let end = here.value
             if end.givesOutput { end.context?.close(mode: .output, promise: nil) } else { end.close() }
+        }
+    }
+
+    /// Closes both directions once the input is delivered, however long the program takes to read it.
+    func closeAfterInput() {
+        endInput()
+        guard let inputEnd else { return }
+        let here = NIOLoopBound(self, eventLoop: inputEnd.eventLoop)
+        inputEnd.whenComplete { _ in here.value.closeOnceAcknowledged() }
+    }
+
+    /// A closed TCP socket discards its unsent input as soon as more output arrives.
+    private func closeOnceAcknowledged() {
+        guard let context, context.localAddress?.port != nil, context.unreadBytes > 0 else { return close() }
+        let here = NIOLoopBound(self, eventLoop: context.eventLoop)
+        context.eventLoop.scheduleTask(in: .init(EngineLimits.lastInputPollInterval)) {
+            here.value.closeOnceAcknowledged()
         }
     }
 
@@ -93,17 +115,24 @@ extension ProgramStreams {
     ///
     /// - Returns: the ends, and a future for their connection. If it fails, the caller must close all ends.
     func connect(
-        to session: StreamSession, on loop: any EventLoop
+        to session: StreamSession, isFramedPort: Bool, on loop: any EventLoop
     ) throws(Errno) -> (ends: [ProgramEnd], areConnected: EventLoopFuture<Void>) {
         let pipes = NIOPipeBootstrap(group: loop).channelOption(.autoRead, value: false)
         var ends: [ProgramEnd] = []
         var channels: [EventLoopFuture<any Channel>] = []
-        func initializer(_ kind: ProgramEnd.Kind) -> @Sendable (any Channel) -> EventLoopFuture<Void> {
-            let end = ProgramEnd(kind, session)
+        func initializer(_ kind: ProgramEnd.Kind, reading source: SharedDescriptor? = nil)
+            -> @Sendable (any Channel) -> EventLoopFuture<Void>
+        {
+            let end = ProgramEnd(kind, session, unread: source.map { UnreadOutput($0) })
             ends.append(end)
             let bound = NIOLoopBound(end, eventLoop: loop)
             return { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(bound.value) }
+                channel.eventLoop.makeCompletedFuture {
+                    let pipeline = channel.pipeline.syncOperations
+                    if let unread = bound.value.unread { try pipeline.addHandler(unread) }
+                    if isFramedPort { try pipeline.addHandler(PortFrames()) }
+                    try pipeline.addHandler(bound.value)
+                }
             }
         }
         switch self {
@@ -111,18 +140,19 @@ extension ProgramStreams {
             let descriptor = try socket.descriptor.duplicate()
             channels.append(
                 ClientBootstrap(group: loop).channelOption(.autoRead, value: false)
-                    .channelInitializer(initializer(.socket)).withConnectedSocket(descriptor.release()))
+                    .channelInitializer(initializer(.socket, reading: socket)).withConnectedSocket(descriptor.release())
+            )
         case .terminal(let terminal):
             let input = try terminal.descriptor.duplicate()
             let output = try terminal.descriptor.duplicate()
             channels.append(
-                pipes.channelInitializer(initializer(.terminal))
+                pipes.channelInitializer(initializer(.terminal, reading: terminal))
                     .takingOwnershipOfDescriptors(input: input.release(), output: output.release()))
         case .pipes(let input, let output, let error):
             for (pipe, stream) in [(output, StreamFrame.Stream.output), (error, .error)] {
                 guard let descriptor = try pipe?.descriptor.duplicate() else { continue }
                 channels.append(
-                    pipes.channelInitializer(initializer(.output(stream)))
+                    pipes.channelInitializer(initializer(.output(stream), reading: pipe))
                         .takingOwnershipOfDescriptor(input: descriptor.release()))
             }
             if let descriptor = try input?.descriptor.duplicate() {

@@ -31,6 +31,8 @@ enum StreamFrame {
     struct Reader {
         private var header: [UInt8] = []
         private var bytesLeft = 0
+        /// Whether an empty frame was read, which ends a direction of a forwarded port.
+        private(set) var hasEnded = false
 
         mutating func content(of bytes: ByteBuffer) -> ByteBuffer {
             var (rest, content) = (bytes, ByteBuffer())
@@ -42,6 +44,7 @@ enum StreamFrame {
                     header += rest.readBytes(length: min(headerBytes - header.count, rest.readableBytes)) ?? []
                     guard header.count == headerBytes else { break }
                     bytesLeft = header[4...].reduce(0) { $0 << 8 | Int($1) }
+                    if bytesLeft == 0 { hasEnded = true }
                     header = []
                 }
             }

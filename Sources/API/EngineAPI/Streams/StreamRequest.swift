@@ -116,13 +116,15 @@ struct StreamRequest: Sendable {
     ) {
         let session = StreamSession(terms, client: client, api: api)
         do {
-            let (ends, areConnected) = try streams.connect(to: session, on: client.eventLoop)
+            let (ends, areConnected) = try streams.connect(
+                to: session, isFramedPort: terms.isFramedPort, on: client.eventLoop)
             let here = NIOLoopBound((session, client, ends), eventLoop: client.eventLoop)
             areConnected.whenComplete { result in
                 let (session, client, ends) = here.value
                 switch result {
                 case .success:
                     session.join(ends)
+                    if let id = terms.execID { client.onCut = { api.execLosses.note(.closedByDaemon, of: id) } }
                     if terms.execID == nil, !terms.containerID.isEmpty {
                         client.join(api.nodeEvents.clients, of: terms.containerID)
                     }

@@ -64,20 +64,40 @@ extension StreamAnswer {
     static func bytes(of connection: SharedDescriptor) -> StreamAnswer {
         .stream(
             .socket(connection, isTerminal: true),
-            StreamTerms(isTerminal: true, hasFrames: false, takesInput: true, endsInput: true, outlivesClient: false))
+            StreamTerms(
+                isTerminal: true, hasFrames: false, takesInput: true, halfClose: .endsInput, outlivesClient: false))
+    }
+
+    /// Streams a connection in ``PortFrames``.
+    static func frames(of connection: SharedDescriptor) -> StreamAnswer {
+        .stream(
+            .socket(connection, isTerminal: true),
+            StreamTerms(
+                isTerminal: true, hasFrames: true, takesInput: true, halfClose: .endsInput, outlivesClient: false,
+                isFramedPort: true))
     }
 }
 
 /// How a program's streams map to a client's connection.
 struct StreamTerms: Sendable {
+    /// The effect of a client's half-close.
+    enum HalfClose: Sendable {
+        /// The program's side gets EOF.
+        case endsInput
+        /// The whole connection ends.
+        case detaches
+        /// The container's input stays open for later clients. Its supervisor detaches a client at EOF, as Docker does,
+        /// so EOF is withheld while a client waits for the exit code, which it would get without the output.
+        case detachesUnlessAwaited
+    }
+
     /// The program's side is one unframed stream: a terminal or a raw connection.
     var isTerminal: Bool
     /// The client expects framed output.
     var hasFrames: Bool
     /// The client's bytes are forwarded to the program's input.
     var takesInput: Bool
-    /// The client's half-close closes the program's input. If false, it ends the whole connection.
-    var endsInput: Bool
+    var halfClose: HalfClose
     /// The program (an exec) keeps running after the client disconnects, and its output is then read and discarded.
     var outlivesClient: Bool
     /// nil without a terminal.
@@ -86,6 +106,8 @@ struct StreamTerms: Sendable {
     var containerID = ""
     /// The exec that was started for this connection.
     var execID: String? = nil
+    /// Both directions are in ``PortFrames``.
+    var isFramedPort = false
 }
 
 extension EngineAPI {
@@ -119,7 +141,8 @@ extension EngineAPI {
         guard let number = UInt16(query["port"] ?? ""), number > 0 else {
             throw Failure(.invalidArgument, "invalid port \"\(query["port"] ?? "")\": give one from 1 to 65535")
         }
-        return .bytes(of: try await containers.connect(to: name, port: number))
+        let connection = try await containers.connect(to: name, port: number)
+        return query.flag("frames") ? .frames(of: connection) : .bytes(of: connection)
     }
 
     private func attach(
@@ -133,10 +156,11 @@ extension EngineAPI {
             input: (takesAll || query.flag("stdin")) && follows && config.OpenStdin ?? false,
             output: takesAll || query.flag("stdout"), error: takesAll || query.flag("stderr"))
         let keys = try query["detachKeys"].map { text throws(Failure) in try DetachKeys(parameter: text) }
+        let sharesInput = !isTerminal && canHaveFrames && config.StdinOnce != true && (request.output || request.error)
         let terms = StreamTerms(
             isTerminal: isTerminal, hasFrames: !isTerminal && canHaveFrames, takesInput: request.input,
-            // The container's supervisor decides what EOF means for the program.
-            endsInput: true, outlivesClient: false, detachKeys: isTerminal ? keys ?? .usual : nil,
+            halfClose: sharesInput ? .detachesUnlessAwaited : .endsInput, outlivesClient: false,
+            detachKeys: isTerminal ? keys ?? .usual : nil,
             containerID: container.id)
         // Attach before reading the log, so that output written in the meantime is buffered in the connection.
         let streams =
@@ -165,9 +189,9 @@ extension EngineAPI {
         do {
             streams = try await containers.startExec(id, isDetached: false)
         } catch let failure as Failure where failure.code != .notFound {
-            // A conflict is an HTTP error only if the exec has not started. Compose's `watch` starts an exec again
-            // after attaching to it, and tolerates that error only inside the stream.
-            if failure.code == .conflict, try await !containers.exec(id).wasStarted { throw failure }
+            // An exec that has not started has no exit code, which clients would take for 0. Compose's `watch` starts
+            // an exec again after attaching to it, and tolerates that error only inside the stream.
+            if try await !containers.exec(id).wasStarted { throw failure }
             return .failed(failure, hasFrames: hasFrames)
         }
         if request.hasTerminal, let size = APITerminalSize(options.ConsoleSize), size != request.size {
@@ -179,7 +203,7 @@ extension EngineAPI {
             streams ?? .pipes(input: nil, output: nil, error: nil),
             StreamTerms(
                 isTerminal: request.hasTerminal, hasFrames: hasFrames, takesInput: request.input,
-                endsInput: !request.hasTerminal, outlivesClient: true,
+                halfClose: request.hasTerminal ? .detaches : .endsInput, outlivesClient: true,
                 detachKeys: request.hasTerminal ? keys : nil, containerID: exec.containerID, execID: id))
     }
 }

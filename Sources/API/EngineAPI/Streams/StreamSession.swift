@@ -4,6 +4,8 @@ import Primitives
 
 /// Copies bytes between a client's connection and a program's streams, on a single event loop. Both directions have
 /// backpressure, so buffers stay small.
+///
+/// Input, output and the program end independently. The session ends when all three have.
 final class StreamSession {
     private let terms: StreamTerms
     private let api: EngineAPI
@@ -15,15 +17,14 @@ final class StreamSession {
     private var client: ClientEnd?
     private var input: ProgramEnd?
     private var outputs: [ProgramEnd] = []
-    /// Whether the session ever had output streams.
-    private var hadOutputs = false
+    private var hadStreams = false
     /// Output that arrives before the response head is sent, e.g. from a program that exits while it is being
     /// connected; nil afterwards.
     private var early: [(bytes: ByteBuffer, stream: StreamFrame.Stream?)]? = []
     /// Reading from the client is paused until the program has caught up.
     private var holdsClient = false
-    /// Output bytes received since the program exited; nil before that, and always nil unless the program is an exec.
-    private var lateBytes: Int?
+    /// Set once the program of an exec has exited.
+    private var aftermath: ExecAftermath?
 
     init(_ terms: StreamTerms, client: ClientEnd, api: EngineAPI) {
         self.terms = terms
@@ -38,7 +39,7 @@ final class StreamSession {
     func join(_ ends: [ProgramEnd]) {
         input = ends.first { $0.takesInput && !$0.hasEnded }
         outputs = ends.filter { $0.givesOutput && !$0.hasEnded }
-        hadOutputs = ends.contains(where: \.givesOutput)
+        hadStreams = !ends.isEmpty
     }
 
     /// Call once the response head is written.
@@ -49,9 +50,9 @@ final class StreamSession {
         client?.flush()
         for end in outputs { end.read() }
         client?.read()
-        if outputs.isEmpty, hadOutputs || input == nil { conclude() }
-        if client == nil { leaveProgram() }
+        finishIfComplete()
         guard let id = terms.execID else { return }
+        if !hadStreams { after(EngineLimits.exitCodeWait) { $0.finishClient() } }
         let here = NIOLoopBound(self, eventLoop: eventLoop)
         // The task finishes when the program exits. An unknown exec counts as exited.
         Task { [api] in
@@ -69,11 +70,12 @@ final class StreamSession {
 
     func clientSent(_ bytes: ByteBuffer) {
         guard terms.takesInput, let input else { return }
+        if !terms.isTerminal { aftermath?.onInput() }
         guard keys != nil else { return input.write(bytes) }
         let (typed, isWhole) = keys?.scan(bytes.readableBytesView) ?? ([], false)
         input.write(ByteBuffer(bytes: typed))
         guard isWhole else { return }
-        detach()
+        finishClient()
         Task { [api, terms] in await api.containers.clientDetached(from: terms.containerID, exec: terms.execID) }
     }
 
@@ -84,7 +86,21 @@ final class StreamSession {
 
     func clientEndedInput() {
         guard terms.takesInput else { return }
-        if terms.endsInput { input?.endInput() } else { detach() }
+        switch terms.halfClose {
+        case .endsInput: input?.endInput()
+        case .detaches: finishClient()
+        case .detachesUnlessAwaited: endInputUnlessAwaited()
+        }
+    }
+
+    private func endInputUnlessAwaited() {
+        input?.flush()
+        let here = NIOLoopBound(self, eventLoop: eventLoop)
+        Task { [api, id = terms.containerID] in
+            // `docker start -ai` may end its input before it waits, but it waits before it starts the container.
+            let isStarted = (try? await api.containers.container(id).state.pid) != 0
+            if isStarted, !api.watchers.isAwaited(id) { here.eventLoop.execute { here.value.input?.endInput() } }
+        }
     }
 
     func clientTakesMore() {
@@ -96,26 +112,17 @@ final class StreamSession {
         leaveProgram()
     }
 
-    /// Detaches the client and closes its connection. Input that it sent before still reaches the program.
-    private func detach() {
-        input?.flush()
-        finishClient()
-        guard !terms.outlivesClient else { return }
-        input?.endInput()
-        after(EngineLimits.lastInputWait) { $0.stop() }
-    }
-
+    /// Input that the client has sent still reaches the program. Output is discarded from now on.
     private func leaveProgram() {
-        guard terms.outlivesClient else { return stop() }
-        // Closing a terminal would terminate the program.
-        if !terms.isTerminal { input?.endInput() }
+        if !terms.outlivesClient {
+            input?.closeAfterInput()
+        } else if terms.isTerminal {
+            // Closing a terminal would terminate the program.
+            input?.flush()
+        } else {
+            input?.endInput()
+        }
         clientTakesMore()
-    }
-
-    /// Closes the program's streams at once.
-    func stop() {
-        for end in outputs { end.close() }
-        input?.close()
     }
 
     // MARK: From the program
@@ -125,7 +132,7 @@ final class StreamSession {
             early?.append((bytes, stream))
             return
         }
-        lateBytes? += bytes.readableBytes
+        aftermath?.onOutput(bytes: bytes.readableBytes)
         guard let client else { return }
         if let stream, terms.hasFrames { client.write(StreamFrame.header(stream, length: bytes.readableBytes)) }
         client.write(stream == nil ? frames?.content(of: bytes) ?? bytes : bytes)
@@ -143,50 +150,48 @@ final class StreamSession {
     }
 
     func programEnded(_ end: ProgramEnd) {
-        // Before `start` there is nothing to do: `join` skips streams that have already ended.
-        guard early == nil else { return }
         outputs.removeAll { $0 === end }
         if input === end {
             input = nil
             programTakesMore()
         }
-        if outputs.isEmpty, hadOutputs || input == nil { conclude() }
+        guard early == nil else { return }
+        client?.flush()
+        finishIfComplete()
     }
 
     // MARK: Closing
 
-    /// Called once all output has been written to the client.
-    private func conclude() {
-        input?.close()
-        guard client != nil else { return }
-        // Clients query the exit code as soon as the connection closes, so it must be known by then.
-        if terms.execID == nil || lateBytes != nil { return finishClient() }
-        after(EngineLimits.exitCodeWait) { $0.finishClient() }
+    private func finishIfComplete() {
+        // Clients query an exec's exit code as soon as the connection closes, so it must be known by then.
+        if outputs.isEmpty, input == nil, terms.execID == nil || aftermath != nil { finishClient() }
     }
 
     private func programHasExited() {
-        lateBytes = 0
-        if outputs.isEmpty { finishClient() } else { lookForRest(lateBytes) }
+        aftermath = ExecAftermath()
+        finishIfComplete()
+        if client != nil { after(EngineLimits.execEndWait) { $0.checkAftermath() } }
     }
 
-    /// Closes the client's connection once an exited program's output is drained. If the output is still open, a
-    /// leftover child process holds it, and the client does not wait for that.
-    private func lookForRest(_ lastBytes: Int?) {
-        after(EngineLimits.execEndWait) { session in
-            guard session.client != nil, let bytes = session.lateBytes else { return }
-            let isRead = bytes == lastBytes || bytes >= session.outputs.count * EngineLimits.execLeftBytes
-            if isRead, !session.outputs.contains(where: \.isHeld) {
-                session.finishClient()
-            } else {
-                session.lookForRest(bytes)
-            }
+    /// Streams that are still open after the program's exit are held by its background processes.
+    private func checkAftermath() {
+        guard let client, let id = terms.execID,
+            let verdict = aftermath?.check(isClientBehind: outputs.contains(where: \.isHeld))
+        else { return }
+        if verdict == .wait { return after(EngineLimits.execEndWait) { $0.checkAftermath() } }
+        for end in outputs { end.unread?.drain() }
+        if verdict == .endless, terms.hasFrames {
+            let warning = "the command has exited: further output of its background processes is discarded\n"
+            client.write(StreamFrame.frame(.error, warning.utf8))
         }
+        if holdsClient, input?.hasInputEnded == false { api.execLosses.note(.inputNotRead, of: id) }
+        finishClient()
     }
 
     private func finishClient() {
         guard let client else { return }
         self.client = nil
         client.finish()
-        clientTakesMore()
+        leaveProgram()
     }
 }

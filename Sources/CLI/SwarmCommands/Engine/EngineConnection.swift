@@ -11,6 +11,8 @@ struct EngineConnection {
     /// Bytes received together with the response head.
     private var rest: ByteBuffer?
     let sender: Sender
+    /// Whether the response head announces frames.
+    private(set) var hasFrames = false
 
     /// The sending half.
     struct Sender: Sendable {
@@ -19,8 +21,11 @@ struct EngineConnection {
 
         /// Returns once there is room for more.
         func send(_ bytes: ByteBuffer) async throws { try await writer.write(bytes) }
-        /// Closes the sending half; receiving continues.
-        func finish() { writer.finish() }
+        /// Closes the sending half once all is written; receiving continues.
+        func finish() async throws {
+            try await channel.awaitWrites()
+            writer.finish()
+        }
         /// Closes both directions, which also ends the reads.
         func close() { channel.close(promise: nil) }
     }
@@ -63,12 +68,24 @@ struct EngineConnection {
         var body = Array(answer[head.length...])
         guard head.status >= 400 else {
             rest = ByteBuffer(bytes: body)
+            hasFrames = head.hasFrames
             return
         }
         while body.count < min(head.bodyLength ?? .max, CommandLimits.answerBytes), let piece = try await next() {
             body += piece.readableBytesView
         }
         throw CommandFailure.refusal(head.status, body)
+    }
+}
+
+extension Channel {
+    /// Returns once the kernel has all earlier writes, which closing would discard. Cancellation closes the channel.
+    func awaitWrites() async throws {
+        try await withTaskCancellationHandler {
+            try await writeAndFlush(ByteBuffer()).get()
+        } onCancel: {
+            close(promise: nil)
+        }
     }
 }
 
@@ -79,6 +96,7 @@ struct AnswerHead: Hashable {
     var bodyLength: Int?
     /// The length of the head in bytes.
     var length: Int
+    var hasFrames: Bool
 
     /// Returns nil while the head is incomplete.
     init?(_ bytes: [UInt8]) {
@@ -89,6 +107,7 @@ struct AnswerHead: Hashable {
         let words = lines[0].split(separator: " ")
         status = words.count > 1 ? Int(words[1]) ?? 500 : 500
         let fields = lines.dropFirst().map { $0.split(separator: ":", maxSplits: 1).map(String.init) }
+        hasFrames = lines.contains { $0.lowercased() == "content-type: application/vnd.docker.multiplexed-stream" }
         let content = fields.first { $0.count == 2 && $0[0].lowercased() == "content-length" }
         bodyLength = content.flatMap { Int($0[1].trimmingCharacters(in: .whitespaces)) }
     }

@@ -75,6 +75,8 @@ final class Splice: ChannelDuplexHandler {
         if case .inputClosed? = event as? ChannelEvent {
             partner?.closeOnceSent(.output)
         } else if event is ChannelShouldQuiesceEvent {
+            // Closing alone would send TLS's `close_notify`, which tells the manager that the response is complete.
+            _ = context.channel.withSocket { shutdown($0, Int32(SHUT_RDWR)) }
             context.close(promise: nil)
         }
     }

@@ -84,33 +84,15 @@ struct PortForwarding: Sendable {
     private func join(_ client: PortClient) async {
         do {
             try await client.executeThenClose { received, sender in
-                try await engine.hijack("POST", container.path("forward"), [("port", "\(port)")]) { connection in
-                    try await copy(received, sender, &connection)
+                let query = [("port", "\(port)"), ("frames", "1")]
+                try await engine.hijack("POST", container.path("forward"), query) { connection in
+                    try await ForwardedConnection(client.channel).copy(received, sender, &connection)
                 }
             }
         } catch let failure as CommandFailure {
             Console.error("port \(port) of \(container.text): \(failure.message)")
         } catch {
             // One side disconnected early, which is normal.
-        }
-    }
-
-    private func copy(
-        _ received: NIOAsyncChannelInboundStream<ByteBuffer>, _ sender: NIOAsyncChannelOutboundWriter<ByteBuffer>,
-        _ connection: inout EngineConnection
-    ) async throws {
-        let program = connection.sender
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask {
-                for try await bytes in received { try await program.send(bytes) }
-                program.finish()
-            }
-            while let bytes = try await connection.next() { try await sender.write(bytes) }
-            sender.finish()
-            // Closing at once could discard data that the client has not read yet.
-            group.addTask { try await Task.sleep(for: .seconds(CommandLimits.lastInputSeconds)) }
-            try await group.next()
-            group.cancelAll()
         }
     }
 }

@@ -1,3 +1,4 @@
+import ArgumentParser
 import DockerSchema
 import Foundation
 import NIOCore
@@ -27,12 +28,22 @@ struct ClientStreams {
         defer { if isRaw { LocalTerminal.restore() } }
         let sender = connection.sender
         return try await withThrowingTaskGroup(of: Ending.self) { group in
-            group.addTask { try await sendInput(to: sender, isRaw: isRaw) }
+            group.addTask {
+                do { return try await sendInput(to: sender, isRaw: isRaw) } catch {
+                    // The program would wait for the rest of its input for ever.
+                    sender.close()
+                    throw error
+                }
+            }
             guard output else { return try await group.next() ?? .ended }
-            try await receiveOutput(from: &connection)
+            let isWhole = try await receiveOutput(from: &connection)
             // Stop waiting for input. Input that broke off because the program exited is not an error.
             group.cancelAll()
-            return try await group.next() ?? .ended
+            let ending = try await group.next() ?? .ended
+            guard isWhole else {
+                throw CommandFailure("the connection to the container was lost, so the output is incomplete")
+            }
+            return ending
         }
     }
 
@@ -44,29 +55,37 @@ struct ClientStreams {
             let typed = isRaw ? keys?.scan(bytes.readableBytesView) : nil
             do {
                 try await sender.send(typed.map { ByteBuffer(bytes: $0.input) } ?? bytes)
-            } catch {
-                // The program closed its input; its output and exit code tell why.
-                return .ended
-            }
+            } catch { return try inputWasCut() }
             if typed?.isWhole == true {
                 sender.close()
                 return .detached
             }
         }
-        if !Task.isCancelled { sender.finish() }
+        do { if !Task.isCancelled { try await sender.finish() } } catch { return try inputWasCut() }
         return .ended
     }
 
-    private func receiveOutput(from connection: inout EngineConnection) async throws {
-        var output = ProgramOutput(hasFrames: hasFrames)
+    /// If output is awaited, the exit code follows, and tells whether the program has missed the input.
+    private func inputWasCut() throws -> Ending {
+        guard output else { throw CommandFailure("the connection to the container ended before all input was sent") }
+        return .ended
+    }
+
+    /// - Returns: false if the output ends within a frame.
+    private func receiveOutput(from connection: inout EngineConnection) async throws -> Bool {
+        var output = ProgramOutput(hasFrames: hasFrames, exitsWhenUnread: false)
         do {
             while let bytes = try await connection.next() { try await output.write(bytes) }
         } catch let failure as CommandFailure {
             throw failure
+        } catch is OutputWriter.Unread {
+            // The program's exit code is unknown, so 0 would hide its failure.
+            throw ExitCode(128 + SIGPIPE)
         } catch let error as ChannelError where error == .alreadyClosed || error == .ioOnClosedChannel {
             // `sendInput` closed the connection, because the user detached.
         } catch {
             throw CommandFailure("the connection to the container was lost: \(error)")
         }
+        return !output.isWithinFrame
     }
 }

@@ -11,6 +11,10 @@ struct OutputFrames {
 
     private var header: [UInt8] = []
     private var missingBytes = 0
+    /// Whether an empty frame was read, which ends the output of a forwarded port.
+    private(set) var hasEnded = false
+
+    var isWithinFrame: Bool { !header.isEmpty }
 
     mutating func add(_ buffer: ByteBuffer) -> [Piece] {
         var buffer = buffer
@@ -26,7 +30,7 @@ struct OutputFrames {
                 header += buffer.readBytes(length: min(8 - header.count, buffer.readableBytes)) ?? []
                 guard header.count == 8 else { break }
                 missingBytes = header[4...].reduce(0) { $0 << 8 | Int($1) }
-                if missingBytes == 0 { header = [] }
+                if missingBytes == 0 { (header, hasEnded) = ([], true) }
             }
         }
         return pieces

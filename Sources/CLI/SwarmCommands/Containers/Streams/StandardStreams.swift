@@ -7,8 +7,10 @@ final class InputReader: Sendable {
     private let queue = DispatchQueue(label: "standard input")
     private let stop: WakeUp
     private let descriptor: Int32
+    private let isTerminal: Bool
 
     init(_ descriptor: Int32 = STDIN_FILENO) throws {
+        isTerminal = isatty(descriptor) == 1 || errno == EIO
         self.descriptor = descriptor
         do throws(Errno) { stop = try WakeUp() } catch { throw CommandFailure("cannot read standard input: \(error)") }
     }
@@ -37,7 +39,7 @@ final class InputReader: Sendable {
             }
             if count > 0 { return buffer }
             // A terminal that was hung up returns EIO, an already closed descriptor EBADF. Both count as EOF.
-            if error == 0 || error == EIO || error == EBADF { return nil }
+            if error == 0 || error == EIO && isTerminal || error == EBADF { return nil }
             guard error == EAGAIN || error == EINTR else {
                 throw CommandFailure("cannot read standard input: \(String(cString: strerror(error)))")
             }
