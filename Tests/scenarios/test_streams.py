@@ -444,11 +444,13 @@ class Streams(StreamCase):
         self.assertIn("cannot read standard input", result.stderr)
 
     def test_change_of_rights_fails_a_running_exec(self):
-        self.deploy({"services": {"db": {"image": IMAGE, "command": "sleep 1000"}}})
         added = self.swarmctl("user", "add", "ci", "--deploy", self.name).output
         invitation = next(word for word in added.split() if word.startswith("SWMINV-"))
         home = {"HOME": str(self.folder)}
         eventually(lambda: self.execute(self.lab.swarmctl, "context", "add", "ci", invitation, **home))
+        file = self.write("stack.yml", {"services": {"db": {"image": IMAGE, "command": "sleep 1000"}}})
+        deploy = ["stack", "deploy", "--resolve-image=never", "-c", file, self.name]
+        self.execute(self.lab.swarmctl, "--context", "ci", *deploy, **home)
         command = [self.command("docker")[0], "--context", "ci", "exec", "-i", f"{self.name}_db.1"]
         process = self.spawn([*command, "sh", "-c", "echo; cat"], env=os.environ | home)
         self.assertEqual(process.stdout.readline() or process.stderr.read(), b"\n")
