@@ -420,7 +420,9 @@ class Streams(StreamCase):
 
     def test_input_arrives_after_its_client_has_left(self):
         for stream in self.each("run"):
-            script = f"cd {stream.folder}; while [ $(dd bs=65536 count=1 | tee -a copy | wc -c) != 0 ]; do sleep 0.02; done"
+            script = (
+                f"cd {stream.folder}; while [ $(dd bs=65536 count=1 | tee -a copy | wc -c) != 0 ]; do sleep 0.02; done"
+            )
             process = stream.spawn("run", "-i", "-a", "stdin", *self.container, "sh", "-c", script + "; touch done")
             feed(process.stdin, DATA)
             self.assertEqual(process.wait(), 0, stream.errors)
