@@ -23,11 +23,9 @@ import Testing
         return FileManager.default.fileExists(atPath: folder.path) ? folder : nil
     }
 
-    @Test func everyFileLoadsOrFailsAsExpected() async throws {
-        guard let folder = Self.folder else {
-            print("SKIPPED: no corpus of compose files; set COMPOSE_CORPUS to a folder of them")
-            return
-        }
+    @Test(.enabled(if: folder != nil, "set COMPOSE_CORPUS to a folder of compose files"))
+    func everyFileLoadsOrFailsAsExpected() async throws {
+        let folder = try #require(Self.folder)
         let names = try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted()
             .filter { $0.hasSuffix(".yml") || $0.hasSuffix(".yaml") }
         #expect(!names.isEmpty)

@@ -11,6 +11,7 @@ let layerImageWay = isRoot ? LayerMounts.bestWay(tryingAt: "/var/tmp/swarm-layer
 /// Stores the same layers as file system images and as directories.
 struct LayerForms {
     private static let checker = "/usr/bin/fsck.erofs"
+    static let hasChecker = Files.exists(checker)
 
     let folder: TemporaryFolder
     let images: LayerStore
@@ -29,11 +30,9 @@ struct LayerForms {
         let path = folder.path + "/layer"
         try Files.write(layer, to: path)
         try images.unpackPulled(DecompressedBytes(OpenFile(path, O_RDONLY)), expecting: diffID)
-        if Files.exists(Self.checker) {
-            let status = try run(Self.checker, [file(of: diffID)], output: folder.path + "/fsck.log")
-            let log = try contents(folder.path + "/fsck.log")
-            #expect(status == 0, "\(log)")
-        }
+        let status = try run(Self.checker, [file(of: diffID)], output: folder.path + "/fsck.log")
+        let log = try contents(folder.path + "/fsck.log")
+        #expect(status == 0, "\(log)")
         return images.diffPath(diffID)
     }
 

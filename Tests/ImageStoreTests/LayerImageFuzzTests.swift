@@ -6,7 +6,9 @@ import Testing
 @testable import ImageStore
 
 /// Compares random layers stored as file system images and as directories.
-@Suite(.enabled(if: layerImageWay != nil, "needs root and a kernel that has EROFS below overlays"))
+@Suite(
+    .enabled(if: layerImageWay != nil, "needs root and a kernel that has EROFS below overlays"),
+    .enabled(if: LayerForms.hasChecker, "fsck.erofs is not installed: make test-deps"))
 struct LayerImageFuzzTests {
     private let forms: LayerForms
 

@@ -7,7 +7,9 @@ import Testing
 @testable import ImageStore
 
 /// Compares layers stored as file system images with the same layers stored as directories.
-@Suite(.enabled(if: layerImageWay != nil, "needs root and a kernel that has EROFS below overlays"))
+@Suite(
+    .enabled(if: layerImageWay != nil, "needs root and a kernel that has EROFS below overlays"),
+    .enabled(if: LayerForms.hasChecker, "fsck.erofs is not installed: make test-deps"))
 struct LayerImageTests {
     private let forms: LayerForms
     private var folder: TemporaryFolder { forms.folder }

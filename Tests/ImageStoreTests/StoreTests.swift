@@ -145,9 +145,9 @@ struct StoreTests {
         }
     }
 
-    @Test func anXZLayerIsStoredUncompressed() async throws {
+    @Test(.enabled(if: Files.exists("/usr/bin/xz"), "xz is not installed: make test-deps"))
+    func anXZLayerIsStoredUncompressed() async throws {
         let path = try folder.write(rootfs("xz"), to: "rootfs.tar")
-        guard Files.exists("/usr/bin/xz") else { return print("skipped: xz is not installed") }
         try run("/usr/bin/xz", ["-c", path], output: folder.path + "/rootfs.tar.xz")
         try await withStore(in: folder) { (store) async throws in
             let image = try await store.importRootfs(.file(path: folder.path + "/rootfs.tar.xz"))

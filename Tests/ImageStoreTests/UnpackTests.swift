@@ -201,14 +201,20 @@ struct UnpackTests {
         #expect(xattr(root + "/f", "user.fine") == "1")
     }
 
-    @Test(arguments: ["gzip", "zstd", "xz", "bzip2"])
+    private static let compressors = ["gzip", "zstd", "xz", "bzip2"]
+    private static let hasCompressors = compressors.allSatisfy { location(of: $0) != nil }
+
+    private static func location(of program: String) -> String? {
+        ["/usr/bin/", "/bin/"].map { $0 + program }.first(where: Files.exists)
+    }
+
+    @Test(.enabled(if: hasCompressors, "gzip, zstd, xz or bzip2 is missing: make test-deps"), arguments: compressors)
     func compressionIsDetected(program: String) throws {
         var tar = TarWriter()
         tar.file("big", String(repeating: "swarm ", count: 100_000))
         let plain = tar.finished()
         let path = try folder.write(plain, to: "plain.tar")
-        let tool = ["/usr/bin/", "/bin/"].map { $0 + program }.first(where: Files.exists)
-        guard let tool else { return print("skipped: \(program) is not installed") }
+        let tool = try #require(Self.location(of: program))
         try run(tool, ["-c", path], output: folder.path + "/packed")
         let result = try layers.unpack(
             OpenFile(folder.path + "/packed", O_RDONLY), expecting: ContentDigest(hashing: plain))

@@ -19,14 +19,44 @@ import Testing
         return names.filter { $0.hasSuffix(".yml") }.sorted().map { folder.appendingPathComponent($0) }
     }
 
+    private static let own = files(in: "Tests/docker-stacks/files")
+    private static let others = files(in: "../shared/compose-corpus")
+
     @Test func stackRequestsMatchThoseOfDockersClient() async throws {
-        let own = Self.files(in: "Tests/docker-stacks/files")
-        let others = Self.files(in: "../shared/compose-corpus")
-        if others.isEmpty { print("SKIPPED: there are no other people's compose files in ../shared") }
+        try await check("compare", Self.own)
+    }
+
+    /// Only with all files can the script tell that an intended difference is gone.
+    @Test(.enabled(if: !others.isEmpty, "there are no other people's compose files in ../shared"))
+    func requestsForRealFilesMatchThoseOfDockersClient() async throws {
+        try await check("compare", Self.own + Self.others)
+    }
+
+    @Test(.enabled("needs the docker command that Tests/docker-stacks/answers.txt names") { try await hasDocker() })
+    func dockerReadsWhatStackConfigPrints() async throws {
+        try await check("compare-config", Self.own + Self.others)
+    }
+
+    private static func hasDocker() async throws -> Bool {
+        try await failure(of: ["has-docker"]) == nil
+    }
+
+    /// Runs stacks.py, and returns its output if it fails.
+    private static func failure(of arguments: [String]) async throws -> String? {
+        let script = root.appendingPathComponent("Tests/docker-stacks/stacks.py").path
+        let result = try await FakeEngine.serve { engine in
+            try await CommandLineTool(path: "/usr/bin/python3").run(
+                [script] + arguments, on: engine, environment: ["PATH": "/usr/local/bin:/usr/bin:/bin"])
+        }
+        return result.status == 0 ? nil : "\(result.stdout)\(result.stderr)"
+    }
+
+    private func check(_ command: String, _ files: [URL]) async throws {
+        try #require(!files.isEmpty)
         var lines: [UInt8] = []
-        for url in own + others {
+        for url in files {
             let file = ComposeFile(name: url.lastPathComponent, bytes: [UInt8](try Data(contentsOf: url)))
-            for answer in try StackAnswers(file).all(updates: own.contains(url)) {
+            for answer in try StackAnswers(file).all(updates: Self.own.contains(url)) {
                 lines += try DockerJSON.encode(answer) + [UInt8(ascii: "\n")]
             }
             // The pool has only one thread per processor, and other tests are waiting.
@@ -35,12 +65,7 @@ import Testing
         let asked = FileManager.default.temporaryDirectory.appendingPathComponent("stacks-\(UUID().uuidString)")
         try Data(lines).write(to: asked)
         defer { try? FileManager.default.removeItem(at: asked) }
-        let script = Self.root.appendingPathComponent("Tests/docker-stacks/stacks.py").path
-        let compared = try await FakeEngine.serve { engine in
-            try await CommandLineTool(path: "/usr/bin/python3").run(
-                [script, "compare", asked.path], on: engine, environment: ["PATH": "/usr/local/bin:/usr/bin:/bin"])
-        }
-        #expect(compared.status == 0, "\(compared.stdout)\(compared.stderr)")
+        if let output = try await Self.failure(of: [command, asked.path]) { Issue.record("\(output)") }
     }
 }
 

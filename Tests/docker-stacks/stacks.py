@@ -3,6 +3,8 @@
 
     stacks.py record                    ask `docker` for each file, and write its answers beside this script
     stacks.py compare FILE              compare swarmctl's answers, which DockerStackTests wrote into FILE
+    stacks.py compare-config FILE       also let Docker read what `stack config` prints
+    stacks.py has-docker                exit with 0 if `docker` is the version whose answers are recorded
     stacks.py show FOLDER/NAME.yml      print what Docker asks of the API for one file
 
 Answers are stored as hashes, because the files belong to third parties. Intended differences are listed in MEANT.
@@ -310,14 +312,12 @@ def differences(answer, objects, asks):
                 elif theirs[key].get(path) != digest(own[path]): yield f"{place}/{path}", json.dumps(own[path])
 
 
-def compare(file):
+def compare(file, asks):
     """Each line of the file is a JSON list: a compose file, a kind, an object's name, and the object."""
     files = {}
     for line in open(file):
         name, kind, object_name, body = json.loads(line)
         files.setdefault(name, {})[kind, unversioned(object_name)] = body
-    asks = ANSWERS.read_text().startswith(f"# {version()},")
-    if not asks: print(f"SKIPPED: Docker is not shown what `stack config` prints: the answers are not of {version() or 'this machine'}")
     answers, count, met = recorded(), 0, set()
     for name, objects in files.items():
         if name not in answers: sys.exit(f"{name} is new: run `stacks.py record`")
@@ -347,6 +347,8 @@ def show(file):
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["record"]: record([HERE / "files", HERE.parents[2] / "shared/compose-corpus"])
-        case ["compare", file]: compare(file)
+        case ["compare", file]: compare(file, asks=False)
+        case ["compare-config", file]: compare(file, asks=True)
+        case ["has-docker"]: sys.exit(not ANSWERS.read_text().startswith(f"# {version()},"))
         case ["show", file]: show(file)
         case _: sys.exit(__doc__)
