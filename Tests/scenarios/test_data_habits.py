@@ -104,10 +104,11 @@ class DataHabits(HabitCase):
         self.update("--env-add=V=v2")
         self.shows("v2: v2")
 
-    def test_cache_folder_is_removed_and_made_again(self) -> None:
+    @with_docker
+    def test_cache_volume_is_removed_and_created_again(self) -> None:
         self.begin()
         self.stop()
-        folder = self.mountpoint()
-        self.on("n1", "sh", "-ec", f"mv {folder} {self.folder}/old; mkdir {folder}")
+        self.remove_volume(self.data)
+        self.type("volume", "create", self.data)
         self.resume("v2")
         self.shows("v2: v2")
