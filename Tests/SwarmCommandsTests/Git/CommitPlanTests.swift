@@ -27,6 +27,23 @@ import Testing
 
     // MARK: The commit
 
+    @Test(arguments: [
+        ("a/b/c.yml", "a/b/compose.preview.yml z/compose.preview.yml", "a/b/compose.preview.yml"),
+        ("./a//c.yml", "a/compose.preview.yaml", "a/compose.preview.yaml"),
+        ("a/c.yml", "compose.preview.yml", "compose.preview.yml"),
+        ("a/c.yml", "a/compose.preview.yml compose.preview.yml", "compose.preview.yml a/compose.preview.yml"),
+        ("c.yml a/c.yml a/d.yml", "a/compose.preview.yml", "a/compose.preview.yml"),
+        ("a/c.yml ./a/compose.preview.yml", "a/compose.preview.yml", ""),
+    ])
+    func aPreviewFindsItsFilesBesideTheComposeFiles(given: String, present: String, added: String) throws {
+        func list(_ text: String) -> [String] { text.split(separator: " ").map(String.init) }
+        let files = try tree(Dictionary(uniqueKeysWithValues: list(present).map { ($0, "a") }))
+        for isPreview in [true, false] {
+            let names = try CommitFiles.names(in: files, given: list(given), dotEnv: [], isPreview: isPreview)
+            #expect(names == list(given) + (isPreview ? list(added) : []))
+        }
+    }
+
     @Test func largeCommitsAndSubmodulesAreRefused() {
         let half = "100644 blob a \(CommitLimits.checkoutBytes / 2)\tf\0"
         func fault(_ listing: String) -> String { refusal { _ = try CommitTree(listing: Array(listing.utf8)) } }

@@ -111,7 +111,8 @@ struct CommitDeployment {
             Console.error("WARNING: files in Git LFS are not fetched: builds and containers get their pointer files")
         }
         let names = try CommitFiles.names(
-            in: tree, given: job.Files, dotEnv: bytes(".env", in: checkout), isPreview: job.Preview != nil)
+            in: tree, given: job.Files, dotEnv: bytes(".env", in: checkout), isPreview: job.Preview != nil,
+            isLinked: { !bytes($0, in: checkout).isEmpty })
         var files = StackFiles(checkout: checkout, composeFiles: names)
         files.isPreview = job.Preview != nil
         files.variables = job.Variables ?? [:]

@@ -1,21 +1,26 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import Dockerfile
 import Primitives
 
 /// Chooses the compose files of a commit. Pure.
 enum CommitFiles {
     static let usualNames = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"]
-    /// Merged last, in previews only.
-    static let previewFile = "compose.preview.yml"
+    /// Merged last, in previews only: the first of these that a folder has.
+    static let previewNames = ["compose.preview.yml", "compose.preview.yaml"]
     /// The service of a repository that has only a Dockerfile.
     static let onlyService = "web"
 
     /// - Parameters:
     ///   - given: the files that the stack's source names.
     ///   - dotEnv: the content of the repository's `.env`.
+    ///   - isLinked: whether a path that the tree lacks leads to a file through a link.
     /// - Returns: no file for a repository that has only a Dockerfile.
-    static func names(in tree: CommitTree, given: [String]?, dotEnv: [UInt8], isPreview: Bool) throws -> [String] {
+    static func names(
+        in tree: CommitTree, given: [String]?, dotEnv: [UInt8], isPreview: Bool,
+        isLinked: (String) -> Bool = { _ in false }
+    ) throws -> [String] {
         var names =
             try given.flatMap { $0.isEmpty ? nil : $0 }
             ?? (value(of: "COMPOSE_FILE", in: dotEnv) ?? "").split(separator: ":").map(String.init)
@@ -23,8 +28,15 @@ enum CommitFiles {
         guard !names.isEmpty || tree.has("Dockerfile") || tree.has("dockerfile") else {
             throw CommandFailure("the commit has neither a compose.yml nor a Dockerfile in its top folder: add one")
         }
-        let addsPreview = isPreview && !names.isEmpty && tree.has(previewFile) && !names.contains(previewFile)
-        return names + (addsPreview ? [previewFile] : [])
+        guard isPreview, !names.isEmpty else { return names }
+        // The top folder's file comes first, so that the one beside a compose file wins.
+        var seen = Set(names.map { String(UnixPath.joined("/", $0).dropFirst()) })
+        for folder in ["/"] + names.map({ $0 + "/.." }) {
+            let paths = previewNames.map { String(UnixPath.joined(folder, $0).dropFirst()) }
+            guard let path = paths.first(where: { tree.has($0) || isLinked($0) }) else { continue }
+            if seen.insert(path).inserted { names.append(path) }
+        }
+        return names
     }
 
     /// The value for `--timeout`, from the source's variables or else from `.env`; nil for the default.

@@ -110,7 +110,7 @@ struct PreviewRules {
             guard plan.secrets.contains(where: { $0.name == auth && $0.source != .external }) else {
                 throw CommandFailure(
                     "service \(service.key): the login of x-http needs the external secret \(auth), which a preview "
-                        + "does not get: define that secret with a file in \(CommitFiles.previewFile)")
+                        + "does not get: define that secret with a file in \(CommitFiles.previewNames[0])")
             }
             service.spec.labels[label(.auth)] = own(auth)
         }
