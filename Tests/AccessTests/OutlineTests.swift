@@ -29,6 +29,26 @@ import Testing
     ])
     func errorsLoseCommandsAndTheirOutput(text: String, shown: String) { #expect(text.withoutCommands == shown) }
 
+    @Test(arguments: [
+        ("the secret shop_pw-0a1b2c3d did not arrive", "the secret shop_pw-hidden did not arrive"),
+        ("DELETE /configs/a_b.conf-0a1b2c3d.", "DELETE /configs/a_b.conf-hidden."),
+        ("no image a_b:main-0a1b2c3d... é", "no image a_b:main-0a1b2c3d... é"), ("a_b-0a1b2c3d4", "a_b-0a1b2c3d4"),
+    ])
+    func messagesLoseTheVersionsOfSecrets(text: String, shown: String) { #expect(text.outline == shown) }
+
+    @Test func theServicesListAloneHidesDecryptedSettings() {
+        var container = ContainerSpec(image: "web")
+        (container.hostname, container.user, container.labels) = ("hunter2", "ann", ["a,b": "hunter2"])
+        let list = "deploy.labels.hook,deploy.labels.traefik.rule,hostname,labels.a,b"
+        let labels = [DecryptedSettings.label: list, "hook": "hunter2", "traefik.rule": "a.test", "tier": "web"]
+        let shown = ServiceSpec(name: "web", labels: labels, task: TaskSpec(container: container)).outline()
+        #expect(shown.labels == labels.merging(["hook": HiddenLabels.value]) { $1 })
+        #expect(shown.task.container.labels == ["a,b": HiddenLabels.value])
+        #expect(shown.task.container.hostname == HiddenLabels.value && shown.task.container.user == "ann")
+        #expect(DecryptedSettings(labels).outline(ofError: "bad name hunter2") == HiddenLabels.value)
+        #expect(DecryptedSettings([DecryptedSettings.label: "environment.A"]).outline(ofError: "exit 1") == "exit 1")
+    }
+
     @Test func aPluginDoesNotGetThePlaceholderAsItsKey() {
         let kept = [
             "traefik.http.routers.web.middlewares": "Login,login2",
@@ -49,7 +69,7 @@ import Testing
         container.mounts = [
             Mount(source: .volume(name: "a", copiesImageContent: true, definition: definition), target: "/a")
         ]
-        let outline = TaskSpec(container: container).outline.container
+        let outline = TaskSpec(container: container).outline(DecryptedSettings()).container
         #expect(outline.healthcheck?.test == [])
         #expect(outline.readiness?.probe == .http(.init(port: 80)))
         #expect(outline.mounts.map(\.source) == [.volume(name: "a", copiesImageContent: true)])

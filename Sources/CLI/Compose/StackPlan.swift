@@ -87,10 +87,12 @@ public enum StackLabels {
     public static let dependencies = "swarm.depends-on"
     /// On a service: ``StackPlan/folder``. Not a Docker label.
     public static let folder = ServiceSpec.folderLabel
-    /// On a service: the settings that hold values of encrypted files, separated by commas. Not a Docker label.
+    /// On a service and its containers: the settings that hold values of encrypted files, separated by commas. Not a
+    /// Docker label.
     public static let encrypted = "swarm.stack.encrypted"
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
-    /// cannot be read back. Not a Docker label.
+    /// cannot be read back. Also on one whose name has a salted hash, to show that a deployment has made it. Not a
+    /// Docker label.
     public static let content = "swarm.stack.content"
 }
 

@@ -22,20 +22,37 @@ extension Rights {
 
 extension ServiceSpec {
     /// The spec as a viewer sees it.
-    public var outline: ServiceSpec {
+    ///
+    /// - Parameter naming: returns the name that a viewer sees of a secret or config.
+    public func outline(naming: (String) -> String = VersionedName.outline(of:)) -> ServiceSpec {
         var spec = self
-        spec.labels = labels.outline
-        spec.task = task.outline
+        spec.labels = labels.outline(DecryptedSettings(labels), naming: naming)
+        spec.task = task.outline(DecryptedSettings(labels, task.container.labels), naming: naming)
         return spec
+    }
+}
+
+extension FileReference {
+    fileprivate func outline(naming: (String) -> String) -> Self {
+        var file = self
+        file.name = naming(name)
+        // Without a target, the file has the object's name.
+        if target.hasSuffix(name) { file.target = String(target.dropLast(name.count)) + file.name }
+        return file
     }
 }
 
 extension TaskSpec {
     /// The spec as a viewer sees it. Commands go too, because compose files put variables into them.
-    public var outline: TaskSpec {
+    public func outline(
+        _ decrypted: DecryptedSettings, naming: (String) -> String = VersionedName.outline(of:)
+    ) -> TaskSpec {
         var spec = self
+        decrypted.hide(in: &spec.container)
         spec.logDriver?.options = [:]
-        spec.container.labels = container.labels.outline
+        spec.container.labels = container.labels.outline(decrypted)
+        spec.container.secrets = container.secrets.map { $0.outline(naming: naming) }
+        spec.container.configs = container.configs.map { $0.outline(naming: naming) }
         (spec.container.environment, spec.container.command, spec.container.arguments) = ([], [], [])
         (spec.container.startHooks, spec.container.stopHooks) = ([], [])
         if spec.container.healthcheck?.test != ["NONE"] { spec.container.healthcheck?.test = [] }
@@ -61,7 +78,10 @@ extension String {
     /// Words after which nodes quote a hook, a probe, a health check or a backup's command, and its output.
     private static let commandMarks = ["post_start", "not ready", "unhealthy container", "command before the backup"]
 
-    /// An error or a status message as a viewer sees it. Other messages end with a task's error, so a mark counts anywhere.
+    /// An error or a status message as a viewer sees it.
+    public var outline: String { withoutCommands.withoutVersions }
+
+    /// Other messages end with a task's error, so a mark counts anywhere.
     public var withoutCommands: String {
         guard let mark = Self.commandMarks.compactMap({ firstRange(of: $0)?.upperBound }).min(),
             let colon = self[mark...].firstIndex(of: ":")
@@ -73,11 +93,21 @@ extension String {
 extension [String: String] {
     /// The labels as a viewer sees them. A hidden label keeps its name, so that a proxy which reads it refuses the route
     /// instead of serving it without a login.
-    public var outline: [String: String] {
+    public var outline: [String: String] { outline(DecryptedSettings(self)) }
+
+    public func outline(
+        _ decrypted: DecryptedSettings, naming: (String) -> String = VersionedName.outline(of:)
+    ) -> [String: String] {
         var labels = self
         labels[ServiceSpec.spellingLabel] = nil
         var plugins: [String] = []
-        for (name, value) in labels where HiddenLabels.isHidden(name, value) {
+        for (name, value) in labels {
+            if HTTPRoute.isLabel(name),
+                [HTTPRoute.Key.auth, .certificate].contains(where: { name.hasSuffix(".\($0.rawValue)") })
+            {
+                labels[name] = naming(value)
+            }
+            guard HiddenLabels.isHidden(name, value, decrypted) else { continue }
             labels[name] = HiddenLabels.value
             if let prefix = HiddenLabels.pluginPrefix(of: name) { plugins.append(prefix) }
         }
@@ -103,9 +133,12 @@ public enum HiddenLabels {
     private static let loginSettings: Set<Substring> = ["usersfile", "realm", "removeheader", "headerfield"]
     private static let hashMarks = ["$apr1$", "$2a$", "$2b$", "$2y$", "$5$", "$6$", "$argon2", "{SHA}"]
 
-    public static func isHidden(_ name: String, _ value: String) -> Bool {
+    public static func isHidden(_ name: String, _ value: String, _ decrypted: DecryptedSettings = DecryptedSettings())
+        -> Bool
+    {
         let parts = name.lowercased().split(separator: ".")
         guard let last = parts.last, !switches.contains(value.lowercased()) else { return false }
+        if name == VersionedName.label || decrypted.hides(label: name) { return true }
         if last == "pass" || last.hasSuffix("key") || words.contains(where: { last.contains($0) }) { return true }
         if parts.suffix(2).contains(where: loginKinds.contains), !loginSettings.contains(last) { return true }
         if Readiness.isLabel(name), parts.contains("exec") || parts.contains(where: { $0.hasPrefix("header") }) {

@@ -98,10 +98,10 @@ extension EngineAPI {
             let task = try Lookup.task(name, in: tables)
             return try require(tables.stack(of: task), task.id)
         case .secret(let name):
-            let secret = try Lookup.secret(name, in: try await managerTables())
+            let secret = try Secret.find(name, by: self, try await managerTables())
             return try require(secret.labels[ClusterTask.stackLabel], secret.id)
         case .config(let name):
-            let config = try Lookup.config(name, in: try await managerTables())
+            let config = try ClusterModel.Config.find(name, by: self, try await managerTables())
             return try require(config.labels[ClusterTask.stackLabel], config.id)
         case .container(let name): return try await authorize(sight, of: name, isEntered: false, what, remote)
         case .inside(let name): return try await authorize(sight, of: name, isEntered: true, what, remote)

@@ -52,12 +52,18 @@ extension EngineAPI {
         let stack = labels[ClusterTask.stackLabel]
         let sight = caller.rights.sight(of: stack)
         guard sight == .nothing, caller.rights.deploysAny else { return sight }
-        var isShared = stack == nil
+        return stack == nil || isAllowed(kind, name, in: tables) ? .outline : .nothing
+    }
+
+    /// Whether a policy gives the network, secret or config to a stack that the caller deploys.
+    func isAllowed(_ kind: String, _ name: String, in tables: ClusterTables?) -> Bool {
+        guard caller.rights.deploysAny else { return false }
+        var isShared = false
         tables?.stacks.forEachUnordered { record in
             guard !isShared, let entries = record.policy?.entries, caller.rights.mayDeploy(record.name) else { return }
             isShared = entries.contains { $0.kind == kind && Rights.pattern($0.value, matches: name) }
         }
-        return isShared ? .outline : .nothing
+        return isShared
     }
 
     /// The network as the caller sees it, without the members of other stacks; nil if the caller sees nothing of it.
@@ -95,40 +101,87 @@ extension EngineAPI {
         }
     }
 
+    /// This manager's copy of the state, which needs no quorum; nil on a worker.
+    var localTables: ClusterTables? { metrics?.cluster()?.tables }
+
     /// Nil if the caller sees nothing of the container.
     func shown(_ container: ContainerDetails) -> ContainerDetails? {
         if caller.isAdministrator { return container }
         switch caller.rights.sight(of: ContainerStanding(container.task).stack) {
         case .nothing: return nil
         case .whole: return container
-        case .outline: return container.outline
+        case .outline: return container.outline(in: localTables)
         }
     }
 }
 
 extension Service {
-    var outline: Service {
+    var decryptedSettings: DecryptedSettings { DecryptedSettings(spec.labels, previousSpec?.labels ?? [:]) }
+
+    func outline(in tables: ClusterTables) -> Service {
         var service = self
-        (service.spec, service.previousSpec) = (spec.outline, previousSpec?.outline)
-        if let update { service.update?.message = update.message.withoutCommands }
-        if let rebalance { service.rebalance?.message = rebalance.message.withoutCommands }
+        service.spec = spec.outline(naming: tables.outline(ofPayload:))
+        service.previousSpec = previousSpec?.outline(naming: tables.outline(ofPayload:))
+        if let update { service.update?.message = decryptedSettings.outline(ofError: update.message) }
+        if let rebalance { service.rebalance?.message = decryptedSettings.outline(ofError: rebalance.message) }
         return service
     }
 }
 
 extension ClusterTask {
-    var outline: ClusterTask {
+    /// A task that 0.5.0 has deployed has no list of its own, so its service's counts too.
+    func decryptedSettings(in tables: ClusterTables?) -> DecryptedSettings {
+        let service = tables?.services[serviceID]
+        return DecryptedSettings(
+            spec.container.labels, service?.spec.labels ?? [:], service?.previousSpec?.labels ?? [:])
+    }
+
+    /// - Parameter tables: nil on a worker.
+    func outline(in tables: ClusterTables?) -> ClusterTask {
         var task = self
-        task.spec = spec.outline
-        if !status.error.isEmpty { task.status.error = status.error.withoutCommands }
+        let decrypted = decryptedSettings(in: tables)
+        task.spec = spec.outline(decrypted) { tables?.outline(ofPayload: $0) ?? VersionedName.outline(of: $0) }
+        if !status.error.isEmpty { task.status.error = decrypted.outline(ofError: status.error) }
         return task
+    }
+}
+
+/// The services' lists of decrypted settings, for tasks and containers that 0.5.0 has deployed without their own.
+struct InheritedLists: Sendable {
+    private var lists: [String: String] = [:]
+
+    /// - Parameter tables: nil on a worker, which has no such lists.
+    init(_ tables: ClusterTables?) {
+        for service in tables?.services.sorted ?? [] {
+            guard let list = service.spec.labels[DecryptedSettings.label] else { continue }
+            lists[service.id.description] = list
+        }
+    }
+
+    /// A container's or task's labels with its service's list.
+    func completed(_ labels: [String: String], service: String? = nil) -> [String: String] {
+        guard let id = service ?? labels["com.docker.swarm.service.id"], let list = lists[id] else { return labels }
+        return labels.merging([DecryptedSettings.label: list]) { own, _ in own }
+    }
+}
+
+extension Docker.HTTPStatus {
+    /// Hides the versions of secrets, except in the routes of stacks that the caller deploys.
+    mutating func outline(for rights: Rights, in tables: ClusterTables) {
+        if rights == .administrator { return }
+        for (index, route) in Routes.enumerated()
+        where !rights.mayDeploy(tables.service(named: route.Service)?.spec.stack) {
+            Routes[index].Certificate.Secret = route.Certificate.Secret.map(tables.outline(ofPayload:))
+            Routes[index].Certificate.Fault = route.Certificate.Fault?.withoutVersions
+        }
+        for (index, node) in Nodes.enumerated() { Nodes[index].Fault = node.Fault?.withoutVersions }
     }
 }
 
 extension Docker.ClusterVolume {
     var outline: Docker.ClusterVolume {
         var volume = self
-        volume.Backup?.Fault = Backup?.Fault?.withoutCommands
+        volume.Backup?.Fault = Backup?.Fault?.outline
         volume.Problems = Problems.map(\.withoutCommands)
         return volume
     }
@@ -136,17 +189,19 @@ extension Docker.ClusterVolume {
 
 extension ContainerDetails {
     /// The container without the fields that `TaskSpec.outline` leaves out.
-    fileprivate var outline: ContainerDetails {
+    fileprivate func outline(in tables: ClusterTables?) -> ContainerDetails {
         var container = self
-        container.task = task?.outline
+        let decrypted = task?.decryptedSettings(in: tables) ?? DecryptedSettings()
+        container.hide(decrypted)
+        container.task = task?.outline(in: tables)
         (container.command, container.execs) = ([], [])
         container.state.health?.Log = []
-        container.state.error = state.error.withoutCommands
-        var config = definition.config
+        container.state.error = decrypted.outline(ofError: state.error)
+        var config = container.definition.config
         (config.Env, config.Cmd, config.Entrypoint, config.Healthcheck) = ([], nil, nil, nil)
-        config.Labels = config.Labels?.outline
+        config.Labels = config.Labels?.outline(decrypted)
         container.definition.config = config
-        guard var host = definition.HostConfig else { return container }
+        guard var host = container.definition.HostConfig else { return container }
         host.LogConfig?.Config = [:]
         host.Annotations = host.Annotations?.outline
         host.Mounts = host.Mounts?.map { mount in
@@ -159,9 +214,40 @@ extension ContainerDetails {
         container.definition.HostConfig = host
         return container
     }
+
+    /// Hides what `DecryptedSettings.hide(in:)` hides in a spec.
+    private mutating func hide(_ decrypted: DecryptedSettings) {
+        if decrypted.contains("hostname") {
+            definition.config.Hostname = HiddenLabels.value
+            for name in networks.keys { networks[name]?.DNSNames = nil }
+        }
+        if decrypted.contains("user") { definition.config.User = HiddenLabels.value }
+        if decrypted.contains("working_dir") { definition.config.WorkingDir = HiddenLabels.value }
+        for (index, mount) in mounts.enumerated()
+        where mount.kind == "bind" && decrypted.contains("volumes.\(mount.target)") {
+            mounts[index].source = HiddenLabels.value
+        }
+        guard var host = definition.HostConfig else { return }
+        if decrypted.contains("group_add") { host.GroupAdd = nil }
+        if decrypted.contains("dns") { host.Dns = nil }
+        if decrypted.contains("dns_search") { host.DnsSearch = nil }
+        if decrypted.contains("dns_opt") { host.DnsOptions = nil }
+        if decrypted.contains("extra_hosts") { host.ExtraHosts = nil }
+        host.Sysctls = host.Sysctls?.filter { !decrypted.contains("sysctls.\($0.key)") }
+        for (index, mount) in (host.Mounts ?? []).enumerated()
+        where mount.mountType == "bind" && decrypted.contains("volumes.\(mount.Target ?? "")") {
+            host.Mounts?[index].Source = HiddenLabels.value
+        }
+        definition.HostConfig = host
+    }
 }
 
 extension Rights {
+    /// The labels that a filter may match. Matching a hidden value would confirm guesses.
+    func shown(_ labels: [String: String]) -> [String: String] {
+        self == .administrator || mayDeploy(labels[ClusterTask.stackLabel]) ? labels : labels.outline
+    }
+
     /// The event as this caller sees it; nil if it sees nothing of it.
     ///
     /// - Parameter labels: the labels of the event's object.
@@ -177,8 +263,14 @@ extension Rights {
             // The action of an exec includes its command.
             if event.Action.hasPrefix("exec_") { return nil }
             var event = event
-            event.Actor.Attributes = event.Actor.Attributes.outline
-            event.Actor.Attributes["error"] = event.Actor.Attributes["error"]?.withoutCommands
+            event.Actor.Attributes = event.Actor.Attributes.outline(DecryptedSettings(labels))
+            event.Actor.Attributes["error"] = event.Actor.Attributes["error"].map(
+                DecryptedSettings(labels).outline(ofError:))
+            if ["secret", "config"].contains(event.Type), labels[ClusterTask.stackLabel] != nil,
+                let name = VersionedName(event.Actor.Attributes["name"] ?? "")
+            {
+                event.Actor.Attributes["name"] = name.outline(id: event.Actor.ID)
+            }
             return event
         }
     }

@@ -36,7 +36,7 @@ final class EncodedObjects: Sendable {
     indirect enum Others: Equatable {
         case none
         case service(Docker.ServiceStatus?, Docker.UpdateStatus?, exhausted: [TaskID]?)
-        case task(TaskStatus, networkVersions: [UInt64?])
+        case task(TaskStatus, networkVersions: [UInt64?], DecryptedSettings?)
         case node(
             Docker.NodeStatus, ClusterModel.NodeDescription?, Docker.ManagerStatus?, clusterVersion: UInt64?)
     }
@@ -82,7 +82,9 @@ extension EngineAPI {
         let hasSpelling =
             asSent && !isOutline && (service.spec.hasSpelling || service.previousSpec?.hasSpelling == true)
         var update = Jobs.update(of: service, tables)
-        if isOutline, let message = update?.Message { update?.Message = message.withoutCommands }
+        if isOutline, let message = update?.Message {
+            update?.Message = service.decryptedSettings.outline(ofError: message)
+        }
         let exhausted = tables.exhaustedTasks(of: service)
         return try encoded.text(
             EncodedObjects.Key(
@@ -90,7 +92,9 @@ extension EngineAPI {
                 isOutline: isOutline),
             EncodedObjects.Source(service.meta, in: tables, .service(status, update, exhausted: exhausted))
         ) {
-            var shown = Docker.Service(isOutline ? service.outline : service, status: status, update: update) {
+            var shown = Docker.Service(
+                isOutline ? service.outline(in: tables) : service, status: status, update: update
+            ) {
                 tables.networks[$0]
             }
             shown.ExhaustedTasks = exhausted?.map(\.description)
@@ -103,11 +107,13 @@ extension EngineAPI {
         let isOutline = sight != .whole
         var task = task
         if task.status.error.isEmpty, let wait = tables.leaseWait(of: task) { task.status.error = wait }
+        let decrypted = isOutline ? task.decryptedSettings(in: tables) : nil
         let networkVersions = task.networks.map { tables.networks[$0.network]?.meta.version }
         return try encoded.text(
             EncodedObjects.Key(object: .task(task.id), isOutline: isOutline),
-            EncodedObjects.Source(task.meta, in: tables, .task(task.status, networkVersions: networkVersions))
-        ) { Docker.Task(isOutline ? task.outline : task) { tables.networks[$0] } }
+            EncodedObjects.Source(
+                task.meta, in: tables, .task(task.status, networkVersions: networkVersions, decrypted))
+        ) { Docker.Task(isOutline ? task.outline(in: tables) : task) { tables.networks[$0] } }
     }
 
     func json(

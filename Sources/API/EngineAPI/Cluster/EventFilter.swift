@@ -7,12 +7,14 @@ import Primitives
 struct EventFilter: Sendable {
     private let filters: Filters
     let rights: Rights
+    let lists: InheritedLists
 
     /// The types of cluster events; `nodeSubjects` has the types of a node's local events.
     private static let clusterSubjects = Set(ClusterEvent.Kind.allCases.map(\.rawValue))
     private static let nodeSubjects: Set = ["container", "daemon", "image", "network", "plugin", "volume"]
 
-    init(_ query: Query, for rights: Rights = .administrator) throws(Failure) {
+    init(_ query: Query, for rights: Rights, in tables: ClusterTables?) throws(Failure) {
+        lists = InheritedLists(rights == .administrator ? nil : tables)
         self.rights = rights
         let subjects = EventFilter.clusterSubjects.union(EventFilter.nodeSubjects)
         filters = try Filters(query, allowed: subjects.union(["event", "label", "scope", "type"]))
@@ -30,7 +32,7 @@ struct EventFilter: Sendable {
         filters.allowsExact("type", event.Type) && filters.allowsExact("scope", event.scope)
             // `exec_create: sh` and `health_status: healthy` also match by the part before the colon.
             && filters.allows("event") { event.Action == $0 || event.Action.hasPrefix($0 + ":") }
-            && filters.allowsLabels("label", labels)
+            && filters.allowsLabels("label", rights.shown(labels))
             && EventFilter.clusterSubjects.union(EventFilter.nodeSubjects).allSatisfy { subject in
                 filters.allows(subject) { EventFilter.isAbout(event, subject, $0) }
             }

@@ -14,7 +14,7 @@ extension EngineAPI {
         // As in Docker, `since=0`, or `until` without `since`, returns all retained events.
         let isFromStart = exchange.query["since"] != nil || until != nil
         let since = try exchange.query.time("since") ?? (isFromStart ? Timestamp.zero : nil)
-        let filter = try EventFilter(exchange.query, for: caller.rights)
+        let filter = try EventFilter(exchange.query, for: caller.rights, in: localTables)
         let refusal = DockerTexts.refusal(of: await cluster.membership())
         let ofNode = filter.wantsNode ? nodeEvents : nil
         if let refusal, ofNode == nil { throw refusal }
@@ -85,7 +85,8 @@ extension [Docker.Event] {
 extension EventFilter {
     /// nil if the filter excludes the event.
     fileprivate func chosen(_ event: Docker.Event, labels: [String: String]) -> Docker.Event? {
-        rights.shown(event, labels: labels).flatMap { allows($0, labels: labels) ? $0 : nil }
+        let labels = lists.completed(labels, service: event.Type == "task" ? event.Actor.Attributes["serviceid"] : nil)
+        return rights.shown(event, labels: labels).flatMap { allows($0, labels: labels) ? $0 : nil }
     }
 }
 

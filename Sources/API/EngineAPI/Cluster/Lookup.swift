@@ -71,7 +71,7 @@ enum Lookup {
         return object
     }
 
-    private static func ambiguous<Object>(
+    static func ambiguous<Object>(
         _ kind: String, _ text: String, _ matches: [Object], _ describe: (Object) -> String
     ) -> Failure {
         let listed = matches.prefix(EngineLimits.listedMatches).map(describe).joined(separator: ", ")

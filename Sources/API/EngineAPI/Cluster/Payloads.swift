@@ -63,18 +63,21 @@ extension StoredPayload {
     static func list(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let tables = try await api.managerTables()
         let payloads = all(in: tables)
-        let filters = try Filters(exchange.query, allowed: ["id", "label", "name", "names"])
+        let filters = try Filters(exchange.query, allowed: ["id", "label", "name", "names", "named-by-content"])
+        let isNamedByContent = try filters.boolean("named-by-content")
         return try Reply.json(
             payloads.filter { payload in
                 filters.allowsID(payload.id.description)
-                    && filters.allowsPrefix("name", of: payload.name) && filters.allowsExact("names", payload.name)
+                    && filters.allowsPrefix("name", of: payload.shownName(by: api, tables))
+                    && filters.allowsExact("names", payload.shownName(by: api, tables))
                     && filters.allowsLabels("label", payload.labels)
+                    && (isNamedByContent == nil || isNamedByContent == payload.isNamedByContent)
             }.compactMap { $0.json(by: api, tables) })
     }
 
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let tables = try await api.managerTables()
-        let payload = try find(name, in: tables)
+        let payload = try find(name, by: api, tables)
         if let json = payload.json(by: api, tables) { return try Reply.json(json) }
         throw api.refuse(.outline, of: payload.labels[ClusterTask.stackLabel], "GET /\(kind)s/\(name)")
     }
@@ -88,6 +91,7 @@ extension StoredPayload {
         case .outline:
             var shown = json
             (shown.Spec.Data, shown.Spec.Labels) = (nil, labels.outline)
+            shown.Spec.Name = shownName(by: api, tables)
             return shown
         }
     }

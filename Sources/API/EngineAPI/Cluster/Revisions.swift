@@ -37,7 +37,8 @@ extension EngineAPI {
         let tables = try await tablesWithRevisions()
         let service = try Lookup.service(name, in: tables)
         let outcome = VersionOutcome(of: service, in: tables, now: cluster.now())
-        return try Reply.json(RevisionHistory(of: service, in: tables, outcome: outcome).json(for: caller.rights))
+        return try Reply.json(
+            RevisionHistory(of: service, in: tables, outcome: outcome).json(for: caller.rights, in: tables))
     }
 
     /// Stores in the histories whether the service's version has failed, before a change erases the evidence.
@@ -62,7 +63,7 @@ extension EngineAPI {
         guard !history.entries.isEmpty else { throw Failure(.notFound, "stack \(name) not found") }
         let target = try? RevisionHistory(ofStack: name, in: tables, now: cluster.now(), isReplaced: true)
             .rollbackTarget(of: tables.services(ofStack: name), "stack \(name)")
-        var revisions = history.json(for: caller.rights)
+        var revisions = history.json(for: caller.rights, in: tables)
         for index in revisions.indices { revisions[index].RollbackTarget = revisions[index].Number == target?.number }
         return try Reply.json(revisions)
     }
@@ -208,11 +209,11 @@ extension RevisionHistory {
     }
 
     /// Newest first.
-    func json(for rights: Rights) -> [AccessJSON.Revision] {
+    func json(for rights: Rights, in tables: ClusterTables) -> [AccessJSON.Revision] {
         entries.reversed().map { entry in
             // A service may have been in another stack before.
             let specs = entry.services.filter { rights.mayView($0.stack) }.map {
-                rights.mayDeploy($0.stack) ? $0 : $0.outline
+                rights.mayDeploy($0.stack) ? $0 : $0.outline(naming: tables.outline(ofPayload:))
             }
             var revision = AccessJSON.Revision(
                 Number: entry.number, Since: entry.since.rfc3339, Services: specs.map(Docker.ServiceSpec.init))

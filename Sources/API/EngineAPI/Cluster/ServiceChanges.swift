@@ -221,7 +221,7 @@ enum ServiceChanges {
     }
 
     /// - Parameter locals: this node's networks. Services can use only the predefined ones among them.
-    static func references(in tables: ClusterTables, locals: [Docker.Network]) -> References {
+    static func references(in tables: ClusterTables, by api: EngineAPI, locals: [Docker.Network]) -> References {
         References(
             network: { text throws(Failure) in
                 if let predefined = Lookup.predefinedNetwork(text, in: tables) { return predefined.id }
@@ -238,20 +238,8 @@ enum ServiceChanges {
                             + "those created with the overlay driver.")
                 }
             },
-            secret: { text throws(Failure) in
-                do throws(Failure) {
-                    return try Lookup.secret(text, in: tables)
-                } catch {
-                    throw Failure(.invalidArgument, error.message)
-                }
-            },
-            config: { text throws(Failure) in
-                do throws(Failure) {
-                    return try Lookup.config(text, in: tables)
-                } catch {
-                    throw Failure(.invalidArgument, error.message)
-                }
-            })
+            secret: { text throws(Failure) in try Secret.referenced(text, by: api, tables) },
+            config: { text throws(Failure) in try ClusterModel.Config.referenced(text, by: api, tables) })
     }
 }
 

@@ -28,7 +28,7 @@ extension EngineAPI {
         let services = request.Services ?? []
         for service in services {
             do {
-                try trial.deploy(service, among: services, locals: locals, check: check)
+                try trial.deploy(service, among: services, locals: locals, by: self, check: check)
             } catch {
                 guard isCheck else { throw error }
                 trial.refuse(service.Name ?? "", because: error.message)
@@ -69,10 +69,10 @@ struct ServiceTrial {
     /// - Throws: ``Failure`` for a malformed spec. A spec that the managers would reject is reported in the outcome.
     mutating func deploy(
         _ docker: Docker.ServiceSpec, among services: [Docker.ServiceSpec], locals: [Docker.Network],
-        check: ServiceCheck
+        by api: EngineAPI, check: ServiceCheck
     ) throws(Failure) {
         let docker = try withObjectsToBeMade(docker)
-        var spec = try ServiceSpec(docker, resolving: ServiceChanges.references(in: tables, locals: locals))
+        var spec = try ServiceSpec(docker, resolving: ServiceChanges.references(in: tables, by: api, locals: locals))
         do {
             try ServiceValidation.validateAlone(spec)
             try ServiceChanges.checkPolicyLabels(of: spec, in: tables)

@@ -47,7 +47,7 @@ extension Service: UpdatableKind {
         let services = tables.services.sorted.filter { service in
             return sights.of(service) != .nothing && filters.allowsID(service.id.description)
                 && filters.allowsPrefix("name", of: service.spec.name)
-                && filters.allowsLabels("label", service.spec.labels)
+                && filters.allowsLabels("label", api.caller.rights.shown(service.spec.labels))
                 && filters.allowsExact("mode", service.spec.mode.kind.rawValue)
                 && filters.allowsExact("runtime", "container")
         }
@@ -88,7 +88,8 @@ extension Service: UpdatableKind {
         let current = try Lookup.service(name, in: tables)
         var spec = try ServiceChanges.asked(
             by: body, from: exchange.specClient, of: current.spec,
-            resolving: ServiceChanges.references(in: tables, locals: try await api.localNetworks()), warnings: &warnings
+            resolving: ServiceChanges.references(in: tables, by: api, locals: try await api.localNetworks()),
+            warnings: &warnings
         )
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
@@ -195,7 +196,7 @@ extension EngineAPI {
         let tables = try await managerTables()
         var warnings = try body.warnings()
         var spec = try ServiceSpec(
-            body.value, resolving: ServiceChanges.references(in: tables, locals: try await localNetworks()))
+            body.value, resolving: ServiceChanges.references(in: tables, by: self, locals: try await localNetworks()))
         let picksName = spec.name.isEmpty
         if picksName { spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
         try ServiceValidation.validateAlone(spec)

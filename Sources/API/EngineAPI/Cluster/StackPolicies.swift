@@ -46,8 +46,12 @@ extension EngineAPI {
 
     fileprivate func policyView(of stack: String, in tables: ClusterTables) -> PolicyView {
         let policy = tables.policy(ofStack: stack)
+        var allowed = policy.allowances.byKind
+        for kind in [Secret.kind, ClusterModel.Config.kind] where !caller.rights.mayDeploy(stack) {
+            allowed[kind] = allowed[kind]?.map(tables.outline(ofPayload:))
+        }
         return PolicyView(
-            Stack: stack, Applies: !caller.isAdministrator, Allowed: policy.allowances.byKind,
+            Stack: stack, Applies: !caller.isAdministrator, Allowed: allowed,
             Replicas: policy.effectiveReplicaLimit)
     }
 
@@ -112,10 +116,12 @@ extension EngineAPI {
         var found: [PolicyRefusal] = []
         let present = Confinement(of: stack, in: tables)
         for name in request.Secrets ?? [] {
-            found += present.refusals(ofCreating: name, "secret", existing: tables.secret(named: name)?.labels)
+            let known = tables.secret(named: name).flatMap { $0.shownName(by: self, tables) == name ? $0 : nil }
+            found += present.refusals(ofCreating: name, "secret", existing: known?.labels)
         }
         for name in request.Configs ?? [] {
-            found += present.refusals(ofCreating: name, "config", existing: tables.config(named: name)?.labels)
+            let known = tables.config(named: name).flatMap { $0.shownName(by: self, tables) == name ? $0 : nil }
+            found += present.refusals(ofCreating: name, "config", existing: known?.labels)
         }
         var missing = try (request.Networks ?? []).map { try NetworkSpec($0) }
             .filter { tables.network(named: $0.name) == nil }
@@ -130,16 +136,16 @@ extension EngineAPI {
             let network = ClusterModel.Network(id: NetworkID(value: cluster.freshID()), spec: spec)
             _ = tables.apply(Transaction([.create(.network(network))], time: cluster.now()), at: tables.index + 1)
         }
-        let references = Self.referencesByName(in: tables)
+        let references = referencesByName(in: tables)
         let specs = try services.map { try ServiceSpec($0, resolving: references) }
         found += Confinement(of: stack, in: tables).refusals(ofDeploying: specs, removing: request.Removed ?? [])
         return try Reply.json(found.map(PolicyFinding.init))
     }
 
     /// Takes every name of a secret or config for granted, so that the answer does not tell which exist.
-    private static func referencesByName(in tables: ClusterTables) -> References {
+    private func referencesByName(in tables: ClusterTables) -> References {
         References(
-            network: ServiceChanges.references(in: tables, locals: []).network,
+            network: ServiceChanges.references(in: tables, by: self, locals: []).network,
             secret: { Secret(id: SecretID(value: 0), name: $0, data: []) },
             config: { ClusterModel.Config(id: ConfigID(value: 0), name: $0, data: []) })
     }

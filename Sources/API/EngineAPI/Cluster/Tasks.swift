@@ -36,7 +36,7 @@ extension EngineAPI {
         let filters = try Filters(
             exchange.query,
             allowed: ["id", "label", "name", "node", "service", "desired-state", "_up-to-date", "runtime"])
-        let selection = try TaskSelection(filters, tables)
+        let selection = try TaskSelection(filters, tables, for: caller.rights)
         var sights = Sights(caller)
         return Reply.list(
             texts: try selection.tasks(in: tables).compactMap { task in
@@ -55,13 +55,15 @@ extension EngineAPI {
 /// The filters of a task list. Service and node names are resolved once.
 struct TaskSelection {
     private let filters: Filters
+    private let rights: Rights
     private let services: [ServiceID]
     private let nodes: [NodeID]
     private let desired: [TaskState]
     private let wantsUpToDate: Bool?
 
     /// - Throws: ``Failure`` for an unknown service, node or state.
-    init(_ filters: Filters, _ tables: ClusterTables) throws(Failure) {
+    init(_ filters: Filters, _ tables: ClusterTables, for rights: Rights) throws(Failure) {
+        self.rights = rights
         self.filters = filters
         var services: [ServiceID] = []
         for name in filters["service"] { services.append(try Lookup.service(name, in: tables).id) }
@@ -79,6 +81,7 @@ struct TaskSelection {
     }
 
     func tasks(in tables: ClusterTables) -> [ClusterTask] {
+        let labelled = labelledServices(in: tables)
         let isWanted = { (task: ClusterTask) -> Bool in
             (nodes.isEmpty || task.nodeID.map(nodes.contains) == true)
                 && (desired.isEmpty || desired.contains(task.shownDesiredState)
@@ -87,21 +90,26 @@ struct TaskSelection {
                 && filters.allowsID(task.id.description)
                 && filters.allowsPrefix("name", of: task.name)
                 && filters.allowsExact("runtime", "container")
-                && filters.allowsLabels("label", tables.services[task.serviceID]?.spec.labels ?? [:])
+                && labelled?.contains(task.serviceID) != false
                 && wantsUpToDate.map { wanted in
                     wanted == tables.services[task.serviceID].map { isUpToDate(task, of: $0, tables) } ?? false
                 } ?? true
         }
-        return indexed(in: tables)?.filter(isWanted) ?? tables.tasks(where: isWanted)
+        return indexed(in: tables, labelled: labelled)?.filter(isWanted) ?? tables.tasks(where: isWanted)
     }
 
     /// The candidates that an index finds for one of the filters; nil if all tasks have to be read.
-    private func indexed(in tables: ClusterTables) -> [ClusterTask]? {
+    private func indexed(in tables: ClusterTables, labelled: Set<ServiceID>?) -> [ClusterTask]? {
         if !services.isEmpty { return Set(services).sorted().flatMap { tables.tasks(of: $0) } }
         if !nodes.isEmpty { return Set(nodes).flatMap { tables.tasks(on: $0) }.sorted { $0.id < $1.id } }
+        return labelled?.flatMap { tables.tasks(of: $0) }.sorted { $0.id < $1.id }
+    }
+
+    /// The services that match the label filter; nil if there is none.
+    private func labelledServices(in tables: ClusterTables) -> Set<ServiceID>? {
         if filters["label"].isEmpty { return nil }
-        let labelled = tables.services.sorted.filter { filters.allowsLabels("label", $0.spec.labels) }
-        return labelled.flatMap { tables.tasks(of: $0.id) }.sorted { $0.id < $1.id }
+        return Set(
+            tables.services.sorted.filter { filters.allowsLabels("label", rights.shown($0.spec.labels)) }.map(\.id))
     }
 
     /// Whether a task matches its service's spec. The version alone does not tell: a rollback keeps matching tasks of

@@ -31,7 +31,7 @@ extension EngineAPI {
         let membership = await cluster.membership()
         let tables = membership.isManager ? try? await tablesWithTimeout() : nil
         var task = tables?.tasks[task.id] ?? task
-        if !caller.rights.mayDeploy(task.stack) { task = task.outline }
+        if !caller.rights.mayDeploy(task.stack) { task = task.outline(in: tables) }
         return try JSONValue(encoding: Docker.Task(task) { tables?.networks[$0] })
     }
 }

@@ -83,13 +83,15 @@ actor Scrapes {
         return Array((lines.joined(separator: "\n") + "\n").utf8)
     }
 
-    private static func shown(_ entries: [ContainerCensus.Entry], to rights: Rights) -> [ContainerCensus.Entry] {
+    private static func shown(_ entries: [ContainerCensus.Entry], by api: EngineAPI) -> [ContainerCensus.Entry] {
+        let rights = api.caller.rights
         if rights == .administrator { return entries }
+        let lists = InheritedLists(api.localTables)
         return entries.compactMap { entry in
             var entry = entry
             let isTask = entry.labels["com.docker.swarm.task.id"] != nil
             guard rights.mayView(isTask ? entry.labels[ClusterTask.stackLabel] : nil) else { return nil }
-            entry.labels = entry.labels.outline
+            entry.labels = entry.labels.outline(DecryptedSettings(lists.completed(entry.labels)))
             return entry
         }
     }
@@ -101,7 +103,7 @@ actor Scrapes {
         var found: [ContainerFigures.Observed] = []
         let census = await api.containers.census()
         exposition.add(census)
-        let running = Scrapes.shown(census.running, to: api.caller.rights)
+        let running = Scrapes.shown(census.running, by: api)
         let entries = omitted.first(TelemetryLimits.containers, "container", of: running) { $0.id < $1.id }
         for (entry, reading) in zip(entries, await read(entries.map(\.id), api.containers)) {
             if case .running(let usage) = reading { found.append(.init(entry, usage)) }

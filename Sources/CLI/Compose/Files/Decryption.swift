@@ -52,6 +52,9 @@ public final class ClearText: Sendable {
     /// The decrypted values of variables, and the contents of small secrets and configs.
     public var values: [String] { state.withLock { Array($0.values.keys) }.sorted() }
 
+    /// The decrypted values of each variable.
+    public var variables: [String: Set<String>] { state.withLock { $0.variables } }
+
     /// Replaces each of the values in a text, the longest first.
     public static func masking(_ values: [String], in text: String) -> String {
         values.sorted { $0.utf8.count > $1.utf8.count }.reduce(text) { $0.replacing($1, with: mask) }

@@ -167,14 +167,22 @@ struct StackObjects {
         {
             kept.task.container.host.appArmorProfile = ""
         }
+        // The containers' list of decrypted settings, which 0.5.0 did not store, waits until they are replaced anyway.
+        if !restarts, existing.Spec.TaskTemplate?.ContainerSpec?.Labels?[StackLabels.encrypted] == nil,
+            kept.task.container.labels.removeValue(forKey: StackLabels.encrypted) != nil,
+            read(existing.Spec)?.task.container == read(Docker.ServiceSpec(kept))?.task.container
+        {
+            desired.task.container.labels[StackLabels.encrypted] = nil
+        }
         return existing.isPaused || !holds(existing, kept)
             ? .update(existing, desired) : .keep(existing, kept)
     }
 
+    /// Specs are compared after a conversion from Docker's types, so that they get the same defaults.
+    private func read(_ spec: Docker.ServiceSpec) -> ServiceSpec? { try? ServiceSpec(spec, resolving: references) }
+
     /// Whether a service already matches the desired spec.
     private func holds(_ service: Docker.Service, _ desired: ServiceSpec) -> Bool {
-        // Convert both from Docker's types, so that they get the same defaults.
-        func read(_ spec: Docker.ServiceSpec) -> ServiceSpec? { try? ServiceSpec(spec, resolving: references) }
         guard let current = read(service.Spec), var wanted = read(Docker.ServiceSpec(desired)) else { return false }
         // Services from older versions lack the dependencies label. It is added with the next real change.
         let label = StackPlan.dependenciesLabel

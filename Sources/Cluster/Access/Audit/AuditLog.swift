@@ -58,6 +58,7 @@ extension AuditRecord {
         guard !stack.isEmpty, rights.mayView(stack) else { return nil }
         var outline = self
         (outline.origin, outline.detail) = ("", "")
+        (outline.action, outline.subject) = (action.withoutVersions, subject.withoutVersions)
         if isRefusal { outline.refusal = "only the stack's deployers see why" }
         return outline
     }

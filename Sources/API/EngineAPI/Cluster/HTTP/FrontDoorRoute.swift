@@ -25,6 +25,7 @@ enum FrontDoorRoute: SubjectRoute {
             let tables = try await api.managerTables()
             var status = Docker.HTTPStatus(tables, now: api.cluster.now())
             status.Routes = status.Routes.filter { api.mayView(service: $0.Service, in: tables) }
+            status.outline(for: api.caller.rights, in: tables)
             if !api.caller.isAdministrator { (status.Settings.DNSHook, status.Settings.ACMEEmail) = (nil, nil) }
             return try Reply.json(status)
         }

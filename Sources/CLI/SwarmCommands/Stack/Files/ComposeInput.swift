@@ -54,6 +54,10 @@ struct ComposeInput {
         let values = clearText.values
         let secrets = values.filter { value in !texts.contains { $0.contains(value) } }
         plan.labelEncryptedSettings(values: values, secrets: secrets)
+        let variables = clearText.variables.mapValues { $0.intersection(secrets) }
+        plan.warnings += plan.exposures(of: variables).map {
+            clearText.masked(ComposeWarning($0, at: Place(file: files.first?.name ?? ""), cause: .hint))
+        }
         Console.hide(Self.hiddenTexts(of: secrets, spelledOutIn: texts))
         return plan
     }

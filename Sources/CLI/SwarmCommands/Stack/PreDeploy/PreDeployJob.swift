@@ -17,6 +17,7 @@ extension PreDeploy {
     func job(for spec: ServiceSpec, hasTasks: Bool) -> ServiceSpec {
         var labels = [PreDeploy.label: spec.name]
         labels[StackLabels.namespace] = spec.stack
+        labels[StackLabels.encrypted] = spec.labels[StackLabels.encrypted]
         if spec.isSticky, hasTasks { labels[Affinity.with.label] = spec.name }
         var task = spec.task
         task.container = container(for: spec.task.container)

@@ -37,6 +37,7 @@ struct SpecFields {
         var spec = spec
         encrypted = spec.Labels?.removeValue(forKey: StackLabels.encrypted) ?? ""
         var container = spec.TaskTemplate?.ContainerSpec ?? Docker.ContainerSpec()
+        container.Labels?[StackLabels.encrypted] = nil
         for line in container.Env ?? [] {
             let parts = line.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             add("environment.\(parts[0])", parts.count > 1 ? parts[1] : "")
@@ -185,7 +186,7 @@ struct SpecFields {
 
 extension FieldChange {
     /// Masks passwords, because diffs also end up in CI logs.
-    fileprivate mutating func hideSecret() {
+    mutating func hideSecret() {
         let words = field.dropFirst("environment.".count).uppercased().split { !$0.isLetter }
         let isSecret =
             words.last != "FILE"
