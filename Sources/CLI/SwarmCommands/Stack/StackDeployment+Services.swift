@@ -299,16 +299,16 @@ extension StackDeployment {
     /// Removes the objects that neither a service nor a revision uses.
     mutating func pruneObjects() async throws {
         objects.services = try await engine.get(["services"], as: [Docker.Service].self)
-        let remembered: [Docker.ServiceSpec]
+        let unused: [StackObjects.Unused]
         do {
-            remembered = try await rememberedSpecs()
+            unused = try await prunable(among: objects, remembered: try await rememberedSpecs())
         } catch {
             Console.error(
                 "WARNING: unused networks, secrets and configs were not removed, as earlier revisions may need them: \(error)"
             )
             return
         }
-        for object in objects.unused(plan, remembered: remembered) {
+        for object in unused {
             do {
                 try await engine.send("DELETE", [object.kind, object.id])
                 say("Removing \(object.singular) \(object.name)")

@@ -106,6 +106,8 @@ struct StackDeployment {
             for network in plan.networks { try await deploy(network) }
             for secret in plan.secrets { try await deploy(secret, kind: .secrets) }
             for config in plan.configs { try await deploy(config, kind: .configs) }
+            try await recordOrigins(of: plan.secrets, .secrets)
+            try await recordOrigins(of: plan.configs, .configs)
             try await deployServices()
             try await recordFolder()
         } catch var failure as CommandFailure where !made.isEmpty && !undoes {
@@ -207,7 +209,7 @@ struct StackDeployment {
             objects[kind].append(try await engine.get([kind.rawValue, created.ID]))
             return
         }
-        guard (existing.Spec.Labels ?? [:]) != labels else { return }
+        if existing.hasLabels(labels) { return }
         do {
             try await engine.send(
                 "POST", [kind.rawValue, existing.ID, "update"], [("version", String(existing.Version.Index))], spec)
@@ -215,6 +217,9 @@ struct StackDeployment {
             throw CommandFailure(
                 "\(payload.place): \(kind.singular) \(payload.name): \(failure.message); remove name: from the file, so that each "
                     + "content gets its own name")
+        }
+        if let index = objects[kind].firstIndex(where: { $0.ID == existing.ID }) {
+            objects[kind][index].Spec.Labels = labels
         }
         say("Updating \(kind.singular) \(payload.name)")
     }

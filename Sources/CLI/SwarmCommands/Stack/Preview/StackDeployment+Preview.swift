@@ -113,7 +113,7 @@ extension StackDeployment {
                 var object = StackPreview.Object(kind: kind.singular, name: payload.name, action: .create)
                 if let existing = objects[kind].first(where: { $0.Spec.Name == payload.name }) {
                     let stored = existing.Spec.Labels ?? [:]
-                    if stored == labels { continue }
+                    if existing.hasLabels(labels) { continue }
                     object.action = .update
                     object.note = "other labels"
                     if let content = labels[StackLabels.content], stored[StackLabels.content] != content {
@@ -141,7 +141,7 @@ extension StackDeployment {
             future.services[index].PreviousSpec = future.services[index].Spec
             future.services[index].Spec = Docker.ServiceSpec(spec)
         }
-        return future.unused(plan, remembered: try await rememberedSpecs()).map {
+        return try await prunable(among: future, remembered: try await rememberedSpecs()).map {
             StackPreview.Object(kind: String($0.singular), name: $0.name, action: .remove)
         }
     }
