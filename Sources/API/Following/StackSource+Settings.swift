@@ -52,6 +52,26 @@ extension StackSource {
         requestPoll(deploys: differs, now: now)
         (repository, branch, host, pollFault) = (next, settings.Branch, newHost, nil)
     }
+
+    /// Refuses new credentials whose request would also reset what is deployed. Clients before 0.6.0 send the default
+    /// for each option that they are not given.
+    public func checkNothingIsReset(by settings: SourceSettings) throws(Failure) {
+        guard let repository, repository.url == settings.URL, settings.Rotate == true || settings.Token != nil
+        else { return }
+        let resets: [(option: String, isReset: Bool)] = [
+            ("--branch", branch != settings.Branch && settings.Branch == SourceSettings.usualBranch),
+            ("--compose-file", !repository.files.isEmpty && settings.Files?.isEmpty != false),
+            ("--env", !repository.variables.isEmpty && settings.Variables?.isEmpty != false),
+            ("--host-name", !host.isEmpty && settings.Host == nil),
+            ("--previews", !repository.previewPatterns.isEmpty && settings.Previews?.isEmpty != false),
+        ]
+        let options = resets.filter(\.isReset).map(\.option).joined(separator: ", ")
+        guard !options.isEmpty else { return }
+        throw Failure(
+            .failedPrecondition,
+            "nothing was changed, because the new credentials would also reset \(options): repeat these options, "
+                + "reset them in a command of their own, or upgrade swarmctl, which then keeps them")
+    }
 }
 
 extension FollowedRepository {
@@ -75,7 +95,10 @@ extension SourceSettings {
         func given(_ text: String) -> String? { text.isEmpty ? nil : text }
         self.init(URL: repository.url, Branch: source.branch)
         (Files, Variables, Host) = (repository.files, repository.variables, given(source.host))
-        Interval = repository.interval.map { "\($0.components.seconds)s" }
+        Interval = repository.interval.map { time in
+            time.components.attoseconds == 0
+                ? "\(time.components.seconds)s" : "\(Int((time / .milliseconds(1)).rounded()))ms"
+        }
         (KnownHosts, Authorities) = (given(repository.knownHosts), given(repository.authorities))
         (Notify, Previews) = (given(repository.noticeURL), repository.previewPatterns)
         guard !repository.previewPatterns.isEmpty else { return }

@@ -1,4 +1,5 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
+
 /// A stack's source and state: the answer of `GET /stacks/{name}/source`, and an element of `GET /sources`.
 public struct SourceView: Codable, Hashable, Sendable {
     public enum Origin: String, Codable, Sendable {
@@ -73,6 +74,8 @@ public struct SourceView: Codable, Hashable, Sendable {
     public var DeployKey: String?
     /// Only for administrators, and not in lists. It has no token.
     public var Settings: SourceSettings?
+    /// The user name of the stored token; empty if there is no token. Sent with ``Settings``, since 0.6.0.
+    public var TokenUser: String?
     /// The path of the webhook. Only for administrators, and not in lists.
     public var Webhook: String?
 
@@ -87,6 +90,9 @@ public struct SourceView: Codable, Hashable, Sendable {
 /// The body of `PUT /stacks/{name}/source`. It replaces all settings. Credentials and known hosts that it omits are
 /// kept while the URL stays the same.
 public struct SourceSettings: Codable, Hashable, Sendable {
+    public static let usualBranch = "main"
+    public static let usualUsername = "git"
+
     public var URL: String
     public var Branch: String
     public var Files: [String]?
@@ -94,7 +100,7 @@ public struct SourceSettings: Codable, Hashable, Sendable {
     public var Host: String?
     /// In Go's notation, such as `5m`.
     public var Interval: String?
-    /// With ``Token``, for HTTP's basic authentication.
+    /// For HTTP's basic authentication, with ``Token`` or the stored one.
     public var Username: String?
     /// An empty one removes the stored token.
     public var Token: String?

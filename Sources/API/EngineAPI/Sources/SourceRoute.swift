@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Following
+import FoundationEssentials
 import HTTPTypes
 import HummingbirdCore
 import Orchestration
@@ -37,7 +38,8 @@ enum SourceRoute: SubjectRoute {
         case .list: return try await api.sourceList()
         case .inspect(let name): return try await api.sourceInspect(name)
         case .follow(let name):
-            try await api.follow(name, try await exchange.body(SourceSettings.self).value)
+            let settings = try await exchange.body(SourceSettings.self).value
+            try await api.follow(name, settings, isComplete: exchange.query.flag("complete"))
             return try await api.sourceInspect(name)
         case .push(let name): return try await api.notePush(name, try await exchange.body(PushUpdate.self).value)
         case .unfollow(let name): try await api.unfollow(name)
@@ -80,6 +82,7 @@ extension EngineAPI {
         view.History = source.history.map(SourceView.Deployment.init)
         if caller.isAdministrator, let repository = source.repository {
             view.Settings = SourceSettings(repository, of: source)
+            view.TokenUser = repository.account?.user ?? ""
             view.Webhook = WebhookListener.path(stack: name, secret: repository.webhookSecret)
         }
         return try Reply.json(view)
@@ -100,7 +103,7 @@ extension EngineAPI {
         var view = SourceView(stack: record.name, source, production: production, drift: drift, now: cluster.now())
         // A failure's further lines are the output of a task or a build, which viewers do not get.
         if !caller.rights.mayDeploy(record.name) {
-            view.Why = view.Why.map { String($0.prefix { !$0.isNewline }).withoutCommands }
+            view.Why = view.Why.map { String($0.prefix { !$0.isNewline }).outline }
         }
         return view
     }
@@ -153,19 +156,24 @@ extension EngineAPI {
         }
     }
 
-    fileprivate func follow(_ name: String, _ settings: SourceSettings) async throws {
+    /// - Parameter isComplete: whether the client declares that it has left out settings only to remove them.
+    fileprivate func follow(_ name: String, _ settings: SourceSettings, isComplete: Bool) async throws {
         try EngineAPI.checkName(ofStack: name)
         guard try DockerJSON.encode(settings).count <= FollowLimits.settingsBytes else {
             throw Failure(.invalidArgument, "the settings are larger than \(FollowLimits.settingsBytes) bytes")
         }
         let key = DeployKey(comment: "swarm-\(name)")
-        let account = settings.Token.map { "\(settings.Username ?? "git"):\($0)" }
-        let secrets = SourceSecrets(
-            privateKey: key.privateText, publicKey: key.publicLine,
-            webhook: String(cluster.freshID() | 1 << 127, radix: 16),
-            authorization: account.map { "Basic " + DockerJSON.base64(Array($0.utf8)) })
+        let webhook = String(cluster.freshID() | 1 << 127, radix: 16)
         try await changeSource(name) { stored, tables in
-            var source = stored ?? StackSource()
+            var (source, settings) = (stored ?? StackSource(), settings)
+            if !isComplete { try source.checkNothingIsReset(by: settings) }
+            if settings.Token == nil, settings.Username != nil, source.repository?.url == settings.URL {
+                settings.Token = source.repository?.account?.token
+            }
+            let account = settings.Token.map { "\(settings.Username ?? SourceSettings.usualUsername):\($0)" }
+            let secrets = SourceSecrets(
+                privateKey: key.privateText, publicKey: key.publicLine, webhook: webhook,
+                authorization: account.map { FollowedRepository.scheme + DockerJSON.base64(Array($0.utf8)) })
             try source.follow(settings, secrets, in: tables, now: cluster.now())
             stored = source
         }
@@ -220,5 +228,16 @@ extension EngineAPI {
             guard source?.isFollowed == true else { return }
             source?.noteRollback(to: revision, by: caller.author.name, now: cluster.now())
         }
+    }
+}
+
+extension FollowedRepository {
+    fileprivate static let scheme = "Basic "
+
+    /// The parts of the `Authorization` header; nil without a token.
+    fileprivate var account: (user: String, token: String)? {
+        guard let bytes = Data(base64Encoded: String(authorization.dropFirst(Self.scheme.count))) else { return nil }
+        let text = String(decoding: bytes, as: UTF8.self)
+        return text.firstIndex(of: ":").map { (String(text[..<$0]), String(text[$0...].dropFirst())) }
     }
 }

@@ -10,21 +10,24 @@ struct GitFollow: EngineCommand {
             The managers poll the repository, build what has changed, and roll a commit back if it fails. The repository \
             has the rights of a deployer of the stack: `swarmctl stack allow` extends them.
 
-            Run the command again to change settings. It replaces all of them, except for the token, the known hosts and \
-            the authorities of an unchanged URL.
+            Run the command again to change settings. It keeps and prints those that you do not give; --unset removes \
+            one. The token, the deploy key, the known hosts and the authorities are kept only for an unchanged URL.
 
             EXAMPLES
               swarmctl git follow shop git@git.example:acme/shop.git
               swarmctl git follow shop https://git.example/shop.git \\
                 --branch main --previews 'feature/*'
+              swarmctl git follow shop --rotate
+              swarmctl git follow shop --unset previews --env-rm DEBUG
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: "Branch to deploy") var branch = "main"
+    @Option(help: "Branch to deploy (default: main)") var branch: String?
     @Option(name: .shortAndLong, help: "Compose file in the repository; repeatable (default: the usual names)")
     var composeFile: [String] = []
     @Option(name: .shortAndLong, help: "Variable of the compose files, not for previews: KEY=VALUE; repeatable")
     var env: [String] = []
+    @Option(help: "Remove the variable of this name; repeatable") var envRm: [String] = []
     @Option(help: "Host name of a repository that has only a Dockerfile") var hostName: String?
     @Option(help: "Time between polls, such as 5m (default: 1m, longer with many repositories)") var interval: String?
     @Option(help: "User name for the token (default: git)") var username: String?
@@ -38,15 +41,29 @@ struct GitFollow: EngineCommand {
     @Option(help: "Domain below which previews get their host names (default: the stack's shortest host name)")
     var previewDomain: String?
     @Option(help: "Most previews at a time (default: 5)", transform: FlagValue.count) var previewLimit: UInt64?
+    @Option(help: "Return a setting to its default; repeatable") var unset: [SourceSetting] = []
     @Flag(help: "Replace the deploy key and the webhook's secret") var rotate = false
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
-    @Argument(help: "URL of the repository") var url: String
+    @Argument(help: "URL of the repository (default: the one that the stack follows)") var url: String?
 
     func run(_ engine: EngineClient) async throws {
-        let body = try settings()
-        let answer = try await engine.newer { try await engine.send("PUT", ["stacks", name, "source"], [], body) }
+        // Standard input may take long, so the stored settings are read after it.
+        var given = try settings()
+        let former = try await source(engine)
+        guard let url = url ?? former?.URL else {
+            throw CommandFailure("stack \(name) follows no repository yet: give its URL after the name")
+        }
+        given.URL = url
+        if given.Token?.isEmpty == false, url.hasPrefix("http://") {
+            Console.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
+        }
+        let change = try SourceChange(given, branch: branch, unset: unset, removedVariables: envRm, over: former)
+        let answer = try await engine.newer {
+            try await engine.send("PUT", ["stacks", name, "source"], [("complete", "1")], change.settings)
+        }
         let view = try DockerJSON.decode(SourceView.self, from: answer)
-        Console.line("Stack \(name) follows the branch \(branch) of \(url)")
+        Console.line("Stack \(name) follows the branch \(view.Branch) of \(url)")
+        report(change, former: former)
         if let key = view.DeployKey { Console.line("The repository must let this deploy key read:\n  \(key)") }
         if let path = view.Webhook { Console.line("Webhook, at the --webhook-address of a manager:\n  \(path)") }
         Console.line(
@@ -54,16 +71,43 @@ struct GitFollow: EngineCommand {
                 ? "The stack is paused: `swarmctl git resume \(name)` deploys it" : "`swarmctl git ls` shows its state")
     }
 
+    private func source(_ engine: EngineClient) async throws -> SourceView? {
+        do {
+            return try await engine.get(["stacks", name, "source"], as: SourceView.self)
+        } catch let failure as CommandFailure where failure.httpStatus == 404 { return nil }
+    }
+
+    private func report(_ change: SourceChange, former: SourceView?) {
+        if !change.kept.isEmpty {
+            Console.line((["Kept settings, which --unset removes:"] + change.kept).joined(separator: "\n  "))
+        }
+        if !change.dropped.isEmpty {
+            let names = change.dropped.map(\.rawValue).joined(separator: ", ")
+            Console.error("WARNING: not kept, because the URL has changed: \(names). Give those that the new one needs")
+        }
+        for name in envRm where former?.Settings?.Variables?[name] == nil {
+            Console.error("WARNING: --env-rm: the stack had no variable \(name)")
+        }
+        if former?.Settings != nil, former?.TokenUser == nil, change.settings.Token?.isEmpty == false, username == nil {
+            Console.error(
+                "WARNING: the daemon is too old to keep a token's user name: give --username unless it is git")
+        }
+    }
+
+    /// The settings of the options, without the URL and the branch.
     private func settings() throws -> SourceSettings {
         func text(of path: String) throws -> String {
             do {
                 return String(decoding: try InputFile.bytes(path, limit: ModelLimits.secretBytes), as: UTF8.self)
             } catch { throw CommandFailure("cannot read \(path): \(error)") }
         }
-        var settings = SourceSettings(URL: url, Branch: branch)
-        (settings.Files, settings.Host, settings.Interval) = (composeFile, hostName, interval)
+        var settings = SourceSettings(URL: "", Branch: "")
+        (settings.Files, settings.Host, settings.Interval) = (
+            composeFile.isEmpty ? nil : composeFile, hostName, interval
+        )
         (settings.Username, settings.Notify, settings.Rotate) = (username, notify, rotate)
-        (settings.Previews, settings.PreviewDomain, settings.PreviewLimit) = (previews, previewDomain, previewLimit)
+        settings.Previews = previews.isEmpty ? nil : previews
+        (settings.PreviewDomain, settings.PreviewLimit) = (previewDomain, previewLimit)
         (settings.KnownHosts, settings.Authorities) = (try knownHosts.map(text), try caFile.map(text))
         var variables: [String: String] = [:]
         for pair in env {
@@ -78,9 +122,6 @@ struct GitFollow: EngineCommand {
             var token = String(decoding: try InputFile.input(limit: ModelLimits.secretBytes), as: UTF8.self)
             while token.last?.isNewline == true { token.removeLast() }
             settings.Token = token
-            if !token.isEmpty, url.hasPrefix("http://") {
-                Console.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
-            }
         }
         return settings
     }

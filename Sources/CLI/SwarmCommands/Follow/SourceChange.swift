@@ -1,0 +1,125 @@
+import ArgumentParser
+import SourceSchema
+
+/// A setting of a followed stack, by the name that `git follow --unset` takes.
+enum SourceSetting: String, CaseIterable, ExpressibleByArgument {
+    case branch
+    case composeFile = "compose-file"
+    case env
+    case hostName = "host-name"
+    case interval, username, token
+    case knownHosts = "known-hosts"
+    case caFile = "ca-file"
+    case notify, previews
+    case previewDomain = "preview-domain"
+    case previewLimit = "preview-limit"
+}
+
+/// Completes the options of `git follow` with the stored settings. Pure.
+///
+/// The client merges, so that daemons of 0.5.0 keep the settings too. It never sends stored credentials or trust back:
+/// the daemon keeps those, and only for an unchanged URL.
+struct SourceChange {
+    /// The request's body.
+    private(set) var settings: SourceSettings
+    /// One line for each setting that stays without being given.
+    private(set) var kept: [String] = []
+    /// The settings that end with the former URL.
+    private(set) var dropped: [SourceSetting] = []
+    private let stored: SourceSettings
+    private let unset: Set<SourceSetting>
+
+    /// - Parameters:
+    ///   - given: nil in each field that has no option. Its branch is ignored.
+    ///   - view: the stack's source, if it has one.
+    init(
+        _ given: SourceSettings, branch: String?, unset: [SourceSetting], removedVariables: [String],
+        over view: SourceView?
+    ) throws {
+        settings = given
+        stored = view?.Settings ?? SourceSettings(URL: given.URL, Branch: SourceSettings.usualBranch)
+        self.unset = Set(unset)
+        let chosen = try merged(.branch, branch, view?.Settings?.Branch) { $0 }
+        settings.Branch = chosen ?? SourceSettings.usualBranch
+        try merge(.composeFile, \.Files) { $0.joined(separator: ", ") }
+        try mergeVariables(removing: removedVariables)
+        try merge(.hostName, \.Host) { $0 }
+        try merge(.interval, \.Interval) { $0 }
+        try merge(.notify, \.Notify, text: SourceChange.server)
+        try merge(.previews, \.Previews) { $0.joined(separator: ", ") }
+        if settings.Previews?.isEmpty == false {
+            try merge(.previewDomain, \.PreviewDomain) { $0 }
+            try merge(.previewLimit, \.PreviewLimit) { String($0) }
+        }
+        try mergeAccount(user: view?.TokenUser)
+        try mergeBound(.knownHosts, \.KnownHosts, isStored: stored.KnownHosts != nil)
+        try mergeBound(.caFile, \.Authorities, isStored: stored.Authorities != nil)
+    }
+
+    private var keepsURL: Bool { stored.URL == settings.URL }
+
+    private mutating func merged<Value>(
+        _ setting: SourceSetting, _ given: Value?, _ former: Value?, text: (Value) -> String
+    ) throws -> Value? {
+        if unset.contains(setting) {
+            guard given == nil else {
+                throw CommandFailure("\(setting.rawValue) is both given and named by --unset: leave one out")
+            }
+            return nil
+        }
+        if given == nil, let shown = former.map(text), !shown.isEmpty { kept.append("\(setting.rawValue): \(shown)") }
+        return given ?? former
+    }
+
+    private mutating func merge<Value>(
+        _ setting: SourceSetting, _ field: WritableKeyPath<SourceSettings, Value?>, text: (Value) -> String
+    ) throws {
+        let value = try merged(setting, settings[keyPath: field], stored[keyPath: field], text: text)
+        settings[keyPath: field] = value
+    }
+
+    private mutating func mergeVariables(removing removed: [String]) throws {
+        var variables = settings.Variables ?? [:]
+        if let both = removed.first(where: { variables[$0] != nil }) {
+            throw CommandFailure("\(both) is named by both --env and --env-rm: leave one out")
+        }
+        let former = unset.contains(.env) ? [:] : stored.Variables ?? [:]
+        for (name, value) in former.sorted(by: { $0.key < $1.key })
+        where variables[name] == nil && !removed.contains(name) {
+            variables[name] = value
+            var shown = FieldChange(field: "environment.\(name)", old: nil, new: value)
+            shown.hideSecret()
+            kept.append("env: \(name)=\(shown.new ?? "")")
+        }
+        settings.Variables = variables
+    }
+
+    /// - Parameter user: see `SourceView.TokenUser`.
+    private mutating func mergeAccount(user: String?) throws {
+        let hasToken = user?.isEmpty == false
+        try mergeBound(.token, \.Token, isStored: hasToken)
+        // An older daemon may have a token without saying so.
+        if unset.contains(.token), ["http://", "https://"].contains(where: settings.URL.hasPrefix) {
+            settings.Token = ""
+        }
+        let former = hasToken && keepsURL && settings.Token != "" ? user : nil
+        let name = try merged(.username, settings.Username, former) { $0 }
+        settings.Username = name ?? former.map { _ in SourceSettings.usualUsername }
+    }
+
+    /// Merges a setting that is bound to the URL. The daemon keeps it if it is omitted, and removes it if it is empty.
+    private mutating func mergeBound(
+        _ setting: SourceSetting, _ field: WritableKeyPath<SourceSettings, String?>, isStored: Bool
+    ) throws {
+        let value = try merged(setting, settings[keyPath: field], isStored && keepsURL ? "as stored" : nil) { $0 }
+        guard isStored, value == nil else { return }
+        if keepsURL { settings[keyPath: field] = "" } else { dropped.append(setting) }
+    }
+
+    /// A URL without its account, path and query, which hold the secret of a chat's webhook.
+    private static func server(of url: String) -> String {
+        guard let start = url.firstRange(of: "://")?.upperBound else { return "" }
+        let host = url[start...].prefix { !"/?#".contains($0) }.split(separator: "@").last ?? ""
+        return "\(url[..<start])\(host)/…"
+    }
+}
