@@ -224,7 +224,7 @@ let drivers: [Target] = [
         "ContainerFiles",
         [
             "Primitives", "CLinux", "LinuxSystem", "ContainerInit", "ContainerRuntime", "CArchive", "Dockerfile",
-            "ImageStore", nioCore,
+            "Archives", "ImageStore", nioCore,
         ]),
     tests("ContainerFiles", ["Primitives", "CLinux", "LinuxSystem", "Dockerfile", "ImageStore", nioCore]),
     module(

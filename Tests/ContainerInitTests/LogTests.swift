@@ -110,20 +110,37 @@ import Testing
     }
 
     @Test func aFileThatWouldGrowTooLargeIsRotatedAndTheOldestGoes() throws {
-        // A line takes 72 bytes: two fit.
-        var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 150, maximumFiles: 2))
+        // A line takes 72 bytes, and 41 more after a rotation: two fit.
+        var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 190, maximumFiles: 2))
         for number in 1...5 { log.append(Array("\(number)".utf8)[...], endsLine: true, .stdout, at: time) }
         log.flush()
         #expect(try File.names(in: folder) == ["log", "log.1"])
         #expect(try File.readText(folder + "/log.1").split(separator: "\n").count == 2)
         #expect(try File.readText(folder + "/log").hasPrefix(#"{"log":"5\n""#))
+        #expect(
+            try File.readText(folder + "/log").hasSuffix(#"793Z","after":"2023-11-14T22:13:20.123456792Z"}"# + "\n"))
         #expect(log.lostLines == 0)
+    }
+
+    @Test func theNextRecordCountsTheDroppedOnes() throws {
+        var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 190, maximumFiles: 2))
+        // Without its folder, the log cannot begin its second file.
+        try File.removeTree(folder)
+        for _ in 1...3 { log.append(Array("a".utf8)[...], endsLine: true, .stdout, at: time) }
+        log.flush()
+        try File.createFolders(folder)
+        log.append(Array("b".utf8)[...], endsLine: true, .stdout, at: time)
+        log.flush()
+        #expect(try File.readText(folder + "/log").hasSuffix(#"Z","lost":"1"}"# + "\n"))
+        log.append(Array("c".utf8)[...], endsLine: true, .stdout, at: time)
+        log.flush()
+        #expect(try File.readText(folder + "/log").hasSuffix(#"Z"}"# + "\n"))
     }
 
     /// With a single file, the log would be empty right after a rotation.
     @Test func aLogOfOneFileIsKeptInTwoHalves() throws {
-        // A line takes 72 bytes: two fit into each half.
-        var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 300, maximumFiles: 1))
+        // A line takes 72 bytes, and 41 more after a rotation: two fit into each half.
+        var log = try JSONFileLog(LogConfiguration(path: folder + "/log", maximumBytes: 380, maximumFiles: 1))
         for number in 1...7 { log.append(Array("\(number)".utf8)[...], endsLine: true, .stdout, at: time) }
         log.flush()
         #expect(try File.names(in: folder) == ["log", "log.1"])

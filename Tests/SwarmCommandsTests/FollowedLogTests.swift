@@ -67,6 +67,10 @@ import Testing
         let all = [line(1, of: "c"), line(2, of: "b"), line(3, of: "b"), line(5, of: "a"), line(6, of: "a")]
         let after = try await shown(all, &position)
         #expect(after == ["c1", "b3", "a6"])
+        #expect(position.gaps.isEmpty)
+        _ = position.resume()
+        _ = try await shown([line(3, of: "b"), line(8, of: "a")], &position)
+        #expect(position.gaps == ["a"], "its last line was rotated away")
     }
 
     @Test func linesThatTheTailLeftOutStayOut() async throws {

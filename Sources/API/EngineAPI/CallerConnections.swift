@@ -36,7 +36,7 @@ extension EngineAPI {
     func serve(_ channel: any Channel, scope: EngineServer.Scope, _ logger: Logger) -> EventLoopFuture<ServedConnection>
     {
         let responder = EngineResponder(api: self, scope: scope, logger: logger)
-        return ServedConnection.http(on: channel, logger, responder: writing(responder.respond)) {
+        return ServedConnection.http(on: channel, logger, responder: writing(logger, responder.respond)) {
             let pipeline = channel.pipeline.syncOperations
             if let grant { try users.bind(channel, to: grant) }
             try BriefRequests.add(to: pipeline, self, scope, logger)

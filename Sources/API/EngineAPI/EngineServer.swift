@@ -149,7 +149,7 @@ struct EngineResponder: Sendable {
 extension EngineAPI {
     /// Writes the responses of `respond` with a date, and without a body for `HEAD`.
     func writing(
-        _ respond: @escaping @Sendable (Request, any EventLoop) async -> Response
+        _ logger: Logger, _ respond: @escaping @Sendable (Request, any EventLoop) async -> Response
     ) -> HTTPChannelHandler.Responder {
         { [cluster] request, writer, channel in
             var response = await respond(request, channel.eventLoop)
@@ -160,6 +160,10 @@ extension EngineAPI {
             } catch is HTTPParserError {
                 // Rethrowing the parser error would send a second response.
                 throw ChannelError.inputClosed
+            } catch let failure as Failure {
+                logger.warning("\(request.method) \(request.head.path ?? "") was broken off: \(failure)")
+                await channel.drainResponse()
+                throw failure
             }
         }
     }

@@ -60,7 +60,7 @@ struct PlainListener: Sendable {
     {
         let server = Server(
             childChannelSetup: HTTP1Channel(
-                responder: api.writing { request, _ in await respond(request) },
+                responder: api.writing(logger) { request, _ in await respond(request) },
                 configuration: HTTP1Channel.Configuration(idleTimeout: TimeAmount(EngineLimits.metricsIdleTimeout))),
             configuration: ServerConfiguration(
                 address: .hostname(host, port: port),

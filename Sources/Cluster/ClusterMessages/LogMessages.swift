@@ -58,6 +58,10 @@ public struct LogFrame: StructMessage {
     public var stream: LogStreamNumber
     public var timestamp: Timestamp
     public var data: [UInt8]
+    /// The node wrote the line, about missing output. Managers older than 0.6.0 show it as the task's.
+    public var isNotice = false
+    /// The notice is about lines that the log had, so the client's request fails at its end.
+    public var isLoss = false
 
     public init(task: TaskID, stream: LogStreamNumber, timestamp: Timestamp, data: [UInt8]) {
         self.task = task
@@ -73,6 +77,8 @@ public struct LogFrame: StructMessage {
         try coder.field(3, "stream", &stream)
         try coder.field(4, "timestamp", &timestamp)
         try coder.field(5, "data", &data)
+        try coder.field(6, "is_notice", &isNotice)
+        try coder.field(7, "is_loss", &isLoss)
     }
 }
 

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Produces an archive chunk by chunk; nil marks the end.
 protocol ArchiveMaking: Sendable {
-    mutating func next() throws(FileProblem) -> ByteBuffer?
+    mutating func next() throws -> ByteBuffer?
 }
 
 /// An archive produced on demand: no work is done and no thread is held until the reader asks for the next chunk.

@@ -1,3 +1,4 @@
+import Archives
 import CArchive
 import CLinux
 import Glibc
@@ -8,8 +9,8 @@ import Primitives
 
 /// A tar archive of a tree, produced chunk by chunk. Between chunks it holds open directories, but no thread.
 ///
-/// The container may change its files meanwhile. Deleted files are omitted, and content is truncated or padded to the
-/// size in the header.
+/// The container may change its files meanwhile. Deleted files are omitted, and so are bytes appended after a
+/// file's header was written. The archive fails if a file can no longer supply the bytes that its header announces.
 struct TreeArchive: ArchiveMaking {
     enum Form: Sendable {
         /// Files for a user's machine. File capabilities are the only extended attributes kept, because every machine
@@ -39,8 +40,7 @@ struct TreeArchive: ArchiveMaking {
         let path: [UInt8]
         var bytesLeft: Int64
         let padding: Int
-        /// The file has shrunk: the rest is padded with zeros.
-        var isShort = false
+        var check = RewriteCheck()
     }
 
     private let form: Form
@@ -90,7 +90,7 @@ struct TreeArchive: ArchiveMaking {
     }
 
     /// Nil at the end.
-    mutating func next() throws(FileProblem) -> ByteBuffer? {
+    mutating func next() throws -> ByteBuffer? {
         guard !isAtEnd else { return nil }
         var piece = ByteBuffer()
         piece.reserveCapacity(ContainerFileLimits.pieceBytes + TarFormat.blockBytes)
@@ -176,8 +176,17 @@ struct TreeArchive: ArchiveMaking {
         guard status.st_mode & S_IFMT == S_IFREG else { return }
         var entry = try entry(path, .file, status, of: file.descriptor)
         entry.size = Int64(status.st_size)
+        guard entry.size > ContainerFileLimits.pieceBytes else {
+            // A small file is read before its header is written, so that programs may rewrite it at any time.
+            var bytes = ByteBuffer()
+            try TreeArchive.read(Int(entry.size), of: file, to: &bytes)
+            entry.size = Int64(bytes.readableBytes)
+            piece.writeBytes(TarFormat.header(of: entry))
+            piece.writeBuffer(&bytes)
+            piece.writeRepeatingByte(0, count: TarFormat.padding(after: entry.size))
+            return
+        }
         piece.writeBytes(TarFormat.header(of: entry))
-        guard entry.size > 0 else { return }
         content = Content(
             file: file, path: path, bytesLeft: entry.size, padding: TarFormat.padding(after: entry.size))
     }
@@ -187,6 +196,12 @@ struct TreeArchive: ArchiveMaking {
         do throws(Errno) {
             return SharedDescriptor(try folder.descriptor.open(name, flags))
         } catch {
+            // EACCES shows a change only if a device has taken the name. Otherwise a file server refuses root.
+            if error == .accessDenied, let status = try folder.descriptor.status(of: name),
+                [S_IFREG, S_IFDIR].contains(status.st_mode & S_IFMT)
+            {
+                throw error
+            }
             let hasChanged: [Errno] = [.noSuchFile, .tooManyLinks, .notDirectory, .accessDenied, Errno(ENXIO)]
             if hasChanged.contains(error) { return nil }
             throw error
@@ -223,29 +238,39 @@ struct TreeArchive: ArchiveMaking {
 
     // MARK: Content
 
-    /// Appends the next chunk of a file. Returns the remainder, or nil if the file is complete.
-    private static func copy(_ content: Content, to piece: inout ByteBuffer) throws(FileProblem) -> Content? {
-        var content = content
-        let wanted = Int(min(content.bytesLeft, Int64(ContainerFileLimits.pieceBytes)))
-        var failure: Errno?
-        let count =
-            content.isShort
-            ? 0
-            : piece.writeWithUnsafeMutableBytes(minimumWritableBytes: wanted) { bytes in
+    /// Appends the file's next bytes, and fewer than `count` only at its end.
+    private static func read(_ count: Int, of file: SharedDescriptor, to piece: inout ByteBuffer) throws(Errno) {
+        var missing = count
+        while missing > 0 {
+            var failure: Errno?
+            let found = piece.writeWithUnsafeMutableBytes(minimumWritableBytes: missing) { bytes in
                 do throws(Errno) {
-                    return try content.file.descriptor.read(
-                        into: UnsafeMutableRawBufferPointer(rebasing: bytes.prefix(wanted)))
+                    return try file.descriptor.read(
+                        into: UnsafeMutableRawBufferPointer(rebasing: bytes.prefix(missing)))
                 } catch {
                     failure = error
                     return 0
                 }
             }
-        if let failure { throw FileProblem(path: content.path, error: failure) }
-        if count == 0 {
-            content.isShort = true
-            piece.writeRepeatingByte(0, count: wanted)
+            if let failure { throw failure }
+            if found == 0 { return }
+            missing -= found
         }
-        content.bytesLeft -= Int64(count == 0 ? wanted : count)
+    }
+
+    /// Appends the next chunk of a file. Returns the remainder, or nil if the file is complete.
+    private static func copy(_ content: Content, to piece: inout ByteBuffer) throws -> Content? {
+        var content = content
+        let (file, before) = (content.file, piece.readableBytes)
+        do {
+            try read(Int(min(content.bytesLeft, Int64(ContainerFileLimits.pieceBytes))), of: file, to: &piece)
+            let chunk = piece.readableBytesView.dropFirst(before)
+            guard try content.check.accepts(chunk, read: { try file.descriptor.read(upTo: $0, at: $1) }) else {
+                let name = String(decoding: content.path, as: UTF8.self)
+                throw Failure(.conflict, "\(name) became shorter or was rewritten while it was read: try again")
+            }
+        } catch let error as Errno { throw FileProblem(path: content.path, error: error) }
+        content.bytesLeft -= Int64(piece.readableBytes - before)
         if content.bytesLeft > 0 { return content }
         piece.writeRepeatingByte(0, count: content.padding)
         return nil

@@ -26,6 +26,8 @@ final class UploadChannel: Sendable {
             for try await piece in body where piece.readableBytes > 0 {
                 guard await offer(piece) else { return }
             }
+            // A cancelled body ends as if it were complete.
+            try Task.checkCancellation()
             finish(.success(()))
         } catch { finish(.failure(Failure(.unavailable, "the upload was broken off", cause: error))) }
     }

@@ -7,6 +7,9 @@ import Primitives
 ///
 /// On a full disk, lines are dropped and counted; the container is never blocked. Timestamps strictly increase, so a
 /// reader can resume after the last one it has seen.
+///
+/// Two more fields tell readers what is missing. `after`, in the first record after a rotation, is the time of the
+/// record before it. `lost` is the number of dropped records before this one.
 struct JSONFileLog: ~Copyable {
     enum Stream: String {
         case stdout
@@ -29,6 +32,8 @@ struct JSONFileLog: ~Copyable {
     private var timePrefixSecond = Int64.min
     private var isWrittenTo = false
     private(set) var lostLines: UInt64 = 0
+    /// The part of `lostLines` that a record in the file reports.
+    private var reportedLines: UInt64 = 0
 
     /// A log limited to one file is kept as two of half the size, so that `--tail` finds lines after a rotation and a
     /// following reader has time to finish a file before it is removed.
@@ -50,6 +55,7 @@ struct JSONFileLog: ~Copyable {
 
     /// Adds a line, or a piece of one. It is written by the next ``flush()`` at the latest.
     mutating func append(_ line: ArraySlice<UInt8>, endsLine: Bool, _ stream: Stream, at time: Timestamp) {
+        let previous = lastTime
         lastTime = max(time, Timestamp(nanoseconds: lastTime.nanoseconds + 1))
         let start = buffer.count
         buffer += JSONFileLog.beforeText
@@ -64,9 +70,16 @@ struct JSONFileLog: ~Copyable {
             flush()
             rotate()
             buffer += record
+            addField("after", previous.rfc3339)
         }
+        if bufferedLines == 0, lostLines > reportedLines { addField("lost", "\(lostLines - reportedLines)") }
         bufferedLines += 1
         if buffer.count >= SupervisorLimits.logBufferBytes { flush() }
+    }
+
+    /// Adds a field to the last record in the buffer.
+    private mutating func addField(_ key: String, _ value: String) {
+        buffer.insert(contentsOf: "\",\"\(key)\":\"\(value)".utf8, at: buffer.count - JSONFileLog.afterTime.count)
     }
 
     private static let beforeText = Array(#"{"log":""#.utf8)
@@ -98,6 +111,7 @@ struct JSONFileLog: ~Copyable {
             try file?.write(all: buffer)
             fileBytes += UInt64(buffer.count)
             isWrittenTo = true
+            reportedLines = lostLines
         } catch {
             lostLines += bufferedLines
             // A partial line would corrupt the next one.

@@ -42,7 +42,7 @@ public struct ContainerLog: Sendable {
     ///
     /// `tail`: only this many final lines. `since` and `until`: only lines between these times, both inclusive.
     /// `follow`: continue with new lines until the container exits, `until` passes or the task is cancelled; rotation
-    /// repeats no line, and loses none unless a file is deleted before it is read. A restart, however quick, also ends
+    /// repeats no line, and missing lines are marked by an entry with a gap. A restart, however quick, also ends
     /// the sequence: the next run needs a new reader.
     public func entries(
         tail: Int? = nil, since: Timestamp? = nil, until: Timestamp? = nil, follow: Bool = false
@@ -53,8 +53,8 @@ public struct ContainerLog: Sendable {
     /// Whether the container has ended and written nothing at that time or later.
     public func isOver(since time: Timestamp) async throws -> Bool {
         guard try await pool.run({ [exitPath] in File.exists(exitPath) }) else { return false }
-        var last = entries(tail: 1).makeAsyncIterator()
-        return try await last.next().map { $0.time < time } ?? true
+        for try await entry in entries(tail: 1) where entry.time >= time { return false }
+        return true
     }
 
     public struct Entries: AsyncSequence, Sendable {
@@ -77,8 +77,8 @@ public struct ContainerLog: Sendable {
     public struct Iterator: AsyncIteratorProtocol, Sendable {
         private let entries: Entries
         private let reader: Reader
-        private var batch: [ContainerLogEntry] = []
-        private var position = 0
+        private var period: LogPeriod
+        private var batch: ArraySlice<ContainerLogEntry> = []
         private var hasEnded = false
         /// Whether the container's directory has been seen. If it then disappears, the container was removed.
         private var wasThere = false
@@ -89,6 +89,7 @@ public struct ContainerLog: Sendable {
         init(_ entries: Entries) {
             self.entries = entries
             reader = Reader(entries)
+            period = LogPeriod(since: entries.since, until: entries.until)
         }
 
         /// Opens the log now, so that it can be read completely even if the container is removed meanwhile.
@@ -99,9 +100,6 @@ public struct ContainerLog: Sendable {
             }
         }
 
-        /// Whether lines before the last returned one may have been lost to rotation.
-        public func takeGap() -> Bool { reader.takeGap() }
-
         public mutating func next() async throws -> ContainerLogEntry? { try await next(onlyPast: !entries.follow) }
 
         /// The next line that existed when the log was opened. When following, ``next()`` continues after the last of
@@ -111,43 +109,19 @@ public struct ContainerLog: Sendable {
         /// The next line and those that were read together with it.
         public mutating func nextBatch() async throws -> [ContainerLogEntry]? {
             guard let first = try await next() else { return nil }
-            var entries = [first]
-            while case .entry(let entry) = take() { entries.append(entry) }
-            return entries
-        }
-
-        private enum Taken {
-            case entry(ContainerLogEntry)
-            case nothing
-            /// The remaining lines are after `until`.
-            case end
-        }
-
-        /// Takes the next matching line from the current batch.
-        private mutating func take() -> Taken {
-            while position < batch.count {
-                let entry = batch[position]
-                if let until = entries.until, entry.time > until { return .end }
-                position += 1
-                if let since = entries.since, entry.time < since { continue }
-                return .entry(entry)
-            }
-            return .nothing
+            defer { batch = [] }
+            return [first] + batch
         }
 
         private mutating func next(onlyPast: Bool) async throws -> ContainerLogEntry? {
             while true {
-                switch take() {
-                case .entry(let entry): return entry
-                case .end: return nil
-                case .nothing: break
-                }
+                if let entry = batch.popFirst() { return entry }
+                if period.isOver { return nil }
                 try Task.checkCancellation()
                 let found = try await entries.pool.run { [reader] in reader.next(onlyPast: onlyPast) }
-                batch = found.entries
+                batch = period.select(found.entries)[...]
                 hasEnded = hasEnded || found.isOver
-                position = 0
-                if !batch.isEmpty { continue }
+                if !found.entries.isEmpty { continue }
                 if hasEnded || onlyPast { return nil }
                 if let change { await waitForMore(change) } else { try await prepareWait() }
             }
@@ -208,8 +182,6 @@ public struct ContainerLog: Sendable {
             self.entries = entries
         }
 
-        func takeGap() -> Bool { place.withLock { $0?.cursor.takeGap() ?? false } }
-
         func open() { place.withLock { $0 = $0 ?? opened() } }
 
         private func opened() -> Place {
@@ -225,7 +197,7 @@ public struct ContainerLog: Sendable {
                 let found = current.cursor.next(onlyPast: onlyPast)
                 if entries.follow, !onlyPast { current.lookForEnd(SupervisorRecords.readState(entries.folder)) }
                 guard let end = current.end else { return (found, false) }
-                return (Array(found.prefix { $0.time < end }), true)
+                return (Array(found.prefix { $0.time < end || $0.gap != nil }), true)
             }
         }
     }

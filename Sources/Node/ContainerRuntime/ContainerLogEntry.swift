@@ -12,6 +12,12 @@ public struct ContainerLogEntry: Hashable, Sendable {
     /// Includes the newline, except in the leading pieces of a line longer than 16 KiB and in an unterminated last
     /// line.
     public var text: [UInt8]
+    /// Set in an entry without text, which stands for missing output.
+    public private(set) var gap: LogGap?
+    /// The time of the previous record, in the first record after a rotation. Supervisors before 0.6.0 omit it.
+    private(set) var previousTime: Timestamp?
+    /// The number of records before this one that the supervisor could not write.
+    private(set) var lostLines = 0
 
     public init(stream: Stream, time: Timestamp, text: [UInt8]) {
         self.stream = stream
@@ -21,6 +27,14 @@ public struct ContainerLogEntry: Hashable, Sendable {
 }
 
 extension ContainerLogEntry {
+    init(_ gap: LogGap, at time: Timestamp) {
+        self.init(stream: .stderr, time: time, text: [])
+        self.gap = gap
+    }
+
+    /// Whether the line goes on in the stream's next entry.
+    var continues: Bool { text.count >= RuntimeLimits.logPieceBytesMin && text.last != UInt8(ascii: "\n") }
+
     /// Reads `{"log":"…","stream":"…","time":"…"}`; nil for anything else.
     init?(jsonLine line: ArraySlice<UInt8>) {
         var scanner = JSONScanner(line)
@@ -28,17 +42,22 @@ extension ContainerLogEntry {
         var text: [UInt8]?
         var stream: Stream?
         var time: Timestamp?
+        var previous: Timestamp?
+        var lost: Int?
         repeat {
             guard let key = scanner.string(), scanner.skip(":"), let value = scanner.string() else { return nil }
             switch String(decoding: key, as: UTF8.self) {
             case "log": text = value
             case "stream": stream = Stream(rawValue: String(decoding: value, as: UTF8.self))
             case "time": time = Timestamp(rfc3339: String(decoding: value, as: UTF8.self))
+            case "after": previous = Timestamp(rfc3339: String(decoding: value, as: UTF8.self))
+            case "lost": lost = Int(String(decoding: value, as: UTF8.self))
             default: break
             }
         } while scanner.skip(",")
         guard scanner.skip("}"), let text, let stream, let time else { return nil }
         self.init(stream: stream, time: time, text: text)
+        (previousTime, lostLines) = (previous, lost ?? 0)
     }
 }
 

@@ -22,6 +22,12 @@ enum RuntimeLimits {
     /// Maximum size of a line in the log file: 16 KiB of text at up to six JSON characters per byte, plus the other
     /// fields.
     static let logLineBytesMax = 128 << 10
+    /// Minimum size of a long line's leading pieces: 16 KiB, less an incomplete UTF-8 character.
+    static let logPieceBytesMin = (16 << 10) - 3
+    /// A longer line counts as several for `tail` and `since`.
+    static let logWholeLineBytes = 16 << 20
+    /// How far `tail` searches among the other stream's records for the previous piece of a line.
+    static let logPieceDistanceBytes = 1 << 20
     /// The minimum interval between a follower's reads, and the longest wait for a change notification.
     static let logPollInterval: Duration = .milliseconds(50)
     static let logWaitLimit: Duration = .seconds(10)

@@ -6,31 +6,44 @@ import Primitives
 package struct LogCursor: Sendable {
     private let path: String
     /// Files still to be read, oldest first. They are held open, so that a rotation cannot take them away.
-    private var files: [LogFile]
+    private var files: [LogFile] = []
     /// The end of the last complete line when the log was opened; nil if there was no log.
-    private let past: (inode: UInt, end: Int)?
+    private var past: (inode: UInt, end: Int)?
     private var rest: [UInt8] = []
     private var isSkipping = false
-    private var hasGap = false
+    private var gap: LogGap?
+    /// A follower retries after an error, and reports only the first.
+    private var hasFailed = false
+    /// See ``LogTail/surplus``.
+    private var surplus: [ContainerLogEntry.Stream: Int] = [:]
+    private var lastTime = Timestamp.zero
 
     /// Starts at the oldest line, or `tail` lines before the end.
     package init(path: String, tail: Int?) {
         self.path = path
-        files = LogCursor.open(path).newestFirst.reversed()
-        past = files.last.map { ($0.inode, $0.endOfLastLine) }
-        if let tail { skipTo(lastLines: tail) }
+        files = open().newestFirst.reversed()
+        do throws(Errno) {
+            if let last = files.last { past = (last.inode, try last.endOfLastLine()) }
+            if let tail { try skipTo(lastLines: tail) }
+        } catch { note(error) }
+    }
+
+    private mutating func note(_ error: Errno) {
+        if !hasFailed { gap = .unreadable(reason: "\(error)") }
+        hasFailed = true
     }
 
     /// Opens the files of a log, newest first, so that a concurrent rotation only moves files to names that are still
     /// to be opened.
     ///
     /// - Parameter known: stop before the file with this inode.
-    private static func open(_ path: String, newerThan known: UInt? = nil) -> (newestFirst: [LogFile], isComplete: Bool)
-    {
+    private mutating func open(newerThan known: UInt? = nil) -> (newestFirst: [LogFile], isComplete: Bool) {
         var files: [LogFile] = []
         var isMissing = false
         for number in 0..<RuntimeLimits.logFilesMax {
-            guard let file = LogFile(number == 0 ? path : "\(path).\(number)") else {
+            let file: LogFile
+            do throws(Errno) { file = try LogFile(number == 0 ? path : "\(path).\(number)") } catch {
+                if error != .noSuchFile { note(error) }
                 // A rotation leaves one name free for a moment.
                 if isMissing { break }
                 isMissing = true
@@ -48,21 +61,48 @@ package struct LogCursor: Sendable {
         return (files, known == nil)
     }
 
-    private mutating func skipTo(lastLines count: Int) {
-        var missing = count
-        for index in files.indices.reversed() {
-            let end = files[index].inode == past?.inode ? past?.end : nil
-            files[index].offset = files[index].start(ofLast: &missing, before: end ?? files[index].size)
-            if missing == 0 {
-                files.removeSubrange(..<index)
-                return
+    private mutating func skipTo(lastLines count: Int) throws(Errno) {
+        guard let past else { return }
+        var tail = LogTail(lines: count)
+        var start = (file: files.count - 1, offset: past.end)
+        for (index, file) in files.enumerated().reversed() where !tail.isComplete {
+            try file.readBackwards(from: file.inode == past.inode ? past.end : file.size) { record, offset in
+                if tail.selects(record) { start = (index, offset) }
+                return !tail.isComplete
             }
         }
+        files.removeFirst(start.file)
+        files[0].offset = start.offset
+        surplus = tail.surplus
     }
 
-    /// The next lines of a container's log.
+    /// The next lines of a container's log, with an entry for each gap.
     mutating func next(onlyPast: Bool = false) -> [ContainerLogEntry] {
-        next(onlyPast: onlyPast) { ContainerLogEntry(jsonLine: $0) }
+        var entries: [ContainerLogEntry] = []
+        while entries.isEmpty {
+            let records: [ContainerLogEntry?] = next(onlyPast: onlyPast) { .some(ContainerLogEntry(jsonLine: $0)) }
+            if let gap = takeGap() { entries.append(entry(gap, before: records.first ?? nil)) }
+            if records.isEmpty { break }
+            for record in records {
+                guard let record else {
+                    if entries.last?.gap == nil { entries.append(entry(.damaged, before: nil)) }
+                    continue
+                }
+                if record.lostLines > 0 { entries.append(entry(.unwritten(lines: record.lostLines), before: record)) }
+                lastTime = record.time
+                if let count = surplus.removeValue(forKey: record.stream) {
+                    if count > 1 { surplus[record.stream] = count - 1 }
+                } else {
+                    entries.append(record)
+                }
+            }
+        }
+        return entries
+    }
+
+    /// A gap's time is before the next record's, which a reader that drops repeated times would otherwise lose.
+    private func entry(_ gap: LogGap, before next: ContainerLogEntry?) -> ContainerLogEntry {
+        ContainerLogEntry(gap, at: next.map { Timestamp(nanoseconds: $0.time.nanoseconds - 1) } ?? lastTime)
     }
 
     /// Returns the next complete lines; empty if none is available yet.
@@ -72,20 +112,23 @@ package struct LogCursor: Sendable {
     ///   - parse: gets a line without its newline, and returns nil to skip it.
     package mutating func next<Entry>(onlyPast: Bool, parse: (ArraySlice<UInt8>) -> Entry?) -> [Entry] {
         while true {
-            if files.isEmpty, !onlyPast { files = LogCursor.open(path).newestFirst.reversed() }
-            guard !files.isEmpty else { return [] }
-            // An older supervisor truncated the file instead of rotating it: restart at its beginning.
-            if files[0].size < files[0].offset {
-                files[0].offset = 0
-                rest = []
+            if files.isEmpty, !onlyPast {
+                files = open().newestFirst.reversed()
+                // The log has begun since the last read, and has already lost its first file.
+                if files.first?.previousTime != nil { gap = .overtaken }
             }
+            guard !files.isEmpty else { return [] }
+            checkForTruncation()
             var limit = RuntimeLimits.logBatchBytes
             if onlyPast {
                 guard let past else { return [] }
                 if files[0].inode == past.inode { limit = min(limit, past.end - files[0].offset) }
                 if limit <= 0 { return [] }
             }
-            guard let bytes = try? files[0].descriptor.descriptor.read(upTo: limit, at: files[0].offset) else {
+            let bytes: [UInt8]
+            do throws(Errno) { bytes = try files[0].descriptor.descriptor.read(upTo: limit, at: files[0].offset) } catch
+            {
+                note(error)
                 return []
             }
             if bytes.isEmpty {
@@ -98,19 +141,34 @@ package struct LogCursor: Sendable {
         }
     }
 
+    /// Restarts at the beginning of a file that logrotate, or an older supervisor, has truncated.
+    private mutating func checkForTruncation() {
+        let (file, size) = (files[0], files[0].size)
+        files[0].seenBytes = size
+        guard size < max(file.offset, file.seenBytes) else { return }
+        if file.offset < file.seenBytes { gap = .overtaken } else { gap = gap ?? .truncated }
+        guard size < file.offset else { return }
+        // On a full disk, the supervisor takes back a partial record.
+        files[0].offset = size == file.offset - rest.count ? size : 0
+        (rest, surplus) = ([], [:])
+    }
+
     /// Advances to the next file when the current one is finished; returns false if there is no newer one.
     private mutating func advance() -> Bool {
         let finished = files[0]
         if files.count == 1 {
             var status = stat()
-            guard stat(path, &status) == 0, UInt(status.st_ino) != finished.inode else { return false }
+            guard stat(path, &status) == 0, UInt(status.st_ino) != finished.inode else {
+                if !hasFailed, finished.wasRotatedAndRemoved(from: path) { (gap, hasFailed) = (.overtaken, true) }
+                return false
+            }
             // The file was rotated and is now final: read any remaining bytes first.
             if finished.size > finished.offset { return true }
-            let (next, isComplete) = LogCursor.open(path, newerThan: finished.inode)
+            let (next, isComplete) = open(newerThan: finished.inode)
             if next.isEmpty { return false }
             files += next.reversed()
             // The finished file was deleted, so later ones may have been deleted too.
-            if !isComplete { hasGap = true }
+            if !isComplete, !files[1].follows(finished) { gap = .overtaken }
         }
         files.removeFirst()
         rest = []
@@ -118,16 +176,15 @@ package struct LogCursor: Sendable {
         return true
     }
 
-    mutating func takeGap() -> Bool {
-        defer { hasGap = false }
-        return hasGap
-    }
+    /// The gap before the lines that were returned last.
+    package mutating func takeGap() -> LogGap? { gap.take() }
 
     private mutating func split<Entry>(_ bytes: [UInt8], _ parse: (ArraySlice<UInt8>) -> Entry?) -> [Entry] {
         var entries: [Entry] = []
         var start = 0
         while let newline = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = rest.isEmpty ? bytes[start..<newline] : (rest + bytes[start..<newline])[...]
+            if isSkipping { gap = gap ?? .damaged }
             if !isSkipping, let entry = parse(line) { entries.append(entry) }
             rest = []
             isSkipping = false

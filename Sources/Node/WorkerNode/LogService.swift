@@ -32,7 +32,14 @@ struct LogService: RegistrableRPCService {
                     }
                 }
             }
-            try await group.waitForAll()
+            group.addTask {
+                while true {
+                    try await Task.sleep(for: WorkerLimits.logTickInterval)
+                    try await response.write(LogFrames())
+                }
+            }
+            for _ in logs { try await group.next() }
+            group.cancelAll()
         }
     }
 
@@ -77,6 +84,7 @@ extension LogFrame {
         self.init(
             task: task, stream: entry.stream == .stderr ? .stderr : .stdout, timestamp: entry.time,
             data: Array(entry.text))
+        if let gap = entry.gap { (data, isNotice, isLoss) = (Array("\(gap)\n".utf8), true, gap.isLoss) }
     }
 }
 

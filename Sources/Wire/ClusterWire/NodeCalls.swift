@@ -186,7 +186,7 @@ extension RPCRouter {
         }
     }
 
-    /// Registers the handler of a server-streaming call.
+    /// Registers the handler of a server-streaming call. It is cancelled when the caller goes, even if it is not writing.
     public mutating func stream<Request, Answer>(
         _ call: NodeCall<Request, Answer>,
         _ body: @escaping @Sendable (Request, RPCWriter<Answer>, Caller) async throws -> Void
@@ -194,7 +194,18 @@ extension RPCRouter {
         register(call) { request, caller in
             let request = try await ServerRequest(stream: request)
             return StreamingServerResponse { writer in
-                try await mappingFailuresToRPC { try await body(request.message, writer, caller) }
+                let work = Task { try await mappingFailuresToRPC { try await body(request.message, writer, caller) } }
+                // gRPC signals a gone caller through its own handle, not by task cancellation.
+                try await withRPCCancellationHandler {
+                    try await withTaskCancellationHandler {
+                        try await work.value
+                    } onCancel: {
+                        work.cancel()
+                    }
+                } onCancelRPC: {
+                    work.cancel()
+                }
+                if work.isCancelled { throw RPCError(code: .unavailable, message: "the call was interrupted") }
                 return [:]
             }
         }

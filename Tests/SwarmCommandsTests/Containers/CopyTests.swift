@@ -109,6 +109,16 @@ import Testing
         }
     }
 
+    @Test(arguments: [([], true), ([0], true), ([999], true), ([0, 999], false)] as [([Int], Bool)])
+    func onlyARewrittenFileFailsItsCopy(changed: [Int], passes: Bool) {
+        var file = [UInt8](repeating: 1, count: 2_000)
+        var check = RewriteCheck()
+        _ = check.accepts(file[..<1_000]) { Array(file[$1...].prefix($0)) }
+        for offset in changed { file[offset] = 0 }
+        let isAccepted = check.accepts(file[1_000...]) { Array(file[$1...].prefix($0)) }
+        #expect(isAccepted == passes)
+    }
+
     /// A container's files are untrusted.
     @Test func noEntryLeadsOutOfItsFolder() async throws {
         try await withFolder { folder in

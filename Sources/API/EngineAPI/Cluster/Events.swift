@@ -41,12 +41,8 @@ extension EngineAPI {
         return Response(
             // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
             status: .ok, headers: [.contentType: "application/json", .connection: "close"],
-            body: ResponseBody { [sources, past = past.orderedByTime] writer in
-                // Release the stream and its buffer when the client disconnects.
-                try await body.consumeWithCancellationOnInboundClose { _ in
-                    try await Self.write(past, then: sources, filter, to: &writer)
-                }
-                try await writer.finish(nil)
+            body: .streamed(watching: body) { [sources, past = past.orderedByTime] writer in
+                try await Self.write(past, then: sources, filter, to: &writer)
             })
     }
 

@@ -55,18 +55,9 @@ extension EngineAPI {
         let type = isTerminal ? "application/vnd.docker.raw-stream" : "application/vnd.docker.multiplexed-stream"
         return Response(
             status: .ok, headers: options.headers(type: type),
-            body: ResponseBody { writer in
-                let framing = LogFraming(
-                    timestamps: timestamps, details: details, isRaw: isTerminal, service: service)
-                if options.follow {
-                    // Stop merging the nodes' logs when the client disconnects.
-                    try await body.consumeWithCancellationOnInboundClose { _ in
-                        try await Self.write(lines, framing, to: &writer)
-                    }
-                } else {
-                    try await Self.write(lines, framing, to: &writer)
-                }
-                try await writer.finish(nil)
+            body: .streamed(watching: options.follow ? body : nil) { writer in
+                let framing = LogFraming(timestamps: timestamps, details: details, isRaw: isTerminal, service: service)
+                try await Self.write(lines, framing, to: &writer)
             })
     }
 
@@ -81,6 +72,8 @@ extension EngineAPI {
             }
         } catch let failure as Failure {
             try await writer.write(StreamFrame.failure(failure))
+            // Docker's client reads no frames in a terminal's output.
+            if framing.isRaw { throw failure }
         }
     }
 }

@@ -19,17 +19,7 @@ extension EngineAPI {
         let body = exchange.request.body
         return Response(
             status: .ok, headers: headers,
-            body: ResponseBody { response in
-                if options.follow {
-                    // Stop following the log when the client disconnects.
-                    try await body.consumeWithCancellationOnInboundClose { _ in
-                        try await writer.write(lines, to: &response)
-                    }
-                } else {
-                    try await writer.write(lines, to: &response)
-                }
-                try await response.finish(nil)
-            })
+            body: .streamed(watching: options.follow ? body : nil) { try await writer.write(lines, to: &$0) })
     }
 }
 
@@ -127,15 +117,22 @@ struct ContainerLogWriter {
         // Per stream, whether the last chunk ended mid-line. Only a line's first chunk gets the prefix.
         var isWithinLine = [false: false, true: false]
         var pieces = ByteBuffer()
+        func add(_ content: [UInt8], isError: Bool) {
+            isWithinLine[isError] = content.last != UInt8(ascii: "\n")
+            if !isRaw {
+                pieces.writeImmutableBuffer(StreamFrame.header(isError ? .error : .output, length: content.count))
+            }
+            pieces.writeBytes(content)
+        }
         do {
             for try await line in lines {
-                let isWithin = isWithinLine.updateValue(line.bytes.last != UInt8(ascii: "\n"), forKey: line.isError)
-                let content = (isWithin ?? false ? [] : prefix(of: line)) + line.bytes
-                if !isRaw {
-                    pieces.writeImmutableBuffer(
-                        StreamFrame.header(line.isError ? .error : .output, length: content.count))
+                if line.isNotice {
+                    // The pieces before and after a gap do not form a line.
+                    for isError in [false, true] where isWithinLine[isError] == true {
+                        add([UInt8(ascii: "\n")], isError: isError)
+                    }
                 }
-                pieces.writeBytes(content)
+                add((isWithinLine[line.isError] == true ? [] : prefix(of: line)) + line.bytes, isError: line.isError)
                 if isFollowed || pieces.readableBytes >= EngineLimits.logWriteBytes {
                     try await response.write(pieces)
                     pieces = ByteBuffer()
@@ -143,6 +140,11 @@ struct ContainerLogWriter {
             }
         } catch let failure as Failure {
             pieces.writeImmutableBuffer(isRaw ? ByteBuffer(string: "\(failure)\r\n") : StreamFrame.failure(failure))
+            if isRaw {
+                // Without frames, only a broken response tells the client of a failure.
+                try await response.write(pieces)
+                throw failure
+            }
         }
         if pieces.readableBytes > 0 { try await response.write(pieces) }
     }

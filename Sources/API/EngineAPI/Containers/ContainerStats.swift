@@ -21,11 +21,8 @@ extension EngineAPI {
         return Response(
             // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
             status: .ok, headers: [.contentType: "application/json", .connection: "close"],
-            body: ResponseBody { writer in
-                try await body.consumeWithCancellationOnInboundClose { _ in
-                    try await Self.write(usageFeed.lines(of: container.id, named: container.name), to: &writer)
-                }
-                try await writer.finish(nil)
+            body: .streamed(watching: body) { writer in
+                try await Self.write(usageFeed.lines(of: container.id, named: container.name), to: &writer)
             })
     }
 

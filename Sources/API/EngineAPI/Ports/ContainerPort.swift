@@ -310,6 +310,8 @@ public struct ContainerLogLine: Hashable, Sendable {
     public var time: Timestamp
     /// Includes the newline, except in non-final chunks of a long line.
     public var bytes: [UInt8]
+    /// The daemon wrote the line, about missing output.
+    public var isNotice = false
 
     public init(isError: Bool, time: Timestamp, bytes: [UInt8]) {
         self.isError = isError

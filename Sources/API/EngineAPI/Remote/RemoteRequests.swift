@@ -53,6 +53,12 @@ final class RemoteRequests: ChannelDuplexHandler {
 
     func handlerRemoved(context: ChannelHandlerContext) { socket = nil }
 
+    /// Breaks off an upload whose client has gone. The other node would wait for the rest for ever.
+    func channelInactive(context: ChannelHandlerContext) {
+        if case .sending(let call) = state { call.channel.close(promise: nil) }
+        context.fireChannelInactive()
+    }
+
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let part = unwrapInboundIn(data)
         switch state {
@@ -136,6 +142,7 @@ final class RemoteRequests: ChannelDuplexHandler {
             call.channel.write(ByteBuffer(string: text), promise: nil)
             for part in parts.dropFirst() { send(part, call) }
             call.channel.flush()
+            if !context.channel.isActive { call.channel.close(promise: nil) }
         case .failure(let error): end(error, context)
         }
         context.read()

@@ -52,13 +52,12 @@ enum Reply {
     static func archive(_ archive: ArchiveBody, to exchange: Exchange, _ headers: HTTPFields = [:]) -> Response {
         var response = Response(
             status: .ok, headers: headers,
-            body: ResponseBody { writer in
+            body: .streamed { writer in
                 var pace = TLSBackpressure(exchange.eventLoop)
                 for try await piece in archive {
                     try await writer.write(piece)
                     try await pace.wait(after: piece)
                 }
-                try await writer.finish(nil)
             })
         response.headers[.contentType] = "application/x-tar"
         return response

@@ -32,7 +32,7 @@ extension EngineAPI {
         }
         return TLSConnections.Client(isIdentified: false) { [stranger] in
             ServedConnection.http(
-                on: $0, logger, responder: writing { request, _ in await stranger.respond(to: request) })
+                on: $0, logger, responder: writing(logger) { request, _ in await stranger.respond(to: request) })
         }
     }
 }

@@ -22,6 +22,11 @@ struct LogPosition {
     private var marks: [Stream: Timestamp] = [:]
     /// The marks when the log was last resumed; nil before that.
     private var resumedAt: [Stream: Timestamp]?
+    /// The time of each task's last line, until the resumed log has a line of that task. If this is a later one, the
+    /// last line was rotated away.
+    private var unconfirmed: [String: Timestamp] = [:]
+    /// The tasks that may have lost lines in this way, in the order of discovery.
+    private(set) var gaps: [String] = []
 
     /// Whether the lines can be told apart without changing the output. The daemon ends each line that has a prefix with
     /// a newline, which output without prefixes must not gain.
@@ -45,6 +50,7 @@ struct LogPosition {
     /// lines from any time since then.
     mutating func resume() -> LogRequest {
         resumedAt = marks
+        unconfirmed = Dictionary(marks.map { ($0.key.task, $0.value) }, uniquingKeysWith: max)
         var next = request
         next.tail = "all"
         guard let start else { return next }
@@ -66,6 +72,7 @@ struct LogPosition {
         // A notice names a task, but has the manager's time.
         if line.isNotice || line.stream == 2 && line.resemblesNotice { return try await show(shown.frame) }
         let stream = Stream(task: line.task, number: line.stream)
+        if let last = unconfirmed.removeValue(forKey: line.task), time > last { gaps.append(line.task) }
         guard isNew(time, in: stream) else { return }
         try await show(shown.frame)
         marks[stream] = time
@@ -103,7 +110,10 @@ struct FollowedLog {
         var outageStart: ContinuousClock.Instant?
         while true {
             let opened = ContinuousClock.now
-            guard let loss = try await readUntilLoss(response, show) else { return }
+            guard let loss = try await readUntilLoss(response, show) else {
+                if position.gaps.isEmpty { return }
+                throw LogResponse.incomplete
+            }
             // A stream that breaks at once belongs to the same outage, so that the attempts end.
             if ContinuousClock.now - opened >= .seconds(CommandLimits.steadyLogSeconds) { outageStart = nil }
             if outageStart == nil { DaemonRestart.announce() }
@@ -120,16 +130,25 @@ struct FollowedLog {
     ) async throws -> CommandFailure? {
         var current = position
         defer { position = current }
+        var hasDaemonError = false
         do {
             try await response.read(inLines: response.request.isTerminal) { frames in
-                for frame in frames { try await current.pass(frame, to: show) }
+                let known = current.gaps.count
+                for frame in frames {
+                    try await current.pass(frame, to: show)
+                    if frame.isDaemonError(inTerminal: response.request.isTerminal) { hasDaemonError = true }
+                }
+                for task in current.gaps[known...] {
+                    Console.error("lines of task \(task) may be missing: its log was rotated while the daemon was away")
+                }
             }
         } catch let failure as CommandFailure {
             guard FollowedLog.isOutage(failure) else { throw failure }
             return failure
         } catch {
             guard Disconnection(error) != nil else { throw error }
-            return CommandFailure("the connection to the daemon was lost: \(error)")
+            // The daemon breaks off a terminal's log after it has reported an error.
+            if !hasDaemonError { return CommandFailure("the connection to the daemon was lost: \(error)") }
         }
         // A daemon that shuts down may end the stream as if the log were complete.
         do {

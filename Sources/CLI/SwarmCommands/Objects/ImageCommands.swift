@@ -334,7 +334,9 @@ struct PlatformOption: ParsableArguments {
 
 /// Streams a file as a request body.
 enum Upload {
-    static func body(of path: String) throws -> HTTPClientRequest.Body {
+    static func body(of path: String, observer: (@Sendable (ByteBuffer) -> Void)? = nil) throws
+        -> HTTPClientRequest.Body
+    {
         let handle: FileHandle
         if path == "-" {
             handle = .standardInput
@@ -352,7 +354,9 @@ enum Upload {
             guard let data = try handle.read(upToCount: CommandLimits.uploadPieceBytes), !data.isEmpty else {
                 return nil
             }
-            return ByteBuffer(bytes: data)
+            let piece = ByteBuffer(bytes: data)
+            observer?(piece)
+            return piece
         })
         return .stream(pieces, length: .unknown)
     }

@@ -15,10 +15,12 @@ extension EngineClient {
         for try await piece in try await answer("GET", path + ["logs"], query, within: CommandLimits.nodeAnswerSeconds)
             .body
         {
-            for frame in frames.add(piece.readableBytesView) { bytes += frame.bytes }
+            for frame in frames.add(piece.readableBytesView) where !frame.isDaemonError(inTerminal: isRaw) {
+                bytes += frame.bytes
+            }
         }
         return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(count)
-            .map { TerminalText.withoutColors(String($0)) }
+            .map { TerminalText.withoutColors(String($0.prefix(LogPieces.leadingBytes.upperBound))) }
     }
 
     /// Appends the logs of the tasks that caused a failure, because the exit code alone rarely explains it.

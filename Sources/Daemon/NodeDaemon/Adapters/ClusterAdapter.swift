@@ -196,7 +196,9 @@ struct ClusterAdapter: ClusterPort {
     ) -> AsyncThrowingStream<LogLine, any Error> {
         do {
             let manager = try manager()
-            guard let runtime = daemon.runtime else { return AsyncThrowingStream { $0.finish() } }
+            guard let runtime = daemon.runtime else {
+                throw Failure(.unavailable, "logs cannot be read while this manager starts or stops: try again")
+            }
             return TaskLogReader(manager: manager, connections: runtime.connections, options: options)
                 .lines(of: tasks, following: scope)
         } catch { return AsyncThrowingStream { $0.finish(throwing: error) } }

@@ -6,6 +6,8 @@ import WorkerNode
 /// Streams a container's log to the API, reading on demand.
 actor LogLines {
     private var lines: TaskLog.Iterator
+    /// Fails the stream after its last line.
+    private var loss: LogGap?
 
     private init(_ log: TaskLog) { lines = log.makeAsyncIterator() }
 
@@ -25,9 +27,16 @@ actor LogLines {
         // There is only one reader, so no other call uses the iterator meanwhile.
         var lines = lines
         defer { self.lines = lines }
-        return try await lines.next().map { entry in
-            ContainerLogLine(isError: entry.stream == .stderr, time: entry.time, bytes: entry.text)
+        guard let entry = try await lines.next() else {
+            if let loss { throw Failure(.dataLoss, "\(loss)") }
+            return nil
         }
+        var line = ContainerLogLine(isError: entry.stream == .stderr, time: entry.time, bytes: entry.text)
+        if let gap = entry.gap {
+            (line.bytes, line.isNotice) = (Array("swarmd: \(gap)\n".utf8), true)
+            if gap.isLoss { loss = gap }
+        }
+        return line
     }
 }
 

@@ -8,6 +8,8 @@ import Synchronization
 final class AccessLogReader: Sendable {
     /// The pause of a follower that has found no new line.
     private static let pollInterval: Duration = .milliseconds(200)
+    private static let gapLine =
+        #"{"warning":"requests may be missing here: a file of the log could no longer be read"}"# + "\n"
 
     private let host: HostName?
     private let follow: Bool
@@ -62,6 +64,7 @@ final class AccessLogReader: Sendable {
             }
             place.surplus = surplus
             var piece: [UInt8] = []
+            if place.cursor.takeGap() != nil { piece += AccessLogReader.gapLine.utf8 }
             for line in lines {
                 piece += line
                 piece.append(UInt8(ascii: "\n"))

@@ -10,6 +10,7 @@ final class LineExchange: Sendable {
         var hasNews = false
         var isFinished = false
         var failure: Failure?
+        var loss: Failure?
         var writer: CheckedContinuation<Void, Never>?
         var readers: [Int: CheckedContinuation<Void, Never>] = [:]
     }
@@ -55,6 +56,9 @@ final class LineExchange: Sendable {
         finish()
     }
 
+    /// Records that lines are missing. The writer gets the error after the last line.
+    func note(loss: Failure) { state.withLock { $0.loss = $0.loss ?? loss } }
+
     /// Ends the exchange: no more lines will come, or none are wanted.
     func finish() {
         let waiting = state.withLock { state in
@@ -80,7 +84,10 @@ final class LineExchange: Sendable {
             }
             for reader in readers { reader.resume() }
             if !lines.isEmpty { return lines }
-            if isFinished { return nil }
+            if isFinished {
+                if let loss = state.withLock({ $0.loss }) { throw loss }
+                return nil
+            }
             await withTaskCancellationHandler {
                 await withCheckedContinuation { continuation in
                     let goesOn = state.withLock { state in

@@ -16,8 +16,11 @@ struct LineMerge: Sendable {
         var hasHead = false
         /// The source sends no more lines.
         var isClosed = false
+        /// The size of the unmerged and live lines.
+        var bytes = 0
 
         mutating func add(_ lines: [LogLine]) {
+            for line in lines { bytes += line.text.count }
             guard !isPastOver else {
                 live += lines
                 return
@@ -74,6 +77,7 @@ struct LineMerge: Sendable {
     func isFull(_ id: Int) -> Bool {
         guard let source = sources[id] else { return false }
         return source.past.count - source.position + source.live.count >= TaskLogLimits.linesWaiting
+            || source.bytes >= TaskLogLimits.bytesWaiting
     }
 
     /// - Returns: the lines that are ready for output.
@@ -85,6 +89,7 @@ struct LineMerge: Sendable {
         for id in sources.keys.sorted() {
             lines += sources[id]?.live ?? []
             sources[id]?.live = []
+            sources[id]?.bytes = 0
             if sources[id]?.isClosed == true { sources[id] = nil }
         }
         return lines
@@ -95,7 +100,7 @@ struct LineMerge: Sendable {
         while silent.isEmpty, let (id, line) = heads.next() {
             sources[id]?.hasHead = false
             compare(id)
-            guard let tail else {
+            guard let tail, line.stream != .notice else {
                 lines.append(line)
                 continue
             }
@@ -116,6 +121,7 @@ struct LineMerge: Sendable {
         if !hasHead, source.position < source.past.count {
             let line = source.past[source.position]
             heads.add(line, at: line.time, from: id)
+            sources[id]?.bytes -= line.text.count
             hasHead = true
             let isLast = source.position + 1 == source.past.count
             if isLast { sources[id]?.past = [] }

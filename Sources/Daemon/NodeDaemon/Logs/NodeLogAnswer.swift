@@ -29,13 +29,18 @@ struct NodeLogAnswer {
     mutating func add(_ frames: LogFrames) throws -> [LogLine] {
         let lines = frames.frames.filter { tasks.contains($0.task) }.map { frame in
             LogLine(
-                task: frame.task, node: node, stream: frame.stream == .stderr ? .stderr : .stdout,
+                task: frame.task, node: node,
+                stream: frame.isNotice ? .notice : frame.stream == .stderr ? .stderr : .stdout,
                 time: frame.timestamp, text: frame.data)
         }
         guard search != nil else { return lines }
-        var matches = try lines.compactMap { try search?.add($0.text, $0, of: $0.task, isError: $0.stream == .stderr) }
-        if frames.isPastOver { matches += search?.endPast() ?? [] }
-        return matches.map(NodeLogAnswer.line)
+        var found = try lines.compactMap { line -> LogLine? in
+            if line.stream == .notice { return line }
+            return try search?.add(line.text, line, of: line.task, isError: line.stream == .stderr).map(
+                NodeLogAnswer.line)
+        }
+        if frames.isPastOver { found += search?.endPast().map(NodeLogAnswer.line) ?? [] }
+        return found
     }
 
     /// - Returns: the lines that waited for the end of the answer.
@@ -49,14 +54,15 @@ struct NodeLogAnswer {
 }
 
 extension LogsRequest {
-    /// - Parameter resumed: after a broken stream, the time up to which all tasks' lines were read.
+    /// - Parameter resumed: for new tasks and after a broken stream, the time from which all lines are wanted.
     init(_ tasks: [TaskID], _ options: LogOptions, resumingAt resumed: Timestamp?) {
         // The newest N lines overall are among the newest N of each task.
         let count = resumed == nil ? [options.tail, options.newest].compactMap(\.self).min() : nil
         let last = count.map { UInt64(clamping: $0) }
         self.init(
             tasks: tasks, stdout: options.stdout, stderr: options.stderr, follow: options.follow,
-            tail: options.grep == nil ? last : nil, since: resumed ?? options.since, until: options.until,
+            tail: options.grep == nil ? last : nil, since: [resumed, options.since].compactMap(\.self).max(),
+            until: options.until,
             grep: options.grep?.text, lastMatches: options.grep == nil ? nil : last)
     }
 }

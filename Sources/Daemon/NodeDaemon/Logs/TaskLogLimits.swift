@@ -2,6 +2,14 @@
 enum TaskLogLimits {
     /// Lines buffered per node. Beyond that, a slow client blocks the node's stream.
     static let linesWaiting = 1_000
+    /// Bytes buffered per node, likewise.
+    static let bytesWaiting = 16 << 20
+    /// Maximum size of a node's unfinished lines together. Beyond that, a line is shown in parts.
+    static let unfinishedBytes = 16 << 20
+    /// A follower gets the beginning of a line that has been written for this long, such as a progress bar.
+    static let unfinishedTimeout = Duration.seconds(10)
+    /// It also gets it after this many empty messages of the node without a further piece.
+    static let unfinishedTicks = 3
     /// Polling interval for new tasks of a followed service.
     static let look = Duration.seconds(1)
     /// Delay before reconnecting to a node whose stream broke.

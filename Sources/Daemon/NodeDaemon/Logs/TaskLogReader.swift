@@ -31,7 +31,7 @@ struct TaskLogReader: Sendable {
     }
 
     /// Streams the tasks' logs: past lines sorted by time across all nodes, then live lines as they arrive. An
-    /// unreachable node is reported once, and the other nodes continue.
+    /// unreachable node is reported once, and the other nodes continue. If lines are missing, the stream fails at its end.
     ///
     /// - Parameter scope: its new tasks are followed too; nil for only the given tasks.
     func lines(of tasks: [TaskID], following scope: LogScope?) -> AsyncThrowingStream<LogLine, any Error> {
@@ -42,24 +42,27 @@ struct TaskLogReader: Sendable {
 
     private func feed(_ exchange: LineExchange, _ tasks: [TaskID], following scope: LogScope?) async {
         var followed = FollowedTasks(tasks, of: scope, follows: options.follow, now: Clock.now)
-        let marks = ReadMarks()
+        let hasTail = options.tail != nil || options.newest != nil
+        let marks = SharedMarks(ReadMarks(tailed: hasTail ? tasks : [], at: Clock.wallTime))
+        var unread: Set<TaskID> = []
         var count = 0
         var named: Set<NodeID> = []
         var isLimitNamed = false
         await withTaskGroup(of: Event.self) { group in
-            func begin(_ due: [NodeID: [TaskID]]) {
+            func begin(_ due: [NodeID: [TaskID]], isFirst: Bool = false) {
                 for (node, ids) in due.sorted(by: { $0.key < $1.key }) {
                     let source = count
                     count += 1
                     exchange.open(source)
-                    group.addTask { await read(node, ids, marks, into: exchange, as: source) }
+                    let resumed = isFirst ? nil : marks.value.withLock { $0.resume(ids) }
+                    group.addTask { await read(node, ids, from: resumed, marks, into: exchange, as: source) }
                 }
                 if followed.leftOut > 0, !isLimitNamed, let limit = scope?.limit {
                     isLimitNamed = true
                     exchange.add(notice: notice(leftOut: followed.leftOut, limit: limit))
                 }
             }
-            begin(followed.take(in: manager.tables, now: Clock.now))
+            begin(followed.take(in: manager.tables, now: Clock.now), isFirst: true)
             exchange.begin()
             if options.follow { group.addTask { await pause() } }
             while let event = await group.next(), !Task.isCancelled {
@@ -72,12 +75,27 @@ struct TaskLogReader: Sendable {
                 case .end(let node, let ids):
                     followed.onEnd(of: ids)
                     named.remove(node)
+                    unread.subtract(ids)
                 case .failure(let node, let ids, let error):
+                    unread.subtract(ids)
+                    unread.formUnion(ids.filter { scope == nil || !isWrittenOff($0, on: node) })
                     if options.follow { followed.onBreak(of: ids, now: Clock.now) }
                     if named.insert(node).inserted { exchange.add(notice: notice(of: node, ids, error)) }
                 }
             }
         }
+        if marks.value.withLock({ $0.hasGap }) { exchange.note(loss: Failure(.dataLoss, ReadMarks.gapText)) }
+        if !unread.isEmpty {
+            let text = "lines of \(unread.count) of the tasks are missing: try again when their nodes can be reached"
+            exchange.note(loss: Failure(.unavailable, text))
+        }
+    }
+
+    /// Whether the task was given up with its node. Its log would otherwise fail every request for its service's logs.
+    private func isWrittenOff(_ task: TaskID, on node: NodeID) -> Bool {
+        let tables = manager.tables
+        return tables.nodes[node]?.status.state != .ready
+            && tables.tasks[task].map { $0.desiredState > .running } != false
     }
 
     private func pause() async -> Event {
@@ -87,7 +105,8 @@ struct TaskLogReader: Sendable {
 
     /// Reads one node's logs. Always closes the source, so that the merge does not wait for it.
     private func read(
-        _ id: NodeID, _ tasks: [TaskID], _ marks: ReadMarks, into exchange: LineExchange, as source: Int
+        _ id: NodeID, _ tasks: [TaskID], from resumed: Timestamp?, _ marks: SharedMarks, into exchange: LineExchange,
+        as source: Int
     ) async -> Event {
         defer {
             exchange.close(source)
@@ -104,24 +123,44 @@ struct TaskLogReader: Sendable {
             let isLive = options.follow && (version.map { $0 < EngineVersion(0, 2, 0) } ?? true)
             if isLive { exchange.endPast(of: source) }
             let client = try connections.logClient(to: address, of: id)
-            let request = LogsRequest(tasks, options, resumingAt: marks.oldest(of: tasks))
+            let request = LogsRequest(tasks, options, resumingAt: resumed)
             let last = isLive ? nil : request.lastMatches.map { Int(clamping: $0) }
             try await client.ask(NodeCalls.logs, request) { answers in
-                var answer = NodeLogAnswer(of: id, tasks: tasks, grep: options.grep, last: last)
-                for try await frames in answers {
-                    let lines = try answer.add(frames).filter(marks.isNew)
-                    try kept.note(answer.keptBytes, of: source)
-                    if !lines.isEmpty { await exchange.add(lines, from: source) }
-                    if frames.isPastOver { exchange.endPast(of: source) }
-                }
-                let rest = try answer.end().filter(marks.isNew)
-                if !rest.isEmpty { await exchange.add(rest, from: source) }
+                let answer = NodeLogAnswer(of: id, tasks: tasks, grep: options.grep, last: last)
+                try await pass(answers, answer, marks, into: exchange, as: source)
             }
             return .end(id, tasks)
         } catch {
             if options.grep != nil, let failure = KeptMatches.excess(in: error) { exchange.fail(failure) }
             return .failure(id, tasks, error)
         }
+    }
+
+    private func pass(
+        _ messages: RPCAsyncSequence<LogFrames, any Error>, _ answer: NodeLogAnswer, _ marks: SharedMarks,
+        into exchange: LineExchange, as source: Int
+    ) async throws {
+        var (answer, joiner) = (answer, LineJoiner())
+        do {
+            for try await message in messages {
+                if let loss = message.frames.first(where: \.isLoss) {
+                    exchange.note(loss: Failure(.dataLoss, String(decoding: loss.data.dropLast(), as: UTF8.self)))
+                }
+                var lines = joiner.add(marks.admit(try answer.add(message)))
+                if message.frames.isEmpty { lines += joiner.tick() }
+                try kept.note(answer.keptBytes, of: source)
+                if !lines.isEmpty { await exchange.add(lines, from: source) }
+                if message.isPastOver {
+                    joiner.isLive = true
+                    exchange.endPast(of: source)
+                }
+            }
+        } catch {
+            // The next stream continues after these pieces.
+            await exchange.add(joiner.end(), from: source)
+            throw error
+        }
+        await exchange.add(marks.admit(try answer.end()) + joiner.end(), from: source)
     }
 
     private func notice(of id: NodeID, _ tasks: [TaskID], _ error: any Error) -> LogLine {
@@ -169,23 +208,11 @@ private final class MergedLineReader: Sendable {
     }
 }
 
-/// The timestamp of the last line read, per task. Timestamps within a log strictly increase.
-private final class ReadMarks: Sendable {
-    private let last = Mutex<[TaskID: Timestamp]>([:])
+/// The marks of one request, which the readers of all nodes share.
+private final class SharedMarks: Sendable {
+    let value: Mutex<ReadMarks>
 
-    func isNew(_ line: LogLine) -> Bool {
-        last.withLock { last in
-            if let before = last[line.task], line.time <= before { return false }
-            last[line.task] = line.time
-            return true
-        }
-    }
+    init(_ marks: ReadMarks) { value = Mutex(marks) }
 
-    /// - Returns: nil if no line has been read for one of the tasks.
-    func oldest(of tasks: [TaskID]) -> Timestamp? {
-        last.withLock { last in
-            let times = tasks.compactMap { last[$0] }
-            return times.count == tasks.count ? times.min() : nil
-        }
-    }
+    func admit(_ lines: [LogLine]) -> [LogLine] { value.withLock { $0.admit(lines) } }
 }

@@ -36,14 +36,19 @@ struct LogForwarder: Sendable {
         var connection: (any CollectorConnection)?
         let encoder = encoder()
         var pieces = LinePieces(containerID: source.containerID)
-        var iterator = lines.entries(since: mark.next, follow: true).makeAsyncIterator()
+        let start = mark.next
+        var iterator = lines.entries(since: start, follow: true).makeAsyncIterator()
         do {
-            sending: while let entries = try await iterator.nextBatch() {
-                if iterator.takeGap() {
+            sending: while let batch = try await iterator.nextBatch() {
+                for entry in batch {
+                    guard let gap = entry.gap else { continue }
                     log.warning(
-                        "lines of container \(source.containerName) from before \(entries[0].time.rfc3339) were rotated away before they could be sent to \(name)"
+                        "the log of container \(source.containerName) reaches \(name) with a gap at \(entry.time.rfc3339): \(gap)"
                     )
                 }
+                // The first pieces of a long line may have been sent before.
+                let entries = batch.filter { $0.gap == nil && $0.time >= start ?? .zero }
+                if entries.isEmpty { continue }
                 // Send datagrams one line at a time, so that a retry repeats only the failed one.
                 let count = isDatagram ? 1 : entries.count
                 for start in stride(from: 0, to: entries.count, by: count) {

@@ -61,6 +61,7 @@ public struct TaskLog: AsyncSequence, Sendable {
         }
 
         private mutating func select(_ entry: ContainerLogEntry) throws -> ContainerLogEntry? {
+            if entry.gap != nil { return entry }
             guard isWanted(entry) else { return nil }
             guard search != nil else { return entry }
             return try search?.add(entry.text, entry, of: 0, isError: entry.stream == .stderr).map(Iterator.entry)

@@ -14,15 +14,8 @@ extension EngineAPI {
         // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
         return Response(
             status: .ok, headers: [.contentType: "application/x-ndjson", .connection: "close"],
-            body: ResponseBody { response in
-                if follow {
-                    try await body.consumeWithCancellationOnInboundClose { _ in
-                        try await EngineAPI.write(pieces, to: &response, on: exchange.eventLoop)
-                    }
-                } else {
-                    try await EngineAPI.write(pieces, to: &response, on: exchange.eventLoop)
-                }
-                try await response.finish(nil)
+            body: .streamed(watching: follow ? body : nil) { response in
+                try await EngineAPI.write(pieces, to: &response, on: exchange.eventLoop)
             })
     }
 

@@ -48,7 +48,12 @@ struct CopyCommand: EngineCommand {
             guard place.status?.isFolder == true else {
                 throw CommandFailure("cannot unpack an archive to \(name.text):\(target): it is not a folder")
             }
-            try await files.unpack(try Upload.body(of: "-"), to: place.path, keepsUser: archive)
+            let end = ArchiveEnd()
+            try await files.unpack(try Upload.body(of: "-", observer: end.add), to: place.path, keepsUser: archive)
+            if end.isMissing {
+                Console.error(
+                    "WARNING: the archive has no end marker: if it was cut off, its last files were not copied")
+            }
         case (.container, .container):
             throw CommandFailure("cannot copy between two containers: copy to this machine first")
         default: throw CommandFailure("source or destination must be CONTAINER:PATH")
@@ -76,7 +81,9 @@ struct CopyCommand: EngineCommand {
         var extraction = try TreeExtraction(
             folder: plan.folder, name: plan.name, hasRootName: ![".", "/"].contains(status.name))
         var reader = TarReader()
-        for try await piece in answer.body { for part in try reader.add(piece) { try extraction.add(part) } }
+        do {
+            for try await piece in answer.body { for part in try reader.add(piece) { try extraction.add(part) } }
+        } catch  where Disconnection(error) != nil { throw Download.brokenOff("the copy in \(target)", error) }
         try extraction.finish()
         guard reader.isComplete else {
             throw CommandFailure("the connection to the daemon was lost: some files were not copied")

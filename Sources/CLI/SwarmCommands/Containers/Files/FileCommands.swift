@@ -109,8 +109,15 @@ enum Download {
         } catch {
             if isFile, let target { unlink(target) }
             if error is OutputWriter.Unread { throw error }
-            throw error as? CommandFailure ?? CommandFailure("the connection to the daemon was lost: \(error)")
+            throw error as? CommandFailure ?? brokenOff("the archive", error)
         }
+    }
+
+    /// HTTP carries no reason for a response that ends early.
+    static func brokenOff(_ subject: String, _ error: any Error) -> CommandFailure {
+        CommandFailure(
+            "\(subject) is incomplete: the connection to the daemon was lost (\(error)). Either a daemon has stopped, or a "
+                + "file was truncated meanwhile or is unreadable, which swarmd's log on its node says. Try again")
     }
 
     private static func isReplaceable(_ path: String) -> Bool {

@@ -8,6 +8,7 @@ struct TarContent {
     private let path: String
     private var missingBytes: Int64
     private let padding: Int
+    private var check = RewriteCheck()
 
     init(of entry: TarEntry, at path: String) throws {
         guard let handle = FileHandle(forReadingAtPath: path) else { throw LocalArchive.failure("read", path) }
@@ -23,9 +24,13 @@ struct TarContent {
     static func next(of content: inout TarContent?, loss: String) throws -> ByteBuffer? {
         guard var current = content else { return nil }
         let room = Int(min(current.missingBytes, Int64(CommandLimits.uploadPieceBytes)))
-        guard let data = try current.handle.read(upToCount: room), !data.isEmpty else {
-            throw failure(current.path, loss)
+        let data = try current.handle.read(upToCount: room) ?? Data()
+        let file = current.handle.fileDescriptor
+        let continues = current.check.accepts(data) { count, offset in
+            var bytes = [UInt8](repeating: 0, count: count)
+            return pread(file, &bytes, count, off_t(offset)) == count ? bytes : []
         }
+        guard continues else { throw failure(current.path, loss) }
         current.missingBytes -= Int64(data.count)
         let isWhole = current.missingBytes == 0
         content = isWhole ? nil : current
@@ -33,6 +38,6 @@ struct TarContent {
     }
 
     static func failure(_ path: String, _ loss: String) -> CommandFailure {
-        CommandFailure("\(path) became shorter while it was \(loss)")
+        CommandFailure("\(path) became shorter or was rewritten while it was \(loss)")
     }
 }
