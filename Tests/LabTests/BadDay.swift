@@ -11,7 +11,7 @@ struct BadDay {
         case diskWithBackup = "the disk is lost; there is a backup"
         case diskAlone = "the disk is lost; there is nothing else"
         case diskUnmounted = "the disk was not mounted"
-        case renamed = "the volume has a new name in the stack"
+        case renamed = "a [protected](volumes.md#protected-volumes) volume has a new name in the stack"
         case mistake = "rows were deleted by mistake"
         case managersRestored = "the managers were [restored](#backup-and-restore) from before a move"
     }
@@ -25,6 +25,7 @@ struct BadDay {
 
     let lab: Lab
     let name: String
+    private let isSticky: Bool
 
     var service: String { "\(name)_db" }
     var volume: String { "\(name)_data" }
@@ -32,7 +33,8 @@ struct BadDay {
     private var starts: String { "\(lab.folder)/\(name).starts" }
 
     /// - Parameter keys: those of the volume, in flow style.
-    init(_ name: String, keys: String = "") throws {
+    init(_ name: String, keys: String = "", isSticky: Bool = false) throws {
+        self.isSticky = isSticky
         (lab, self.name) = (try #require(Lab.current), name)
         try lab.waitUntil("all nodes are ready", seconds: 60) {
             try lab.on("n1", "node", "ls", "--format", "{{.Status}}") == "Ready\nReady\nReady"
@@ -59,6 +61,7 @@ struct BadDay {
               db:
                 image: box:1
                 init: true
+                \(isSticky ? "x-sticky: true" : "")
                 hostname: '{{.Node.Hostname}}'
                 command: [sh, -c, 'echo $$(hostname) $$(cat /data/mark || echo empty) >>/starts; exec sleep 9999']
                 volumes: ['\(volume):/data', '\(starts):/starts']

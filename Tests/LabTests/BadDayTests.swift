@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test func aRenamedVolumeKeepsItsData() throws {
-        let day = try BadDay("renamed")
+        let day = try BadDay("renamed", isSticky: true)
         try day.write("second")
         let result = try day.deploy(volume: "rows")
         #expect((result.output + result.errors).contains("swarmctl volume use"))

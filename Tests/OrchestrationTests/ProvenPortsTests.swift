@@ -129,4 +129,36 @@ import Testing
         #expect(world.active(web).map(\.spec.container.image) == ["v1", "v1"])
         #expect(proven == [80])
     }
+
+    enum Repair: CaseIterable {
+        case command, withoutCheck, otherVariable, otherPort, olderTaskServes, rollback, commit
+    }
+
+    @Test(arguments: Repair.allCases) mutating func onlyAPlainChangeOfTheCommandMayListenNowhere(_ repair: Repair)
+        throws
+    {
+        try upgrade()
+        try run()
+        ports["v1"] = nil
+        try world.update(web) {
+            ($0.task.container.arguments, $0.update.order) = (["sleep"], .stopFirst)
+            $0.update.parallelism = repair == .olderTaskServes ? 1 : 0
+            if repair == .withoutCheck { $0.task.container.healthcheck = Healthcheck(test: ["NONE"]) }
+            if repair == .otherVariable { $0.task.container.environment = ["A=1"] }
+            if repair == .rollback { $0.update.failureAction = .rollback }
+        }
+        var service = try world.stored(web)
+        service.author = Author(name: "ann", commit: repair == .commit ? "0a1b" : "")
+        try world.apply([.update(.service(service), bySpec: false)])
+        try run()
+        let new = world.active(web).filter(\.status.lacksPort)
+        try #require(!new.isEmpty)
+        for task in new where repair != .otherPort {
+            var status = task.status
+            status.statedCause = Cause(TaskCause.portClosed, subject: TaskCause.nowhere)
+            try world.apply([.observeTask(task.id, status)])
+        }
+        try run(seconds: 1)
+        #expect(told.count(where: { $0 == [] }) == (repair == .command || repair == .withoutCheck ? 2 : 0))
+    }
 }

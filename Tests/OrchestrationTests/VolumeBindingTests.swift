@@ -195,6 +195,7 @@ private func mounts(_ name: String) -> [Mount] {
     }
 
     @Test(arguments: [true, false]) mutating func aRenameWaitsForWrittenData(isWritten: Bool) throws {
+        try world.update(db) { $0.task.container.image = "postgres" }
         let old = try start(on: volume(first, isWritten: isWritten))
         try world.update(db) { $0.task.container.mounts = mounts("other") }
         try expect(isWritten ? .waits(.volumeRenamed) : .startsEmpty)
@@ -206,6 +207,7 @@ private func mounts(_ name: String) -> [Mount] {
     }
 
     @Test mutating func theAdviceForOneOfSeveralReplicasNamesItsSlot() throws {
+        try world.update(db) { $0.task.container.image = "postgres" }
         try start(on: volume(first))
         try world.update(db) { $0.task.container.mounts = mounts("other") }
         try expect(.waits(.volumeRenamed))
@@ -414,5 +416,100 @@ private func mounts(_ name: String) -> [Mount] {
         try settle()
         try end()
         try expect(.runs(0, foreign))
+    }
+}
+
+/// Only protected volumes make a task wait on a suspicion.
+extension VolumeBindingTests {
+    enum Protection: CaseIterable { case nothing, standby, scheduledBackups, backupByHand, sticky, database }
+
+    private static func protect(_ spec: inout ServiceSpec, by protection: Protection) {
+        var labels: [String: String] = [:]
+        switch protection {
+        case .nothing, .backupByHand: break
+        case .standby: labels = [Standby.label: "5s"]
+        case .scheduledBackups: labels = [BackupPolicy.Label.repository.rawValue: "/backups"]
+        case .sticky: spec.labels[SlotHomes.label] = "true"
+        case .database: spec.task.container.image = "mariadb:11"
+        }
+        let definition = VolumeDefinition(labels: labels)
+        spec.task.container.mounts = [
+            Mount(source: .volume(name: "data", copiesImageContent: true, definition: definition), target: "/data")
+        ]
+    }
+
+    private mutating func expectRename(waits: Bool, at location: SourceLocation = #_sourceLocation) throws {
+        let told = world.tables.volumeRenames(from: db.spec, to: try world.stored(db))
+        #expect(
+            told.map(\.former) == ["data"] && told.first?.fate == (waits ? .waits : .startsEmpty),
+            sourceLocation: location)
+        try expect(waits ? .waits(.volumeRenamed) : .startsEmpty, at: location)
+    }
+
+    /// The update also drops the protection, as `docker stack deploy` does.
+    @Test(arguments: Protection.allCases) mutating func onlyAProtectedRenameWaits(_ protection: Protection) throws {
+        var plain = db.spec
+        plain.task.container.mounts = mounts("other")
+        try world.update(db) { Self.protect(&$0, by: protection) }
+        var data = volume(first)
+        if protection == .backupByHand { data.backup = BackupStatus(savedAt: world.now) }
+        try start(on: data)
+        try world.update(db) { $0 = plain }
+        try expectRename(waits: protection != .nothing)
+    }
+
+    @Test mutating func aRenameByACommitWaits() throws {
+        try start(on: volume(first))
+        try world.update(db) { $0.task.container.mounts = mounts("other") }
+        var service = try world.stored(db)
+        service.author = Author(name: "git", commit: "0a1b")
+        try world.apply([.update(.service(service), bySpec: false)])
+        try expectRename(waits: true)
+    }
+
+    @Test mutating func aLostCacheCanBeRenamed() throws {
+        try start(on: volume(first))
+        try report([:])
+        try world.update(db) { $0.task.container.mounts = mounts("other") }
+        try expectRename(waits: false)
+    }
+
+    @Test(arguments: [true, false]) mutating func aRollbackWaitsForDataThatWasCarriedOver(wasCarried: Bool) throws {
+        try start(on: volume(wasCarried ? moved : first))
+        var earlier = db.spec
+        earlier.task.container.mounts = mounts("other")
+        let service = ServiceUpdates.returned(try world.stored(db), to: earlier, now: world.now)
+        try world.apply([.update(.service(service), bySpec: true)])
+        try expectRename(waits: wasCarried)
+    }
+
+    @Test(arguments: Protection.allCases.filter { $0 != .backupByHand })
+    mutating func afterARestoreOnlyAProtectedNewServiceWaits(_ protection: Protection) throws {
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now) + [.delete(.service(db.id), version: nil)]
+        try world.apply(changes)
+        try report(0, [])
+        world.wait(.seconds(1))
+        db = try world.service("later") { Self.protect(&$0, by: protection) }
+        try expect(protection == .nothing ? .startsEmpty : .waits(.volumeMissing))
+    }
+
+    enum Disk: CaseIterable { case own, withStandby, older, unrelated, copiedByHand }
+
+    @Test(arguments: Disk.allCases) mutating func aRestoringMachineClaimsOnlyItsOwnData(_ disk: Disk) throws {
+        try world.update(db) { Self.protect(&$0, by: disk == .withStandby ? .standby : .database) }
+        let old = try start(on: volume(moved))
+        var description = world.tables.nodes[nodes[0]]?.description
+        if disk == .copiedByHand { description?.hostname = "another" }
+        let heir = Node(
+            id: NodeID(value: 99), spec: NodeSpec(role: .manager), description: description,
+            status: NodeStatus(state: .unknown, since: world.now))
+        try world.apply([.create(.node(heir))])
+        let local = volume(disk == .older ? first : disk == .unrelated ? foreign : moved)
+        let changes = world.tables.changes(claiming: [local], for: heir, lost: [], at: world.now)
+        #expect(changes.isEmpty == (disk != .own))
+        if changes.isEmpty { return }
+        try world.apply(changes)
+        #expect(try world.stored(db).volumeBindings.map(\.node) == [heir.id])
+        #expect(try world.stored(old).isGone)
     }
 }

@@ -31,13 +31,13 @@ import Testing
     }
 
     private static let pairs: [(String, String, Bool)] = [
-        ("s app:1 /d run", "s app:2 /d/ run", true),
+        ("s app:1 /d mongod", "s app:2 /d/ mongod", true), ("s app:1 /d run", "s app:2 /d/ run", false),
         ("s mysql:8 /var/lib/mysql A=1", "t mariadb /var/lib/mysql --fast", true),
         ("s mysql /var/lib/mysql", "s mysql /var/lib/mysql:ro", false),
         ("s mysql /var/lib/mysql", "s mysql /var/lib/mysql backup.sh", false),
         ("s mysql /var/lib/mysql", "s xtrabackup /var/lib/mysql", false),
         ("s postgres /archive A=1", "s postgres /archive A=2", false),
-        ("s app /d web", "s app /d worker", false), ("s app /d ROLE=web", "s app /d ROLE=worker", false),
+        ("s mongo /d --web", "s mongo /d --worker", false), ("s mongo /d ROLE=a", "s mongo /d ROLE=b", false),
         ("s php /www", "s nginx /www", false), ("s app /d", "t app /d", false),
     ]
 
@@ -70,9 +70,9 @@ import Testing
 
     @Test func servicesThatShareAVolumeGoOnDoingSo() throws {
         var test = try TransferWorld()
-        try test.deploy { $0 = spec("old", "s app /d") }
-        var new = try add("s app /d", to: &test, isReviewed: true)
-        new.spec.task.container.image = "app:2"
+        try test.deploy { $0 = spec("old", "s mongo /d") }
+        var new = try add("s mongo /d", to: &test, isReviewed: true)
+        new.spec.task.container.image = "mongo:2"
         let update: [Change] = [.update(.service(new), bySpec: true)]
         #expect(new.rivals.isEmpty)
         #expect(VolumeRivals(test.tables, now: test.world.now + .seconds(60)).marking(update) == update)
@@ -105,5 +105,23 @@ import Testing
         let service = try test.deploy("db", [TransferWorld.mount("data", [Standby.label: "5s"])])
         try test.update(service) { ($0.task.container.image, $0.task.container.environment) = ("v2", ["PASSWORD=x"]) }
         #expect(test.tables.standIns(for: try test.transfer()).map(\.spec.container) == [ContainerSpec(image: "v2")])
+    }
+
+    @Test(arguments: [true, false]) func aTwinInAnotherStackWaitsOnlyForAProtectedVolume(isSticky: Bool) throws {
+        var test = try TransferWorld()
+        let old = try test.deploy {
+            $0 = spec("old", "s app /d")
+            if isSticky { $0.labels[SlotHomes.label] = "true" }
+        }
+        let node = try #require(test.tables.nodes.sorted.first)
+        var description = node.description
+        description?.volumes = [NodeVolume(name: "data", usedAt: .zero, service: old.id)]
+        try test.world.apply([.observeNode(node.id, node.status, description)])
+        let twin = Service(id: ServiceID(value: 9), spec: spec("new", "t app /d"))
+        let warnings = VolumeRivals(test.tables, now: test.world.now).warnings(for: twin)
+        #expect(
+            warnings.count == 1 && warnings[0].contains(isSticky ? "only one of the two runs" : "both write to data"))
+        let new = try add("t app /d", to: &test)
+        #expect(new.rivals == (isSticky ? [old.id] : []))
     }
 }

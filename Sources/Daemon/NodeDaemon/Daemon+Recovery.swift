@@ -108,7 +108,8 @@ extension Daemon {
             let addresses = try NodeAddresses(
                 listen: request.listenAddress, advertise: request.advertiseAddress, dataPath: request.dataPathAddress,
                 interfaces: Interfaces.all())
-            let restoring = try Restoring(backup, addresses, try await daemon.machine.description())
+            let restoring = try Restoring(
+                backup, addresses, try await daemon.machine.description(), volumes: daemon.machine.unsentVolumes)
             try await daemon.enter(restoring.admitted, beginningWith: restoring.tables)
             daemon.log.notice("this manager begins again from a backup of change \(backup.index)")
             let node = restoring.admitted.credentials.identity.node

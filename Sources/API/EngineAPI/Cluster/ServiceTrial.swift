@@ -89,7 +89,8 @@ struct ServiceTrial {
                 return
             }
             if let updated = try ServiceChanges.updated(service, to: spec, in: tables, now: now) {
-                try apply(.update(.service(Confinement.stamped(updated, by: caller, in: tables)), bySpec: true))
+                let signed = tables.signed(updated, by: caller, now: now)
+                try apply(.update(.service(Confinement.stamped(signed, by: caller, in: tables)), bySpec: true))
             }
             results.append((spec.name, .deployed(service.id)))
         } catch {

@@ -73,14 +73,16 @@ extension Service: UpdatableKind {
             let before = try await api.managerTables()
             await api.recordOutcome(of: try Lookup.service(name, in: before), in: before, isReplaced: true)
             let now = api.cluster.now()
+            var effects: [DaemonWarning] = []
             let written = try await api.write { tables in
                 let service = try Lookup.service(name, in: tables)
                 try EngineAPI.checkVersion(version, service.meta, "service \(service.spec.name)")
                 let updated = try ServiceChanges.rolledBack(service, to: rollback, in: tables, now: now)
+                effects = api.updateWarnings(from: service, to: updated, in: tables, now: now)
                 return VolumeRivals(tables, now: now).marking(
                     api.changes(from: service, to: updated, in: tables, now: now))
             }
-            return try Reply.json(Docker.Updated(Version: written))
+            return try Reply.json(Docker.Updated(Version: written).adding(effects))
         }
         let body = try await exchange.body(Docker.ServiceSpec.self)
         let tables = try await api.managerTables()
@@ -144,12 +146,15 @@ extension Service: UpdatableKind {
         let former = await FormerBackups(of: spec, replacing: current, in: tables, api: api)
         warnings += former.warnings
         await api.recordOutcome(of: current, in: tables, isReplaced: !spec.isSameVersion(as: current.spec))
+        var effects: [DaemonWarning] = []
         let written = try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
             try EngineAPI.checkVersion(version, service.meta, "service \(service.spec.name)")
             // The autoscaler may have changed the count in the meantime.
             if keepsReplicas { spec.mode = service.spec.mode }
-            guard var updated = try ServiceChanges.updated(service, to: spec, in: tables, now: now) else { return [] }
+            let changed = try ServiceChanges.updated(service, to: spec, in: tables, now: now)
+            effects = api.updateWarnings(from: service, to: changed ?? service, in: tables, now: now)
+            guard var updated = changed else { return [] }
             former.bind(&updated)
             return try release.updates(for: spec, in: tables, now: now).flatMap {
                 api.changes(from: $0.former, to: $0.service, in: tables, now: now)
@@ -158,7 +163,8 @@ extension Service: UpdatableKind {
                     api.changes(from: service, to: updated, in: tables, now: now))
         }
         return try Reply.json(
-            Docker.Updated(Warnings: warnings, Version: written ?? Docker.ObjectVersion(Index: version)).adding(delays))
+            Docker.Updated(Warnings: warnings, Version: written ?? Docker.ObjectVersion(Index: version)).adding(
+                delays + effects))
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
@@ -181,6 +187,20 @@ extension EngineAPI {
     ) -> [Change] {
         [.update(.service(service), bySpec: true)]
             + RevisionHistory.changes(from: former, to: service, in: tables, now: now, id: freshRevisionID)
+    }
+
+    /// The warnings that depend on the service as it will be stored: on its previous spec and its author.
+    fileprivate func updateWarnings(from former: Service, to updated: Service, in tables: ClusterTables, now: Timestamp)
+        -> [DaemonWarning]
+    {
+        let service = tables.signed(updated, by: caller, now: now)
+        var warnings = tables.volumeRenames(from: former.spec, to: service).map {
+            DaemonWarning($0.fate == .waits ? .volumeRenamed : .other, $0.warning)
+        }
+        if service.taskVersion != former.taskVersion, let warning = service.maintenanceWarning {
+            warnings.append(warning)
+        }
+        return warnings
     }
 
     /// Lets an update go on beyond its canary. The spec and its version stay, so clients that wait for it keep waiting.

@@ -331,6 +331,7 @@ extension EngineClient {
             ["services", service.ID, "update"],
             [("version", String(service.Version.Index)), ("rollback", revision.map { String($0) } ?? "previous")],
             service.Spec, as: Docker.Updated.self)
+        for warning in updated.Warnings ?? [] { Console.error("WARNING: \(warning)") }
         // A revision's spec is only known once the service is fetched again.
         return RequestedSpec(
             service.PreviousSpec ?? service.Spec, version: revision == nil ? updated.Version : nil)

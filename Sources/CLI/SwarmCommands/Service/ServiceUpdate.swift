@@ -70,8 +70,9 @@ struct ServiceUpdate: EngineCommand {
                 let updated = try await withNotice(notice, after: CommandLimits.imageSilenceSeconds) {
                     try await engine.updateService(
                         service, to: spec, resolvesImage: image != nil && !noResolveImage,
-                        scales: options.replicas != nil, headers: headers)
+                        scales: options.replicas != nil, headers: headers, printsWarnings: false)
                 }
+                for warning in wait.relevant(updated.warnings) { Console.error("WARNING: \(warning.text)") }
                 return RequestedSpec(spec, version: updated.Version, former: service.Spec)
             }
         }

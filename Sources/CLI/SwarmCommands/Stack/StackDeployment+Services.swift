@@ -227,7 +227,13 @@ extension StackDeployment {
             let updated = try await engine.updateService(
                 existing, to: Docker.ServiceSpec(spec), resolvesImage: hasNewImage && !asksRegistry.isEmpty,
                 portsFrom: givers.services, query: volumeGivers(for: spec), headers: headers, printsWarnings: false)
-            warn(updated.warnings, of: name)
+            warn(
+                wait.relevant(updated.warnings).filter { $0.cause != .volumeRenamed || !overrides.newVolumes }, of: name
+            )
+            let (former, container) = (existing.Spec.TaskTemplate?.ContainerSpec, spec.task.container)
+            if undoes, former?.Command ?? [] != container.command || former?.Args ?? [] != container.arguments {
+                listenerTimeouts[existing.ID] = spec.startTimeout
+            }
             let move = StackImage.move(
                 from: existing.Spec.TaskTemplate?.ContainerSpec?.Image, to: spec.task.container.image)
             var details = move.map { [$0] } ?? []

@@ -43,6 +43,8 @@ struct StackDeployment {
     var preparedImages: [String: PinnedImage] = [:]
     /// The resolved tags, by image name as written in the files.
     var pinnedImages: [String: PinnedImage] = [:]
+    /// See ``StackWait/listenerTimeouts``.
+    var listenerTimeouts: [String: Duration] = [:]
     var serviceWarnings = ServiceWarnings()
     /// Set once the plan's relative binds are mounts of images.
     var shipment: Shipment?
@@ -72,7 +74,8 @@ struct StackDeployment {
             guard !wait.detach else { return }
             try await StackWait(
                 engine: engine, stack: plan.name, options: wait, requested: requested, notes: notes,
-                beginning: beginning, watches: try watches(), crashes: try crashWatch()
+                beginning: beginning, watches: try watches(), crashes: try crashWatch(),
+                listenerTimeouts: listenerTimeouts
             ).run()
             if undoes { try await finish(prunes: prunes) }
         } catch let failure as CommandFailure where undoes {

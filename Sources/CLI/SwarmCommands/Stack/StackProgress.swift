@@ -46,6 +46,16 @@ struct StackProgress {
         }
     }
 
+    /// Keeps waiting for these services while a task listens nowhere, and fails them at their timeout.
+    mutating func requireListeners(within timeouts: [String: Duration], after time: Duration) {
+        for index in services.indices where services[index].isDone {
+            guard let timeout = timeouts[services[index].id], let problem = services[index].progress.maintenanceWarning
+            else { continue }
+            services[index].progress.verdict = time < timeout ? .working : .failed(problem)
+            services[index].progress.problems.append(problem)
+        }
+    }
+
     /// - Parameter reasons: by service ID. A service that has failed already keeps its reason.
     mutating func fail(_ reasons: [String: String]) {
         for index in services.indices where services[index].progress.verdict == .working {

@@ -15,6 +15,9 @@ struct StackWait {
     /// By service ID.
     var watches: [String: FirstStartWatch] = [:]
     var crashes: CrashWatch?
+    /// The start periods of the services whose new command has to listen, by ID. The managers do not know that the
+    /// deployment is to be rolled back if it fails, so they accept a command that listens nowhere.
+    var listenerTimeouts: [String: Duration] = [:]
 
     /// - Throws: ``CommandFailure`` naming every service that failed, that was not done in time, or that another command has changed.
     func run() async throws {
@@ -36,6 +39,7 @@ struct StackWait {
             }
             var progress = StackProgress(look, requested)
             progress.apply(&watches, to: look, at: clock.now, date: LocalTime.now)
+            progress.requireListeners(within: listenerTimeouts, after: clock.now - start)
             progress.fail(crashes?.verdicts(of: progress.services, tasks: look.tasks, date: LocalTime.now) ?? [:])
             notes?.show(complete: progress.complete, open: progress.incomplete)
             if progress.isWorking {
@@ -65,6 +69,9 @@ struct StackWait {
                 since = first
                 if clock.now - first >= .milliseconds(CommandLimits.settleMilliseconds) {
                     printer.end()
+                    for service in progress.services {
+                        if let warning = service.progress.maintenanceWarning { Console.error("WARNING: \(warning)") }
+                    }
                     if !options.quiet { try await report(progress, after: clock.now - (beginning ?? start)) }
                     return
                 }

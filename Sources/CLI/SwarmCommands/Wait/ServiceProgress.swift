@@ -35,6 +35,8 @@ struct ServiceProgress: Hashable {
     var awaitsPromotion = false
     /// A problem of the service that the command did not cause, and does not wait for.
     var warning: String?
+    /// The error of a running task that listens nowhere, which the managers have accepted.
+    var maintenanceWarning: String?
 
     /// - Parameters:
     ///   - tasks: all tasks of the service.
@@ -75,6 +77,9 @@ struct ServiceProgress: Hashable {
                 running: wanted.count(where: \.isRunningAndReady), updated: running.count + completed,
                 goal: max(goal, places), hasOutdated: wanted.count > fresh.count, update: service.UpdateStatus?.State
             ).text
+        maintenanceWarning = running.first {
+            $0.Status.cause == .awaitingListener && $0.Status.causeSubject == TaskCause.nowhere
+        }.map { ServiceProgress.problem(of: $0, service) }
         if isOnce, !isDone, let failure = ServiceProgress.finalFailure(service, tasks, wanted, problems) {
             verdict = .failed(failure)
         }

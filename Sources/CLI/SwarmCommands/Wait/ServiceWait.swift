@@ -1,4 +1,5 @@
 import ArgumentParser
+import ClusterModel
 import DockerSchema
 import Primitives
 
@@ -18,6 +19,11 @@ struct WaitOptions: ParsableArguments {
 
     /// Rejects an invalid `--timeout` before anything is changed.
     func validate() throws { _ = try limit() }
+
+    /// Omits the warnings about a possible outcome if the command waits for the actual one.
+    func relevant(_ warnings: [DaemonWarning]) -> [DaemonWarning] {
+        warnings.filter { detach || $0.cause != .listenerOptional }
+    }
 
     func limit() throws -> Duration? {
         guard let timeout else { return .seconds(CommandLimits.waitSeconds) }
@@ -97,6 +103,7 @@ struct ServiceWait {
                 if progress.isJob || clock.now - first >= settle {
                     printer.end()
                     if let warning = progress.warning { Console.error("WARNING: \(name): \(warning)") }
+                    if let warning = progress.maintenanceWarning { Console.error("WARNING: \(warning)") }
                     if !options.quiet { try await report(name, progress, after: clock.now - start) }
                     return progress
                 }

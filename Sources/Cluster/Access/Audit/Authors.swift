@@ -17,6 +17,13 @@ extension ClusterTables {
         keepsAudit || name.flatMap({ stack(named: $0) })?.source != nil ? author(caller, ofStack: name, now: now) : nil
     }
 
+    /// The service as the caller's update would store it.
+    public func signed(_ service: Service, by caller: Caller, now: Timestamp) -> Service {
+        let changes = signed([.update(.service(service), bySpec: true)], by: caller, now: now)
+        guard case .update(.service(let stored), _)? = changes.first else { return service }
+        return stored
+    }
+
     /// Names the caller in each service that gets a new revision, and in that revision.
     public func signed(_ changes: [Change], by caller: Caller, now: Timestamp) -> [Change] {
         guard keepsAudit || stacks.count > 0 else { return changes }

@@ -35,6 +35,10 @@ public enum TaskCause: String, CauseKind {
     case managersUnreachable = "managers-unreachable"
     case other
 
+    /// The subject of ``portClosed`` if clients reach no port of the task at all. With ``awaitingListener``, the leader has
+    /// accepted that, and the task's update goes on.
+    public static let nowhere = "nowhere"
+
     /// Whether every further task with the same spec and image fails too, on every node.
     public var isPermanent: Bool { [.invalidSpec, .cannotExecute].contains(self) }
 
@@ -62,6 +66,10 @@ public enum NodeCause: String, CauseKind {
 /// Why the daemon warns about a service that it has accepted.
 public enum WarningCause: String, CauseKind {
     case noVirtualIP = "no-virtual-ip"
+    /// The update may complete although its new command listens nowhere. A client that waits for it sees whether it does.
+    case listenerOptional = "listener-optional"
+    /// A new task waits for `volume use`, because its volume has another name.
+    case volumeRenamed = "volume-renamed"
     case other
 }
 

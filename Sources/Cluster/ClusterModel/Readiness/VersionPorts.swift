@@ -43,6 +43,11 @@ extension TaskStatus {
     /// Whether the task has yet to open a port without which its version fails.
     public var lacksPort: Bool { statedCause?.name == TaskCause.portClosed.rawValue }
 
+    /// Whether the task runs without listening anywhere, and its update has accepted that.
+    public var isInMaintenance: Bool {
+        state == .running && statedCause == Cause(TaskCause.awaitingListener, subject: TaskCause.nowhere)
+    }
+
     /// Whether the task serves, and not merely because clients have no better one.
     public var isFullyServing: Bool { isServing && !lacksPort }
 }

@@ -73,8 +73,11 @@ public struct SoleManager: Sendable {
 
     /// The state from which the cluster continues.
     ///
+    /// - Parameter volumes: those on the machine, if it restores a backup.
     /// - Throws: ``Failure`` if the state refuses the changes.
-    public func successor(staying node: Node, at now: Timestamp) throws(Failure) -> ClusterTables {
+    public func successor(staying node: Node, volumes: [NodeVolume] = [], at now: Timestamp) throws(Failure)
+        -> ClusterTables
+    {
         guard tables.cluster != nil else {
             throw Failure(.failedPrecondition, "there are no settings of a cluster in this state: nothing can be kept")
         }
@@ -84,11 +87,17 @@ public struct SoleManager: Sendable {
         let observations = [outdated, stranded(by: node, at: now)].flatMap { changes in
             TransactionPacker.transactions(of: changes.map { [$0] }, at: now)
         }
-        for transaction in [transaction(staying: node, at: now)] + observations {
-            if case .failure(let refusal) = successor.apply(transaction, at: successor.index + 1) {
-                throw Failure(refusal)
+        func apply(_ transactions: [Transaction]) throws(Failure) {
+            for transaction in transactions {
+                if case .failure(let refusal) = successor.apply(transaction, at: successor.index + 1) {
+                    throw Failure(refusal)
+                }
             }
         }
+        try apply([transaction(staying: node, at: now)] + observations)
+        let claims = successor.changes(
+            claiming: volumes.bounded, for: node, lost: lost(besides: node.id).map(\.id), at: now)
+        try apply(TransactionPacker.transactions(of: claims.map { [$0] }, at: now))
         return successor
     }
 }

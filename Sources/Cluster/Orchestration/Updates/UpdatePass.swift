@@ -43,6 +43,7 @@ struct UpdatePass {
             trial = current
             return
         }
+        if acceptMaintenance() { return }
         let failures = progress.failures
         // A rejection may be the node's fault, so another failure says more about the version.
         if let failed = failures.first(where: { !$0.isRejected }) ?? failures.first, isTooMuch(failures.count),

@@ -93,7 +93,7 @@ struct UpdateProgress {
                 }
             }
             if isWatched || !slot.outdated.isEmpty {
-                for task in slot.current where task.status.state == .running && task.status.isFullyServing {
+                for task in slot.current where task.isUp {
                     let since = since(task, now: now, seen: known?.seenServing)
                     memory.seenServing[task.id] = since
                     slot.provenAt = min(since + config.monitor, slot.provenAt ?? since + config.monitor)
@@ -159,7 +159,7 @@ struct UpdateProgress {
     ) {
         guard let startedAt = service.update?.startedAt else { return }
         for task in slot.current {
-            if task.status.state == .running, task.status.isFullyServing {
+            if task.isUp {
                 let since = memory.seenServing[task.id] ?? now
                 slot.upSince = min(since, slot.upSince ?? since)
                 let settledAt = since + monitor
@@ -228,6 +228,9 @@ struct UpdateProgress {
 }
 
 extension ClusterTask {
+    /// Whether the task has reached all that its update waits for, so that its monitoring period runs.
+    fileprivate var isUp: Bool { status.state == .running && (status.isFullyServing || status.isInMaintenance) }
+
     /// Whether the task's program runs, and has until the end of the start period to become ready or to open a port.
     fileprivate func isAwaited(byUpdateOf service: Service) -> Bool {
         if status.isUnready || status.lacksPort && !status.state.isTerminal { return true }

@@ -97,6 +97,7 @@ public struct SlotMount: Sendable {
             return false
         }
         if let data = present(in: tables)?.volume.data, !data.isWritten || !data.target.isEmpty { return false }
+        if tables.leavesBehind(binding, of: service) { return false }
         return tables.holders(ofVolume: name).compactMap { $0.volumes.named(name)?.data }.allSatisfy {
             !$0.isWritten && $0.origin == .task
         }

@@ -53,17 +53,31 @@ public struct VolumeRivals {
         return result
     }
 
-    /// Warnings about the rivals that the service's tasks would wait for without end.
+    /// Warnings about the rivals that the service's tasks would wait for without end, and about twins that they join.
     public func warnings(for service: Service) -> [String] {
         guard !service.spec.sharesVolumes else { return [] }
         let rivals = marking([.update(.service(service), bySpec: true)]).first?.writtenService?.rivals ?? []
-        return rivals.compactMap { id in
+        let waits = rivals.compactMap { id -> String? in
             guard let other = tables.services[id]?.spec, !other.sharesVolumes, !givers.contains(other.name),
                 other.mode != .replicated(0), let store = service.spec.task.stores(sharedWith: other.task).first
             else { return nil }
             return "service \(other.name) also writes to \(store.own.source), so only one of the two runs on a node: "
                 + "remove the other, or allow both with the service label \(WrittenStore.sharingLabel)=true"
         }
+        let gained = gains(of: service)
+        if gained.isEmpty { return waits }
+        return waits
+            + tables.services.sorted.compactMap { other -> String? in
+                guard other.id != service.id, !rivals.contains(other.id), !other.spec.sharesVolumes,
+                    !other.spec.mode.isJob,
+                    let store = service.spec.task.stores(sharedWith: other.spec.task).first(where: {
+                        gained.contains($0.own) && isTwin(service, other, $0)
+                    })
+                else { return nil }
+                return "services \(service.spec.name) and \(other.spec.name) run the same program, and both write to "
+                    + "\(store.own.source): remove one if its files allow only one writer, or confirm this with the "
+                    + "service label \(WrittenStore.sharingLabel)=true"
+            }
     }
 
     private func changesStores(_ service: Service) -> Bool {
@@ -104,7 +118,7 @@ public struct VolumeRivals {
             if pairs.isEmpty { continue }
             // If they have shared another volume before, that decision stands.
             let isNewPair = pairs.count == all.count
-            if givers.contains(other.spec.name) || isNewPair && pairs.contains(where: { isTwin(service, other, $0) }) {
+            if givers.contains(other.spec.name) || isNewPair && pairs.contains(where: { isRival(service, other, $0) }) {
                 rivals.insert(other.id)
             } else if isNewPair {
                 partners.append(other.id)
@@ -121,7 +135,14 @@ public struct VolumeRivals {
         return (rivals, partners.sorted())
     }
 
-    /// Whether the service is the other one by a new name, and not a second program that works with it.
+    /// A twin may be meant to run beside the other, as with blue and green.
+    private func isRival(_ service: Service, _ other: Service, _ store: (own: WrittenStore, other: WrittenStore))
+        -> Bool
+    {
+        isTwin(service, other, store) && tables.isProtected(store.own.source, by: [service.spec, other.spec])
+    }
+
+    /// Whether the service seems to be the other one by a new name, and not a second program that works with it.
     private func isTwin(_ service: Service, _ other: Service, _ store: (own: WrittenStore, other: WrittenStore)) -> Bool
     {
         let (own, theirs) = (service.spec.task.container, other.spec.task.container)
@@ -176,32 +197,6 @@ extension ServiceSpec {
 }
 
 extension ContainerSpec {
-    private static let databaseImages: Set<String> = [
-        "postgres", "postgresql", "postgis", "pgvector", "timescaledb", "mysql", "mysql-server", "mariadb", "percona",
-        "percona-server", "mongo", "mongodb",
-    ]
-    private static let databaseServers: Set<String> = ["postgres", "mysqld", "mariadbd", "mongod"]
-    private static let databaseFolders = [
-        "/var/lib/postgresql", "/var/lib/postgresql/data", "/var/lib/mysql", "/data/db", "/bitnami/postgresql",
-        "/bitnami/mysql", "/bitnami/mariadb", "/bitnami/mongodb",
-    ]
-
-    /// The last part of the image's repository: `postgres`.
-    private var imageBaseName: String {
-        String((image.split(separator: "/").last ?? "").prefix { $0 != ":" && $0 != "@" })
-    }
-
-    /// Whether the container runs a well-known database server, with its data in the store.
-    fileprivate func servesDatabase(in store: WrittenStore) -> Bool {
-        guard Self.databaseFolders.contains(where: { $0.pathNames == store.mount.target.pathNames }) else {
-            return false
-        }
-        guard let program = (command + arguments).first, !program.hasPrefix("-") else {
-            return Self.databaseImages.contains(imageBaseName)
-        }
-        return Self.databaseServers.contains(String(program.pathNames.last ?? ""))
-    }
-
     /// Whether nothing that could give a container another role differs. The image's version may.
     fileprivate func runsSameProgram(as other: ContainerSpec) -> Bool {
         guard imageBaseName == other.imageBaseName, command + arguments == other.command + other.arguments else {

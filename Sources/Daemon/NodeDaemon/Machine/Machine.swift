@@ -25,6 +25,7 @@ final class Machine: NodePort {
     let images: ImageAdapter
     let volumes: VolumeAdapter
     private let nodeVolumes: NodeVolumes
+    var unsentVolumes: [NodeVolume] { nodeVolumes.unsent }
     private let network: NodeNetwork
     /// The networks of plain containers.
     let networks: LocalNetworks

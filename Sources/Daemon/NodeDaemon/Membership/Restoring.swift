@@ -14,7 +14,9 @@ struct Restoring {
     let tables: ClusterTables
 
     /// - Throws: ``Failure`` if a manager cannot start from the backup's state.
-    init(_ backup: ClusterTables, _ addresses: NodeAddresses, _ machine: NodeDescription) throws {
+    init(_ backup: ClusterTables, _ addresses: NodeAddresses, _ machine: NodeDescription, volumes: [NodeVolume] = [])
+        throws
+    {
         guard let cluster = backup.cluster else {
             throw Failure(.dataLoss, "the backup holds no settings of a cluster")
         }
@@ -26,7 +28,7 @@ struct Restoring {
             id: id, spec: NodeSpec(role: .manager), description: machine,
             status: NodeStatus(state: .unknown, message: "begins again from a backup", since: now),
             manager: ManagerStatus(raftID: raftID, address: addresses.advertise))
-        tables = try SoleManager(backup).successor(staying: node, at: now)
+        tables = try SoleManager(backup).successor(staying: node, volumes: volumes, at: now)
         let joiner = try JoinerCredentials(at: now)
         let certificate = try cluster.issue(
             joiner.certificate.publicKey, to: PeerIdentity(node: id, role: .manager, cluster: cluster.id), at: now)

@@ -21,9 +21,11 @@ struct PortMonitor: Sendable {
         entry = task.entryPorts(in: status.container)
         if task.networks.isEmpty && routed.isEmpty || task.isOfJob && entry.isEmpty { return nil }
         startedAt = now
-        waited = status.isServing ? AgentLimits.listenTimeout : .zero
+        waited = status.isServing || status.isInMaintenance ? AgentLimits.listenTimeout : .zero
         open = Set(status.container?.listeningPorts ?? [])
-        hasPassed = status.state == .running && !status.isUnready && !status.lacksPort
+        hasPassed =
+            status.state == .running && !status.isUnready && !status.lacksPort
+            && status.statedCause?.name != TaskCause.awaitingListener.rawValue
     }
 
     mutating func onScan(_ ports: Set<UInt16>, now: Instant) {
@@ -54,7 +56,8 @@ struct PortMonitor: Sendable {
         if !hasPassed {
             let isChecked = status.container.map { $0.health != .none || $0.isReady != nil } ?? false
             let rule = ServingRule(
-                routed: routed, entry: entry, predecessor: record.task.predecessorPorts, isChecked: isChecked)
+                routed: routed, entry: entry, predecessor: record.task.predecessorPorts, isChecked: isChecked,
+                version: record.task.serviceVersion)
             let age = (now - startedAt) + waited
             verdict = rule.verdict(
                 open: open, age: age, openFor: (now - (firstEntryPortAt ?? now)) + waited, otherServes: otherServes)
@@ -76,7 +79,7 @@ struct PortMonitor: Sendable {
             status.isServing = false
             if status.container?.isReady != nil {
                 status.container?.isReady = false
-            } else if former.state < .running {
+            } else if former.state < .running, !verdict.isMaintenance {
                 status.state = .starting
             }
         }
@@ -88,7 +91,9 @@ struct PortMonitor: Sendable {
         }
         let list = verdict.awaited.sorted().map(\.description).joined(separator: ", ")
         status.message = "waiting until it listens at port \(list)"
-        status.cause = verdict.failsUpdate ? .portClosed : .awaitingListener
+        let cause: TaskCause = verdict.failsUpdate ? .portClosed : .awaitingListener
+        let isNowhere = verdict.isMaintenance || verdict.failsUpdate && open.isEmpty
+        status.statedCause = Cause(cause, subject: isNowhere ? TaskCause.nowhere : "")
         if status.state == .running && !status.isServing || age >= AgentLimits.listenTimeout {
             status.error = "clients cannot reach port \(list): the program has to listen there, at 0.0.0.0"
         }

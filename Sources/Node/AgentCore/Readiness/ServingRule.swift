@@ -11,6 +11,8 @@ struct ServingRule: Sendable {
         var awaited: Set<UInt16> = []
         /// Whether an update fails if this still holds at the end of the start period.
         var failsUpdate = false
+        /// Whether the task counts as running although it listens nowhere.
+        var isMaintenance = false
 
         static let serves = Verdict(takesClients: true)
     }
@@ -21,6 +23,8 @@ struct ServingRule: Sendable {
     var predecessor: VersionPorts?
     /// Whether the task has a health check or a readiness probe.
     var isChecked: Bool
+    /// The task's version. The leader accepts that it listens nowhere by making it its own predecessor, without ports.
+    var version: UInt64
 
     /// - Parameters:
     ///   - open: the ports at which the task listens, at an address that clients reach.
@@ -35,6 +39,10 @@ struct ServingRule: Sendable {
         }
         let closed = entry.subtracting(open)
         if closed.isEmpty { return .serves }
+        if !isYoung, open.isEmpty, former.isEmpty, predecessor?.taskVersion == version {
+            // The front door goes on holding requests, since the program may only be slow.
+            return Verdict(takesClients: routed.isEmpty, awaited: closed, isMaintenance: true)
+        }
 
         let lost = lostPorts(among: closed, former)
         // Waiting helps only while another task takes the clients, or the front door holds them.

@@ -111,7 +111,7 @@ struct DeploymentReview {
 }
 
 extension StackDeployment {
-    func review(prunes: Bool) async throws -> DeploymentReview {
+    func review(prunes: Bool, isPreview: Bool = true) async throws -> DeploymentReview {
         var review = DeploymentReview()
         let leftOver = prunes ? [] : surplusServices.compactMap(\.Spec.Name)
         let deployed = objects.services(of: plan.name).filter {
@@ -123,7 +123,11 @@ extension StackDeployment {
         }
         review.add(losses, by: plan, isAllowed: overrides.loss)
         review.renamings = renamings
-        review.notices += renamings.map { $0.notice(startsEmpty: overrides.newVolumes) }
+        for renaming in renamings {
+            // The managers decide whether the task waits, and say so in their answer to the update.
+            if case .volume = renaming.kind, !isPreview, !overrides.newVolumes { continue }
+            review.notices.append(renaming.notice(startsEmpty: overrides.newVolumes))
+        }
         let missing = try await missingExternalVolumes()
         if isStrict { review.refusals += missing.map { $0 + ", or omit --strict" } } else { review.notices += missing }
         if !leftOver.isEmpty {
@@ -146,7 +150,7 @@ extension StackDeployment {
 
     /// - Throws: ``CommandFailure`` with the review's refusals.
     func passedReview(prunes: Bool) async throws -> DeploymentReview {
-        let review = try await review(prunes: prunes)
+        let review = try await review(prunes: prunes, isPreview: false)
         let refusals = review.refusals + (prunes ? [] : review.handovers.map(\.refusal))
         guard refusals.isEmpty else {
             throw CommandFailure("nothing was deployed: " + refusals.joined(separator: "\n"))

@@ -72,7 +72,9 @@ struct VolumeRenaming: Hashable {
             "\(slot) has the image of \(former.slotName), whose data at \(former.Target) is in a volume without a name"
         return switch kind {
         case .named(let name): "the data of \(slot) at \(former.Target) is carried over into volume \(name)"
-        case .volume(let name): "\(slot) has its data in volume \(former.Volume), and no node has \(name). \(fate)"
+        case .volume(let name):
+            "\(slot) has its data in volume \(former.Volume), and no node has \(name). "
+                + (startsEmpty ? fate : "The data stays there, unless \(use)")
         case .service: "\(twin). \(fate)"
         case .possibleService: "\(twin). It starts empty; after `swarmctl service rm \(former.Service)`, \(use)"
         }

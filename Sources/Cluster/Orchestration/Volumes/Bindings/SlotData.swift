@@ -138,7 +138,7 @@ private struct SlotPass {
 
     /// Handles a mount that names another volume than the one at its target so far.
     ///
-    /// - Returns: false if the former volume has no data to care for.
+    /// - Returns: false if the former volume has no data to care for, or is left behind.
     private mutating func rename(_ former: VolumeBinding, to mount: Mount) -> Bool {
         let name = name(of: mount, on: former.node)
         if tables.nodes[former.node]?.volumes.named(name)?.isMounted == true { return false }
@@ -155,6 +155,10 @@ private struct SlotPass {
             adopt(existing, at: former.target)
             return true
         }
+        let isReturn =
+            !service.spec.task.container.mounts.contains { $0.folderName == mount.folderName }
+            && task.serviceVersion != service.taskVersion
+        if tables.leavesBehind(current?.binding ?? former, of: service, isReturn: isReturn) { return false }
         guard let (binding, volume) = current else { return take(outcome, for: former) }
         if binding.choice == nil, volume?.data.isWritten == false { return false }
         data.stored.append(binding)

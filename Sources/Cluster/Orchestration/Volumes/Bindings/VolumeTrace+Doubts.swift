@@ -23,6 +23,11 @@ extension VolumeTrace {
         else { return nil }
         let home = bindings.first?.node
         if hasRun(sinceRestoreOf: unheard, on: home) { return nil }
+        if !bindings.isEmpty, bindings.allSatisfy({ isOwn($0, ofNodeCreatedAt: restoredAt) }) { return nil }
+        if service.meta.createdAt > restoredAt {
+            let names = bindings.map(\.volume) + task.spec.container.mounts.compactMap(\.folderName)
+            if !names.contains(where: { tables.isProtected($0, by: [service.spec]) }) { return nil }
+        }
         let standbys = tables.transfers.filter { transfer in
             transfer.source == home && bindings.contains { transfer.volumes.contains($0.volume) }
         }.map(\.target)
@@ -36,6 +41,17 @@ extension VolumeTrace {
                 || isAnywhere && node.status.since >= restoredAt
         }
         return awaited.isEmpty ? nil : .unheard(awaited.map(\.hostname))
+    }
+
+    /// Whether tasks have used the volume on the machine that restored the cluster, and nothing could have taken over.
+    private func isOwn(_ binding: VolumeBinding, ofNodeCreatedAt restoredAt: Timestamp) -> Bool {
+        guard let node = tables.nodes[binding.node], node.meta.createdAt == restoredAt, node.manager != nil,
+            let found = usable(binding.volume, on: node.id)
+        else { return false }
+        // The machine's former node keeps the volumes that the restore did not claim. Once it is removed, nothing tells.
+        let former = tables.nodes.sorted.filter { $0.id != node.id && $0.hostname == node.hostname }
+        if former.isEmpty || former.contains(where: { $0.hasOriginal(binding.volume) }) { return false }
+        return found.data.origin == .task && !tables.mayHaveLeft(found.volume, node)
     }
 
     /// Whether the slot has had a container since the restore, or one that ran on through it. No other node has taken

@@ -22,6 +22,9 @@ extension NodeVolumes {
         }
     }
 
+    /// The reported volumes that no standby copy or move can have continued on another node.
+    public var unsent: [NodeVolume] { reported.filter { !identities.wasSent($0.name) } }
+
     /// Read it after ``reported``, so that a volume that is being removed is in at least one of them.
     public var removed: [VolumeIdentity] { removals.all }
 

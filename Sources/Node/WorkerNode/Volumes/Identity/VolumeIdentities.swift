@@ -125,6 +125,9 @@ final class VolumeIdentities: Sendable {
         _ = state(of: name, isExact: false)
     }
 
+    /// Whether another node has had a complete copy since the volume's last handover, and so may have continued it.
+    func wasSent(_ name: String) -> Bool { entries.withLock { $0[name]?.marker.expectsFiles == true } }
+
     func noteMount(of name: String, by container: String) {
         mounts.withLock { _ = $0[container, default: []].insert(name) }
     }

@@ -129,6 +129,8 @@ struct CopySession {
         if transfer.phase == .switching {
             for name in transfer.volumes { try await volumes.setLocked(true, name) }
             if state.stage < .final, transfer.volumes.allSatisfy({ volumes.claims.activeUsers(of: $0).isEmpty }) {
+                // A cluster that is restored from an earlier backup must not take these for the only ones.
+                for name in transfer.volumes { volumes.identities.noteStandbyCopy(of: name) }
                 let time = Clock.wallTime
                 try await send(isLast: true)
                 return try await commit(.final, time, isNews: true)

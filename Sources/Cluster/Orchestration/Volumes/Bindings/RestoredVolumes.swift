@@ -1,0 +1,64 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// A machine that restores a cluster becomes a new node, while the backup has its volumes under its former one.
+extension ClusterTables {
+    /// Gives the new node the volumes whose data it has, with their slots.
+    ///
+    /// - Parameters:
+    ///   - volumes: those on the machine, sorted by name.
+    ///   - lost: the backup's managers, which the operator has declared gone.
+    func changes(claiming volumes: [NodeVolume], for heir: Node, lost: [NodeID], at now: Timestamp) -> [Change] {
+        // The same data on any other worker may be the original, and this machine's a copy made by hand.
+        let candidates = nodes.sorted.filter {
+            $0.id != heir.id && ($0.hostname == heir.hostname || lost.contains($0.id))
+        }
+        guard let former = candidates.first(where: { !claimable(volumes, of: $0).isEmpty }) else { return [] }
+        let claimed = claimable(volumes, of: former)
+        let names = Set(claimed.map(\.name))
+        var (own, left, status) = (heir.description, former.description, former.status)
+        own?.volumes = claimed
+        left?.volumes = former.volumes.filter { !names.contains($0.name) }
+        if former.hostname == heir.hostname, left?.volumes?.allSatisfy(\.isMounted) == true {
+            // The former node is this machine, so it takes no tasks and has no data to wait for.
+            left?.restoredAt = nil
+            (status.state, status.since, status.cause) = (.down, now, nil)
+            status.message = "its machine has restored the cluster, and is a new node"
+        }
+        var changes: [Change] = [.observeNode(heir.id, heir.status, own), .observeNode(former.id, status, left)]
+        for var service in services.sorted {
+            for (index, binding) in service.volumeBindings.enumerated()
+            where binding.node == former.id && names.contains(binding.volume) {
+                service.volumeBindings[index].node = heir.id
+                if service.homes[binding.slot] != nil { service.homes[binding.slot] = heir.id }
+            }
+            if service != services[service.id] { changes.append(.update(.service(service), bySpec: false)) }
+        }
+        for task in tasks(on: former.id).sorted(by: { $0.id < $1.id })
+        where !task.status.state.isTerminal && !task.isOfJob
+            && !names.isDisjoint(with: volumeNames(of: task, on: former))
+        {
+            var ended = task.isActive ? task.dropped : task
+            ended.orphan("its volumes are on the node that has restored the cluster", at: now)
+            changes.append(.update(ended))
+        }
+        return changes
+    }
+
+    /// The node's volumes whose data the machine has. A standby copy or a move may have continued one elsewhere.
+    private func claimable(_ volumes: [NodeVolume], of former: Node) -> [NodeVolume] {
+        ownVolumes(of: former).filter { known in
+            guard let identity = known.data?.identity, known.copy == nil, let local = volumes.named(known.name),
+                local.copy == nil, local.data?.origin != .restore, local.data?.identity.continues(identity) == true
+            else { return false }
+            return !mayHaveLeft(known, former)
+        }
+    }
+
+    /// Whether the volume was being moved, or had a standby copy or was meant to get one.
+    func mayHaveLeft(_ volume: NodeVolume, _ node: Node) -> Bool {
+        hasStandbyCopy(volume.name) || transfers.contains { $0.phase.isMoving && $0.volumes.contains(volume.name) }
+            || services(naming: volume, on: node).contains { $0.spec.standbyInterval != nil }
+    }
+}

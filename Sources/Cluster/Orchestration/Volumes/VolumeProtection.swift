@@ -1,0 +1,63 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+extension ClusterTables {
+    /// Whether a volume has a standby copy, backups or `x-sticky: true`, or belongs to a known database server. A task
+    /// waits on a mere suspicion only for such a volume. Scans all services and nodes.
+    ///
+    /// - Parameters:
+    ///   - name: the volume's name on its node, or a bind's path.
+    ///   - users: specs that mount the volume, or did so until now, under any name. Stored services that name it count too.
+    public func isProtected(_ name: String, by users: [ServiceSpec]) -> Bool {
+        if users.contains(where: { $0.protects(name) }) || hasStandbyCopy(name) { return true }
+        var isFound = false
+        services.forEachUnordered { service in
+            let isWriter = service.spec.task.container.mounts.contains { $0.folderName == name && !$0.readOnly }
+            if isWriter && service.spec.protects(name) { isFound = true }
+        }
+        nodes.forEachUnordered { if $0.volumes.named(name)?.backup != nil { isFound = true } }
+        return isFound
+    }
+
+    func hasStandbyCopy(_ name: String) -> Bool {
+        transfers.contains { ($0.phase == .standby || $0.keepsCopy) && $0.volumes.contains(name) }
+    }
+}
+
+extension ServiceSpec {
+    /// A standby copy covers all volumes of a task, and backups cover only the volume with the labels.
+    fileprivate func protects(_ name: String) -> Bool {
+        isSticky || standbyInterval != nil || backupLabels[name] != nil || task.container.runsDatabaseServer
+    }
+}
+
+/// The known database servers. These lists must not grow: each entry makes tasks wait that did not before.
+extension ContainerSpec {
+    private static let databaseImages: Set<String> = [
+        "postgres", "postgresql", "postgis", "pgvector", "timescaledb", "mysql", "mysql-server", "mariadb", "percona",
+        "percona-server", "mongo", "mongodb",
+    ]
+    private static let databaseServers: Set<String> = ["postgres", "mysqld", "mariadbd", "mongod"]
+    private static let databaseFolders = [
+        "/var/lib/postgresql", "/var/lib/postgresql/data", "/var/lib/mysql", "/data/db", "/bitnami/postgresql",
+        "/bitnami/mysql", "/bitnami/mariadb", "/bitnami/mongodb",
+    ]
+
+    /// The last part of the image's repository: `postgres`.
+    var imageBaseName: String {
+        String((image.split(separator: "/").last ?? "").prefix { $0 != ":" && $0 != "@" })
+    }
+
+    fileprivate var runsDatabaseServer: Bool {
+        guard let program = (command + arguments).first, !program.hasPrefix("-") else {
+            return Self.databaseImages.contains(imageBaseName)
+        }
+        return Self.databaseServers.contains(String(program.pathNames.last ?? ""))
+    }
+
+    /// Whether the container runs a known database server, and the store is at that server's usual data folder.
+    func servesDatabase(in store: WrittenStore) -> Bool {
+        Self.databaseFolders.contains { $0.pathNames == store.mount.target.pathNames } && runsDatabaseServer
+    }
+}
