@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
 
-from harness import PYTHON, ROOT, releases
+from harness import PYTHON, ROOT
+from harness.releases import RELEASED, unpack
 from effects import expect
 from service import BROKEN, SETTLE_SECONDS, Service, flattened
 from setting import SCALABLE, Fault, Mode, Setting, Trait
@@ -332,12 +333,12 @@ def clients(programs: str) -> list[Operation]:
     releases = [
         client(
             f"swarmctl of {commit}",
-            releases.unpack(commit) / "swarmctl" if exists else None,
-            f"it is in {releases.RELEASED}",
+            unpack(commit) / "swarmctl" if exists else None,
+            f"it is in {RELEASED}",
             *words,
         )
         for commit in ("5b6f965", "7753f6d1", "c20d232a", "3d58e7b6")
-        for exists in [(releases.RELEASED / commit).exists()]
+        for exists in [(RELEASED / commit).exists()]
     ]
     return [
         client("swarmctl", Path(programs, "swarmctl"), "make build", *words),
