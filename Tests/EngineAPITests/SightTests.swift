@@ -1,5 +1,6 @@
 import Access
 import ClusterModel
+import ClusterState
 import Dockerfile
 import EngineFakes
 import Primitives
@@ -50,6 +51,31 @@ import Testing
                 let filters = TestClient.escaped(#"{"label":["\#(label)"]}"#)
                 #expect(
                     try await teams.status(.viewer, "GET /\(path)?until=1&filters=\(filters)") == status, "\(label)")
+            }
+        }
+    }
+
+    @Test func anotherStackLearnsASecretsHashOnlyIfItMayMountIt() async throws {
+        try await TwoTeams.serve { teams async throws in
+            let hash = "f52fbd32"
+            let secret =
+                #"{"Name":"shop_pw-\#(hash)","Labels":{"com.docker.stack.namespace":"shop"},"Data":"aHVudGVyMg=="}"#
+            #expect(try await teams.status(.deployer, "POST /secrets/create", secret) == 201)
+            let id = try #require(try await teams.cluster.tables().secret(named: "shop_pw-" + hash)).id
+            let service = """
+                {"Name":"bank_a","Labels":{"com.docker.stack.namespace":"bank"},"TaskTemplate":{"ContainerSpec":
+                {"Image":"bank/web:1","Secrets":[{"SecretID":"\(id)","File":{"Name":"pw"}}]}}}
+                """
+            let refusal = try await teams.text(.stranger, "POST /services/create", service)
+            #expect(refusal.hasPrefix("HTTP/1.1 403") && refusal.contains("shop_pw-") && !refusal.contains(hash))
+
+            let allowance = #"{"Add":{"secret":["shop_pw-\#(hash)"]}}"#
+            #expect(try await teams.status(.admin, "POST /stacks/bank/policy", allowance) == 200)
+            #expect(try await teams.status(.stranger, "POST /services/create", service) == 201)
+            for request in ["GET /secrets", "GET /stacks/bank/policy", "GET /services/bank_a"] {
+                #expect(try await teams.text(.stranger, request).contains(hash), "\(request)")
+                let shown = try await teams.text(.observer, request)
+                #expect(shown.contains("shop_pw-") && !shown.contains(hash), "\(shown)")
             }
         }
     }
