@@ -8,7 +8,8 @@ import Testing
 /// How a manager joins the pieces of lines, and continues a broken stream.
 @Suite struct WholeLineTests {
     private let full = 16 << 10
-    private let (one, two) = (TaskID(value: 1), TaskID(value: 2))
+    private let one = TaskID(value: 1)
+    private let two = TaskID(value: 2)
 
     private func time(_ second: Int64) -> Timestamp { Timestamp(nanoseconds: second * 1_000_000_000) }
 
