@@ -104,6 +104,15 @@ import Testing
         #expect(known == [.nodeUnknownToBackup])
     }
 
+    @Test func aReturnToDataThatARestoreHasOverlookedIsAKnownFault() throws {
+        checker.noteOverlooked(NodeID(value: 2), of: "other")
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
+        checker.noteOverlooked(NodeID(value: 2), of: "db")
+        try start(on: 2, data(2))
+        #expect(known == [.nodeDownInBackup])
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
+    }
+
     @Test func aSecondWriterIsRefusedUnlessAnOperatorVouchedForItsEnd() throws {
         let first = writer(on: 1, data(3))
         func check(on node: UInt128, isServer: Bool) throws {

@@ -161,6 +161,7 @@ extension Simulation {
         facts.reported = facts.reported.filter { $0.value <= backup.index }
         facts.renames = facts.renames.mapValues { $0 < backup.index ? $0 : .max }
         dataChecker.noteRestore(to: data, without: strangers.map(\.id))
+        noteOverlookedData(in: backup)
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }
         for agent in strangers where !agent.isLeaving { replaceLater(agent) }

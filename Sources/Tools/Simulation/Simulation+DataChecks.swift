@@ -113,6 +113,18 @@ extension Simulation {
         if isLeased != true { dataChecker.noteOverruling(of: node, for: database, at: now) }
     }
 
+    /// Notes the volumes that nodes have got since a backup in which they were down.
+    func noteOverlookedData(in backup: ClusterTables) {
+        for node in workers(backup) where node.status.state == .down {
+            let listed = (node.description?.volumes ?? []).compactMap(origin)
+            for folder in agent(node.id)?.volumes.sorted ?? [] where folder.isComplete {
+                let held = folder.content.origin
+                guard !listed.contains(held), let database = facts.databases[held] else { continue }
+                dataChecker.noteOverlooked(node.id, of: database)
+            }
+        }
+    }
+
     /// Notes what `swarmctl node rm` prints about the data that slots continue with unasked, by the rules of its
     /// `RemovalNotice` and from the same lists. A start on that data is a known fault, and on other data a violation.
     func announceRemoval(of node: NodeID, in tables: ClusterTables) {

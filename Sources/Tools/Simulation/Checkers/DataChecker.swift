@@ -103,6 +103,8 @@ struct DataChecker {
     private var overruled: [String: [NodeID: Microseconds]] = [:]
     /// Nodes that joined after the backup from which the cluster was restored.
     private var strangers: Set<NodeID> = []
+    /// For each database: the nodes that were down in that backup, and have got its data since.
+    private var overlooked: [String: Set<NodeID>] = [:]
 
     /// The data that counts; nil before the database's first start.
     func content(of database: String) -> WriteHistory? { databases[database].flatMap { $0.contents[$0.node] } }
@@ -129,6 +131,13 @@ struct DataChecker {
             databases[name]?.placedAt = 0
             databases[name]?.atBackup = backup.content(of: name)
         }
+    }
+
+    mutating func noteOverlooked(_ node: NodeID, of database: String) { overlooked[database, default: []].insert(node) }
+
+    private func faultOfRestore(of database: String, between nodes: [NodeID]) -> KnownFault? {
+        if !strangers.isDisjoint(with: nodes) { return .nodeUnknownToBackup }
+        return overlooked[database]?.isDisjoint(with: nodes) == false ? .nodeDownInBackup : nil
     }
 
     /// Restored managers cannot learn of later data that no disk has any more. They continue with what they know.
@@ -220,7 +229,9 @@ struct DataChecker {
     ) throws(Violation) {
         if let open = takeOffer(for: writer, where: { $0 == nil }) { return coverage.note(open.offer.interest) }
         let expected = takeOffer(for: writer) { $0 != .startOnExpiredOffer }?.fault
-        if strangers.contains(node) { return coverage.note(.nodeUnknownToBackup) }
+        if node != writer.node, let fault = faultOfRestore(of: writer.database, between: [node, writer.node]) {
+            return coverage.note(fault)
+        }
         if let expected { return coverage.note(expected) }
         if placement.removed.contains(due.origin) { return coverage.note(.startAfterRemoval) }
         if !placement.reported.contains(due.origin) { return coverage.note(.startBeforeReport) }
@@ -268,8 +279,8 @@ struct DataChecker {
             if other.node != writer.node {
                 let (own, others) = (try placement(of: writer), try placement(of: other))
                 if isOverruled(writer, own) || isOverruled(other, others) { continue }
-                if !strangers.isDisjoint(with: [writer.node, other.node]) {
-                    coverage.note(.nodeUnknownToBackup)
+                if let fault = faultOfRestore(of: writer.database, between: [writer.node, other.node]) {
+                    coverage.note(fault)
                     continue
                 }
             }

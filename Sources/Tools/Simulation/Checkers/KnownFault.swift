@@ -3,7 +3,7 @@
 /// Once the product is mended, the case goes, and what it has counted fails the run.
 public enum KnownFault: Int, CaseIterable, Sendable {
     case startAfterRemoval, startOnAnnouncedData, startBeforeReport, startOnExpiredOffer, startOnDataOfBackup
-    case writersOfUnrelatedData, nodeUnknownToBackup
+    case writersOfUnrelatedData, nodeUnknownToBackup, nodeDownInBackup
 
     public var explanation: String {
         switch self {
@@ -15,6 +15,7 @@ public enum KnownFault: Int, CaseIterable, Sendable {
         case .startOnDataOfBackup: "a restored cluster continues with older data, as no disk has the later data"
         case .writersOfUnrelatedData: "two tasks of a database write at once, to unrelated volumes"
         case .nodeUnknownToBackup: "a restored cluster ignores the data or the writer on a node that joined later"
+        case .nodeDownInBackup: "a restored cluster does not wait for a node that was down then, and got the data later"
         }
     }
 }
