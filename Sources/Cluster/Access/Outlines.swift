@@ -22,9 +22,7 @@ extension Rights {
 
 extension ServiceSpec {
     /// The spec as a viewer sees it.
-    ///
-    /// - Parameter naming: returns the name that a viewer sees of a secret or config.
-    public func outline(naming: (String) -> String = VersionedName.outline(of:)) -> ServiceSpec {
+    public func outline(naming: VersionedName.Naming = { name, _ in VersionedName.outline(of: name) }) -> ServiceSpec {
         var spec = self
         spec.labels = labels.outline(DecryptedSettings(labels), naming: naming)
         spec.task = task.outline(DecryptedSettings(labels, task.container.labels), naming: naming)
@@ -33,9 +31,9 @@ extension ServiceSpec {
 }
 
 extension FileReference {
-    fileprivate func outline(naming: (String) -> String) -> Self {
+    fileprivate func renamed(_ shown: String) -> Self {
         var file = self
-        file.name = naming(name)
+        file.name = shown
         // Without a target, the file has the object's name.
         if target.hasSuffix(name) { file.target = String(target.dropLast(name.count)) + file.name }
         return file
@@ -45,14 +43,14 @@ extension FileReference {
 extension TaskSpec {
     /// The spec as a viewer sees it. Commands go too, because compose files put variables into them.
     public func outline(
-        _ decrypted: DecryptedSettings, naming: (String) -> String = VersionedName.outline(of:)
+        _ decrypted: DecryptedSettings, naming: VersionedName.Naming = { name, _ in VersionedName.outline(of: name) }
     ) -> TaskSpec {
         var spec = self
         decrypted.hide(in: &spec.container)
         spec.logDriver?.options = [:]
         spec.container.labels = container.labels.outline(decrypted)
-        spec.container.secrets = container.secrets.map { $0.outline(naming: naming) }
-        spec.container.configs = container.configs.map { $0.outline(naming: naming) }
+        spec.container.secrets = container.secrets.map { $0.renamed(naming($0.name, .secret)) }
+        spec.container.configs = container.configs.map { $0.renamed(naming($0.name, .config)) }
         (spec.container.environment, spec.container.command, spec.container.arguments) = ([], [], [])
         (spec.container.startHooks, spec.container.stopHooks) = ([], [])
         if spec.container.healthcheck?.test != ["NONE"] { spec.container.healthcheck?.test = [] }
@@ -96,7 +94,7 @@ extension [String: String] {
     public var outline: [String: String] { outline(DecryptedSettings(self)) }
 
     public func outline(
-        _ decrypted: DecryptedSettings, naming: (String) -> String = VersionedName.outline(of:)
+        _ decrypted: DecryptedSettings, naming: VersionedName.Naming = { name, _ in VersionedName.outline(of: name) }
     ) -> [String: String] {
         var labels = self
         labels[ServiceSpec.spellingLabel] = nil
@@ -105,7 +103,7 @@ extension [String: String] {
             if HTTPRoute.isLabel(name),
                 [HTTPRoute.Key.auth, .certificate].contains(where: { name.hasSuffix(".\($0.rawValue)") })
             {
-                labels[name] = naming(value)
+                labels[name] = naming(value, .secret)
             }
             guard HiddenLabels.isHidden(name, value, decrypted) else { continue }
             labels[name] = HiddenLabels.value

@@ -5,6 +5,14 @@ import ClusterModel
 ///
 /// The form alone proves nothing: `shop_key-20260101` has it too.
 public struct VersionedName: Hashable, Sendable {
+    /// A secret and a config may have the same name. The raw values are those of policies.
+    public enum Kind: String, CaseIterable, Sendable {
+        case secret, config
+    }
+
+    /// Returns the name that a viewer sees of a secret or config.
+    public typealias Naming = (String, Kind) -> String
+
     /// The label with the same digits, on an object whose name does not show that a deployment has made it.
     public static let label = "swarm.stack.content"
     public static let digits = 8

@@ -66,9 +66,9 @@ extension StoredPayload {
 
 extension ClusterTables {
     /// The name of a secret or config as a viewer sees it in a spec. That of a removed one is judged by its form.
-    func outline(ofPayload name: String) -> String {
+    func outline(ofPayload name: String, kind: VersionedName.Kind) -> String {
         guard let versioned = VersionedName(name) else { return name }
-        let shown = [secret(named: name)?.outlinedName, config(named: name)?.outlinedName].compactMap { $0 }
-        return shown.first { $0 != name } ?? shown.first ?? versioned.outline(id: nil)
+        let shown = kind == .secret ? secret(named: name)?.outlinedName : config(named: name)?.outlinedName
+        return shown ?? versioned.outline(id: nil)
     }
 }

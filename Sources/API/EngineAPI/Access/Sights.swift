@@ -120,8 +120,8 @@ extension Service {
 
     func outline(in tables: ClusterTables) -> Service {
         var service = self
-        service.spec = spec.outline(naming: tables.outline(ofPayload:))
-        service.previousSpec = previousSpec?.outline(naming: tables.outline(ofPayload:))
+        service.spec = spec.outline(naming: tables.outline(ofPayload:kind:))
+        service.previousSpec = previousSpec?.outline(naming: tables.outline(ofPayload:kind:))
         if let update { service.update?.message = decryptedSettings.outline(ofError: update.message) }
         if let rebalance { service.rebalance?.message = decryptedSettings.outline(ofError: rebalance.message) }
         return service
@@ -140,7 +140,9 @@ extension ClusterTask {
     func outline(in tables: ClusterTables?) -> ClusterTask {
         var task = self
         let decrypted = decryptedSettings(in: tables)
-        task.spec = spec.outline(decrypted) { tables?.outline(ofPayload: $0) ?? VersionedName.outline(of: $0) }
+        task.spec = spec.outline(decrypted) {
+            tables?.outline(ofPayload: $0, kind: $1) ?? VersionedName.outline(of: $0)
+        }
         if !status.error.isEmpty { task.status.error = decrypted.outline(ofError: status.error) }
         return task
     }
@@ -171,7 +173,9 @@ extension Docker.HTTPStatus {
         if rights == .administrator { return }
         for (index, route) in Routes.enumerated()
         where !rights.mayDeploy(tables.service(named: route.Service)?.spec.stack) {
-            Routes[index].Certificate.Secret = route.Certificate.Secret.map(tables.outline(ofPayload:))
+            Routes[index].Certificate.Secret = route.Certificate.Secret.map {
+                tables.outline(ofPayload: $0, kind: .secret)
+            }
             Routes[index].Certificate.Fault = route.Certificate.Fault?.withoutVersions
         }
         for (index, node) in Nodes.enumerated() { Nodes[index].Fault = node.Fault?.withoutVersions }

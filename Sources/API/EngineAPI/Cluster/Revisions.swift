@@ -213,7 +213,7 @@ extension RevisionHistory {
         entries.reversed().map { entry in
             // A service may have been in another stack before.
             let specs = entry.services.filter { rights.mayView($0.stack) }.map {
-                rights.mayDeploy($0.stack) ? $0 : $0.outline(naming: tables.outline(ofPayload:))
+                rights.mayDeploy($0.stack) ? $0 : $0.outline(naming: tables.outline(ofPayload:kind:))
             }
             var revision = AccessJSON.Revision(
                 Number: entry.number, Since: entry.since.rfc3339, Services: specs.map(Docker.ServiceSpec.init))

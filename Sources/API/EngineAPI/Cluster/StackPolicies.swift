@@ -47,8 +47,8 @@ extension EngineAPI {
     fileprivate func policyView(of stack: String, in tables: ClusterTables) -> PolicyView {
         let policy = tables.policy(ofStack: stack)
         var allowed = policy.allowances.byKind
-        for kind in [Secret.kind, ClusterModel.Config.kind] where !caller.rights.mayDeploy(stack) {
-            allowed[kind] = allowed[kind]?.map(tables.outline(ofPayload:))
+        for kind in VersionedName.Kind.allCases where !caller.rights.mayDeploy(stack) {
+            allowed[kind.rawValue] = allowed[kind.rawValue]?.map { tables.outline(ofPayload: $0, kind: kind) }
         }
         return PolicyView(
             Stack: stack, Applies: !caller.isAdministrator, Allowed: allowed,
