@@ -22,8 +22,9 @@ struct NodeLoad: Sendable {
         init(of task: ClusterTask) {
             (version, at) = (ServiceVersion(of: task), task.status.timestamp)
             // One rejection is enough to prefer other nodes: this node would reject the task again, and backoff makes
-            // attempts rare.
-            weight = task.status.state == .rejected ? OrchestrationLimits.failuresPerNode : 1
+            // attempts rare. A node that only lacked the task's data may take the next standby copy.
+            let isUnfit = task.status.state == .rejected && task.status.cause != .volumeMissing
+            weight = isUnfit ? OrchestrationLimits.failuresPerNode : 1
         }
     }
 
