@@ -49,7 +49,7 @@ class GuardCase(LabCase):
 
 
 class Guards(GuardCase):
-    at_once = 8
+    at_once, budget_seconds = 8, 130
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -169,29 +169,35 @@ class Guards(GuardCase):
         eventually(lambda: self.assertIn("volume use", self.swarmctl("git", "inspect", self.name).text))
         self.assertEqual(self.log(), ["1"])
 
-    def deploy_twins(self, **keys: Any) -> list[tuple[str, str]]:
-        """Deploys the same service once more with each client. Returns these services with their warnings."""
+    def add_green(self, client: str, **keys: Any) -> str:
+        """Returns the warnings. Docker's `stack deploy` drops those of new services, so it uses `service create`."""
         self.write("Dockerfile", f"FROM {IMAGE}\nVOLUME /data\n")
         self.swarmctl("build", "-q", "-t", f"{self.name}:1", ".")
         file = self.file(1, image=f"{self.name}:1", **keys)
         self.deploy(file)
         self.await_data()
-        twins = []
-        for client in CLIENTS:
-            stack = f"{self.name}{client}"
-            twins.append((f"{stack}_web", self.deploy(file, "--detach", stack=stack, client=client).stderr))
-        return twins
+        if client == "swarmctl":
+            return self.deploy(file, "--detach", stack=f"green{self.name}").stderr
+        options = ["-d", "--no-resolve-image", "--init", "-e", "RELEASE=1", "--name", f"green{self.web}"]
+        options += ["--mount", f"src={self.name}_1,dst=/data"]
+        return self.docker("service", "create", *options, f"{self.name}:1", "sh", "-c", RECORD).stderr
 
-    def test_blue_and_green_share_uploads(self) -> None:
-        for _, warning in self.deploy_twins():
-            self.assertIn(f"both write to {self.name}_1", warning)
-        self.becomes(self.log, ["1", "1", "1"])
+    def test_blue_and_green_share_uploads(self, client: str = "swarmctl") -> None:
+        self.assertIn(f"both write to {self.name}_1", self.add_green(client))
+        self.becomes(self.log, ["1", "1"])
 
-    def test_green_waits_for_a_protected_volume(self) -> None:
-        for service, warning in self.deploy_twins(**STICKY):
-            self.assertIn("only one of the two runs", warning)
-            self.await_cause("volume-has-writer", service=service)
+    def test_green_waits_for_a_protected_volume(self, client: str = "swarmctl") -> None:
+        self.assertIn("only one of the two runs", self.add_green(client, **STICKY))
+        self.await_cause("volume-has-writer", service=f"green{self.web}")
         self.assertEqual(self.log(), ["1"])
+
+    @slow
+    def test_green_shares_with_docker(self) -> None:
+        self.test_blue_and_green_share_uploads("docker")
+
+    @slow
+    def test_green_waits_with_docker(self) -> None:
+        self.test_green_waits_for_a_protected_volume("docker")
 
 
 class RestoreInPlace(GuardCase):
