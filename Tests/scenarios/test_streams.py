@@ -453,6 +453,8 @@ class Streams(StreamCase):
         file = self.write("stack.yml", {"services": {"db": {"image": IMAGE, "command": "sleep 1000"}}})
         deploy = ["stack", "deploy", "--resolve-image=never", "-c", file, self.name]
         self.execute(self.lab.swarmctl, "--context", "ci", *deploy, **home)
+        echo = [self.lab.swarmctl, "--context", "ci", "exec", "-i", f"{self.name}_db.1", "cat"]
+        self.assertEqual(len(self.execute(*echo, input=DATA.decode(), **home).stdout), len(DATA))
         command = [self.command("docker")[0], "--context", "ci", "exec", "-i", f"{self.name}_db.1"]
         process = self.spawn([*command, "sh", "-c", "echo; cat"], env=os.environ | home)
         self.assertEqual(process.stdout.readline() or process.stderr.read(), b"\n")
