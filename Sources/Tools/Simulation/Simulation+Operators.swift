@@ -102,13 +102,13 @@ extension Simulation {
         if options.networkPercent > 0, chance.percent(options.networkPercent) { return (networkChange(tables), nil) }
         let services = tables.services.sorted
         if services.count < options.services, chance.percent(60) {
-            return ([.create(.service(newService(tables)))], nil)
+            return (newStack(room: options.services - services.count, tables).map { .create(.service($0)) }, nil)
         }
         guard let service = chance.pick(services), let node = chance.pick(workers(tables)) else { return ([], nil) }
         switch chance.pick(0...9) {
         case 0, 1: return (set(.drain, node), .nodeDrained)
         case 2, 3: return (workers(tables).flatMap { set(.active, $0) }, nil)
-        case 4: return ([.delete(.service(service.id), version: nil)], .serviceRemoved)
+        case 4: return (removal(ofStackWith: service, tables), .serviceRemoved)
         case 5, 6:
             guard case .replicated = service.spec.mode, service.spec.task.database == nil else { return ([], nil) }
             let replicas = UInt64(chance.pick(0...6))
@@ -130,6 +130,27 @@ extension Simulation {
             }
             return (change, .serviceUpdated)
         }
+    }
+
+    /// One service, or two equal ones, which get their ports and addresses before either has a task.
+    private func newStack(room: Int, _ tables: ClusterTables) -> [Service] {
+        let first = newService(tables)
+        guard room > 1, !first.spec.ports.isEmpty, first.spec.task.database == nil, options.kind == .services,
+            chance.percent(50)
+        else { return [first] }
+        let number = nextValue()
+        var spec = first.spec
+        spec.name = "service-\(number)"
+        return [first, Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)]
+    }
+
+    /// Removes the service with the networks that only it uses, while its tasks still run, as `stack rm` does.
+    private func removal(ofStackWith service: Service, _ tables: ClusterTables) -> [Change] {
+        let own = spareNetworks(tables).filter { network in
+            let users = tables.services.sorted.filter { $0.spec.task.networks.contains { $0.network == network.id } }
+            return users.map(\.id) == [service.id]
+        }
+        return [Change.delete(.service(service.id), version: nil)] + own.map(\.removal)
     }
 
     /// Creates or removes a network. Only one that no service uses can be removed.
