@@ -97,20 +97,33 @@ import Testing
     }
 
     @Test func aRestoreIsAKnownFaultOnlyForTheDataOfNodesThatItsBackupLacks() throws {
-        checker.noteRestore(to: DataChecker(), without: [NodeID(value: 3)])
+        checker.gaps.joined = [NodeID(value: 3)]
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
-        checker.noteRestore(to: DataChecker(), without: [NodeID(value: 1)])
+        checker.gaps.joined = [NodeID(value: 1)]
         try start(on: 2, data(2))
         #expect(known == [.nodeUnknownToBackup])
     }
 
     @Test func aReturnToDataThatARestoreHasOverlookedIsAKnownFault() throws {
-        checker.noteOverlooked(NodeID(value: 2), of: "other")
+        checker.gaps.overlooked["other"] = [NodeID(value: 2)]
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
-        checker.noteOverlooked(NodeID(value: 2), of: "db")
+        checker.gaps.overlooked["db"] = [NodeID(value: 2)]
         try start(on: 2, data(2))
         #expect(known == [.nodeDownInBackup])
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
+    }
+
+    @Test func aWriterFromAfterTheBackupExplainsASecondOneOnlyWhileNothingGuardsIt() {
+        var first = writer(on: 1, data(3))
+        let (near, far) = (writer(on: 1, data(3)), writer(on: 2, data(3)))
+        let gaps = BackupGaps(started: [first.task])
+        #expect(gaps.fault(of: far, nextTo: first) == nil)
+        first.desiredState = nil
+        #expect(gaps.fault(of: near, nextTo: first) == nil)
+        #expect(gaps.fault(of: far, nextTo: first) == .writerStartedSinceBackup)
+        first.desiredState = .preparing
+        #expect(gaps.fault(of: near, nextTo: first) == .writerStartedSinceBackup)
+        #expect(BackupGaps().fault(of: near, nextTo: first) == nil)
     }
 
     @Test func aSecondWriterIsRefusedUnlessAnOperatorVouchedForItsEnd() throws {

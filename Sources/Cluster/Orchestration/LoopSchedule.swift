@@ -153,8 +153,8 @@ public struct LoopSchedule: Sendable {
             let kind = entries[index].kind
             // Only allocation is checked for conflicts. An automatic rollback may request a port that another service
             // has taken since; its tasks then wait and report that. If refused, it would be proposed forever.
-            let transactions =
-                kind == .allocation ? output.transactions.map { $0.checked(in: tables) } : output.transactions
+            let isChecked = kind == .allocation && !isMutant("PORT_GIVEN_TWICE")
+            let transactions = isChecked ? output.transactions.map { $0.checked(in: tables) } : output.transactions
             return Work(kind: kind, transactions: transactions, index: index)
         }
         return nil

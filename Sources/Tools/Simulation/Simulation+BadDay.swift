@@ -160,8 +160,8 @@ extension Simulation {
         badDay.clusterBackups.removeAll { $0.tables.index > backup.index }
         facts.reported = facts.reported.filter { $0.value <= backup.index }
         facts.renames = facts.renames.mapValues { $0 < backup.index ? $0 : .max }
-        dataChecker.noteRestore(to: data, without: strangers.map(\.id))
-        noteOverlookedData(in: backup)
+        dataChecker.noteRestore(to: data)
+        noteGaps(of: backup, strangers: strangers.map(\.id))
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }
         for agent in strangers where !agent.isLeaving { replaceLater(agent) }

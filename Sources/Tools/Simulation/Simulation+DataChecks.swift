@@ -113,14 +113,20 @@ extension Simulation {
         if isLeased != true { dataChecker.noteOverruling(of: node, for: database, at: now) }
     }
 
-    /// Notes the volumes that nodes have got since a backup in which they were down.
-    func noteOverlookedData(in backup: ClusterTables) {
+    /// Notes what a backup lacks at its restore.
+    func noteGaps(of backup: ClusterTables, strangers: [NodeID]) {
+        dataChecker.gaps.joined.formUnion(strangers)
+        dataChecker.gaps.removed.formUnion(agents.filter { $0.isLeaving && backup.nodes[$0.id] != nil }.map(\.id))
+        dataChecker.gaps.names.formUnion(facts.renames.filter { $0.value == .max }.keys)
+        for writer in agents.flatMap(\.writers) where backup.tasks[writer.task]?.desiredState ?? .new < .running {
+            dataChecker.gaps.started.insert(writer.task)
+        }
         for node in workers(backup) where node.status.state == .down {
             let listed = (node.description?.volumes ?? []).compactMap(origin)
             for folder in agent(node.id)?.volumes.sorted ?? [] where folder.isComplete {
                 let held = folder.content.origin
                 guard !listed.contains(held), let database = facts.databases[held] else { continue }
-                dataChecker.noteOverlooked(node.id, of: database)
+                dataChecker.gaps.overlooked[database, default: []].insert(node.id)
             }
         }
     }

@@ -22,6 +22,8 @@ struct DataChecker {
         /// The name in the task's spec; nil for an anonymous volume.
         var volume: String?
         var content: WriteHistory
+        /// What the managers last asked of the task; nil if they no longer assign it.
+        var desiredState: TaskState? = .running
     }
 
     /// Data that a database may continue with, although it lacks some of its writes. An offer holds for one
@@ -101,10 +103,7 @@ struct DataChecker {
     private var placements: [TaskID: Placement] = [:]
     /// For each database: when an operator last went on without a node, and so vouched that its tasks have ended.
     private var overruled: [String: [NodeID: Microseconds]] = [:]
-    /// Nodes that joined after the backup from which the cluster was restored.
-    private var strangers: Set<NodeID> = []
-    /// For each database: the nodes that were down in that backup, and have got its data since.
-    private var overlooked: [String: Set<NodeID>] = [:]
+    var gaps = BackupGaps()
 
     /// The data that counts; nil before the database's first start.
     func content(of database: String) -> WriteHistory? { databases[database].flatMap { $0.contents[$0.node] } }
@@ -122,22 +121,12 @@ struct DataChecker {
 
     /// Notes a restore of the cluster. The tasks in its backup are their databases' latest again.
     ///
-    /// - Parameters:
-    ///   - backup: the checker at the time of the backup.
-    ///   - unknown: the present nodes that the backup lacks.
-    mutating func noteRestore(to backup: DataChecker, without unknown: [NodeID]) {
-        strangers.formUnion(unknown)
+    /// - Parameter backup: the checker at the time of the backup.
+    mutating func noteRestore(to backup: DataChecker) {
         for name in databases.keys {
             databases[name]?.placedAt = 0
             databases[name]?.atBackup = backup.content(of: name)
         }
-    }
-
-    mutating func noteOverlooked(_ node: NodeID, of database: String) { overlooked[database, default: []].insert(node) }
-
-    private func faultOfRestore(of database: String, between nodes: [NodeID]) -> KnownFault? {
-        if !strangers.isDisjoint(with: nodes) { return .nodeUnknownToBackup }
-        return overlooked[database]?.isDisjoint(with: nodes) == false ? .nodeDownInBackup : nil
     }
 
     /// Restored managers cannot learn of later data that no disk has any more. They continue with what they know.
@@ -175,7 +164,7 @@ struct DataChecker {
         let isUninformed = content(of: writer.database).map { !placement.reported.contains($0.origin) } ?? false
         let isSuperseded =
             placement.time < database.placedAt
-            && (isUninformed || isOverruled(writer, placement) || strangers.contains(writer.node))
+            && (isUninformed || isOverruled(writer, placement) || gaps.joined.contains(writer.node))
         if let due = database.contents[isSuperseded ? writer.node : database.node], !due.writes.isEmpty {
             if let left = database.left[writer.volume], writer.content.contains(left) {
                 // A rollback names the former volume again, and gets it as it was left.
@@ -183,7 +172,7 @@ struct DataChecker {
                 database.parallel = nil
                 coverage.note(.startBeforeReport)
             } else if !writer.content.contains(due) {
-                try judge(writer, lacking: due, of: database.node, placement, coverage)
+                try judge(writer, lacking: due, of: database, placement, coverage)
             } else if !isSuperseded, writer.node != database.node {
                 coverage.note(.startedOnHandedOverData)
                 // A copy that lacks nothing uses up its offer too.
@@ -222,19 +211,23 @@ struct DataChecker {
         return index.flatMap { offers[writer.database]?.remove(at: $0) }
     }
 
-    /// Judges a start that lacks writes, which the database has made on `node`.
+    /// Judges a start that lacks some of the database's writes.
     private mutating func judge(
-        _ writer: Writer, lacking due: WriteHistory, of node: NodeID, _ placement: Placement,
+        _ writer: Writer, lacking due: WriteHistory, of database: Database, _ placement: Placement,
         _ coverage: CoverageCounter
     ) throws(Violation) {
         if let open = takeOffer(for: writer, where: { $0 == nil }) { return coverage.note(open.offer.interest) }
         let expected = takeOffer(for: writer) { $0 != .startOnExpiredOffer }?.fault
-        if node != writer.node, let fault = faultOfRestore(of: writer.database, between: [node, writer.node]) {
+        if let fault = gaps.fault(ofStart: writer, leaving: database.volume, on: database.node) {
             return coverage.note(fault)
         }
         if let expected { return coverage.note(expected) }
         if placement.removed.contains(due.origin) { return coverage.note(.startAfterRemoval) }
-        if !placement.reported.contains(due.origin) { return coverage.note(.startBeforeReport) }
+        if !placement.reported.contains(due.origin) {
+            // When the report arrives, the managers may return to that data, and lose the writes in between.
+            note(.copy(due), to: writer.database, at: placement.time, as: .startBeforeReport)
+            return coverage.note(.startBeforeReport)
+        }
         if takeOffer(for: writer, where: { _ in true }) != nil { return coverage.note(.startOnExpiredOffer) }
         throw .safety(
             "\(writer.database) had \(due), and starts unasked on \(writer.content): task \(writer.task) on node \(writer.node)"
@@ -279,13 +272,10 @@ struct DataChecker {
             if other.node != writer.node {
                 let (own, others) = (try placement(of: writer), try placement(of: other))
                 if isOverruled(writer, own) || isOverruled(other, others) { continue }
-                if let fault = faultOfRestore(of: writer.database, between: [writer.node, other.node]) {
-                    coverage.note(fault)
-                    continue
-                }
             }
-            if other.content.origin != writer.content.origin {
-                coverage.note(.writersOfUnrelatedData)
+            let isUnrelated = other.content.origin != writer.content.origin
+            if let fault = gaps.fault(of: writer, nextTo: other) ?? (isUnrelated ? .writersOfUnrelatedData : nil) {
+                coverage.note(fault)
                 continue
             }
             throw .safety(

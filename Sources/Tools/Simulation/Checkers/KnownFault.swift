@@ -3,7 +3,8 @@
 /// Once the product is mended, the case goes, and what it has counted fails the run.
 public enum KnownFault: Int, CaseIterable, Sendable {
     case startAfterRemoval, startOnAnnouncedData, startBeforeReport, startOnExpiredOffer, startOnDataOfBackup
-    case writersOfUnrelatedData, nodeUnknownToBackup, nodeDownInBackup
+    case writersOfUnrelatedData, nodeUnknownToBackup, nodeDownInBackup, nodeRemovedSinceBackup
+    case volumeRenamedSinceBackup, writerStartedSinceBackup
 
     public var explanation: String {
         switch self {
@@ -16,6 +17,9 @@ public enum KnownFault: Int, CaseIterable, Sendable {
         case .writersOfUnrelatedData: "two tasks of a database write at once, to unrelated volumes"
         case .nodeUnknownToBackup: "a restored cluster ignores the data or the writer on a node that joined later"
         case .nodeDownInBackup: "a restored cluster does not wait for a node that was down then, and got the data later"
+        case .nodeRemovedSinceBackup: "a restored cluster goes back to the data on a node that was removed later"
+        case .volumeRenamedSinceBackup: "a restored cluster ignores a volume that got its name later"
+        case .writerStartedSinceBackup: "a restored cluster starts a second writer next to a task that started later"
         }
     }
 }

@@ -30,7 +30,7 @@ extension SimulatedAgent {
         else { return nil }
         return .init(
             task: task, database: database, isServer: claim.task.spec.isServer, node: id,
-            volume: claim.task.spec.volumeName, content: content)
+            volume: claim.task.spec.volumeName, content: content, desiredState: desiredState(of: task))
     }
 
     func isUsed(_ name: String, besides own: TaskID? = nil) -> Bool {
