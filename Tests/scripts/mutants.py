@@ -91,7 +91,8 @@ class Simulator:
             else:
                 found, text = seed, failure
             break
-        print(f"{mutant.name:30} {found or '-':>5} {time.monotonic() - began:6.1f} s  {text[:160]}\n", end="", flush=True)
+        seconds = time.monotonic() - began
+        print(f"{mutant.name:30} {found or '-':>5} {seconds:6.1f} s  {text[:160]}\n", end="", flush=True)
         return found
 
 
@@ -113,7 +114,7 @@ def main() -> int:
         parser.error(f"{TABLE} has no {', '.join(sorted(unknown))}")
     simulator = Simulator(os.environ.get("SIMULATOR") or build())
     if unknown := {mutant.kind for mutant in mutants} - set(simulator.seeds):
-        sys.exit(f"{TABLE}: no seeds are of the kind {', '.join(sorted(unknown))}, only of {', '.join(simulator.seeds)}")
+        sys.exit(f"{TABLE}: there is no kind {', '.join(sorted(unknown))}, only {', '.join(simulator.seeds)}")
     began = time.monotonic()
     with ThreadPoolExecutor(options.jobs) as pool:
         seeds = list(pool.map(simulator.search, mutants))
