@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that the simulator finds each deliberate bug, all in one build.
 
-A bug's recorded seed runs first, then the seeds of its kind. A seed counts if a checker says what the table expects, and
-the seed passes without the bug: a checker that rejects everything would find every bug. A crash does not count.
+A bug's recorded seed runs first, then the seeds of its kind. A seed counts if a checker says what the table expects,
+and the seed passes without the bug: a checker that rejects everything would find every bug. A crash does not count.
 SIMULATOR names a program that was built with -DMUTANTS, instead of building one.
 """
 import argparse
