@@ -116,6 +116,10 @@ extension Simulation {
     /// Notes what a backup lacks at its restore.
     func noteGaps(of backup: ClusterTables, strangers: [NodeID]) {
         dataChecker.gaps.joined.formUnion(strangers)
+        for due in Set(facts.databases.values).sorted().compactMap(dataChecker.content) {
+            let holders = agents.filter { $0.volumes.sorted.contains { $0.content.contains(due) } }.map(\.id)
+            if !holders.isEmpty, holders.allSatisfy(strangers.contains) { dataChecker.gaps.stranded.append(due) }
+        }
         dataChecker.gaps.removed.formUnion(agents.filter { $0.isLeaving && backup.nodes[$0.id] != nil }.map(\.id))
         dataChecker.gaps.names.formUnion(facts.renames.filter { $0.value == .max }.keys)
         for writer in agents.flatMap(\.writers) where backup.tasks[writer.task]?.desiredState ?? .new < .running {

@@ -4,6 +4,8 @@ import Primitives
 /// What has happened between the cluster's backups and their restores. It tells the known faults of a restore from new ones.
 struct BackupGaps {
     var joined: Set<NodeID> = []
+    /// The latest data of databases that only such nodes had at the restore.
+    var stranded: [WriteHistory] = []
     var removed: Set<NodeID> = []
     /// For each database: the nodes that were down in the backup, and have got its data since.
     var overlooked: [String: Set<NodeID>] = [:]

@@ -221,6 +221,7 @@ struct DataChecker {
         if let fault = gaps.fault(ofStart: writer, leaving: database.volume, on: database.node) {
             return coverage.note(fault)
         }
+        if gaps.stranded.contains(due) { return coverage.note(.nodeUnknownToBackup) }
         if let expected { return coverage.note(expected) }
         if placement.removed.contains(due.origin) { return coverage.note(.startAfterRemoval) }
         if !placement.reported.contains(due.origin) {
