@@ -43,10 +43,10 @@ import Testing
         #expect(coverage[.clusterConverged] == Self.seeds.count)
     }
 
-    /// Two or more seeds of every kind, beyond those of `make simulate`, with their whole fault phases.
+    /// Two or more seeds of every kind and ten of takeovers, beyond those of `make simulate`, with their whole fault phases.
     @Test func clustersKeepTheirInvariantsUnderFaultsThatOutlastALease() {
         var coverage = Coverage()
-        for seed: UInt64 in 1_001...1_048 {
+        for seed: UInt64 in 1_001...1_240 where seed <= 1_048 || SimulationOptions(seed: seed).isOfTakeovers {
             let faultSeconds = SimulationOptions(seed: seed).faultSeconds
             #expect(Duration.seconds(faultSeconds) > LeaseLimits.duration)
             coverage += run(seed, faultSeconds: faultSeconds).coverage
