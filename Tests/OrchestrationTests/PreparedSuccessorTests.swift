@@ -70,6 +70,22 @@ import Testing
         #expect(serving(world, web) == ["v1"] && world.active(web).map(\.id) == [new.id])
     }
 
+    /// A prepared task on a drained node does not count as a successor, and yet it may start.
+    @Test(arguments: [true, false]) func anEndedTaskIsNotBothRestartedAndRelieved(isDrainedFirst: Bool) throws {
+        var (world, web) = try running()
+        let old = try #require(world.active(web).first)
+        let node = try #require(world.tables.nodes.sorted.first)
+        try world.update(web) { $0.task.container.image = "v2" }
+        try settle(&world)
+        let prepared = try #require(world.active(web).first { $0.awaitsPredecessor })
+        try world.observe(prepared, .ready)
+        try world.observe(old, .failed)
+        if !isDrainedFirst { try world.run(.restarts) }
+        try world.update(node) { $0.spec.availability = .drain }
+        try world.settle(.restarts)
+        #expect(world.active(web).count { !$0.awaitsPredecessor && !$0.status.state.isTerminal } == 1)
+    }
+
     @Test func anImageThatCannotBePulledStopsNoOldTask() throws {
         var (world, web) = try running(replicas: 2, nodes: 3)
         let before = world.active(web).map(\.id)

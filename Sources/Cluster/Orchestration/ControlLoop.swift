@@ -13,7 +13,7 @@ public import Primitives
 /// | `Service.autoscale`; `replicas` in the spec of autoscaled services | Autoscaling |
 /// | `Service.asleepSince` | Sleep |
 /// | a new task in a slot without an active one; `desiredState` of surplus slots; `Service.homes` | Replicas |
-/// | the successor of a task that ended; `desiredState` from `ready` to `running` | Restarts |
+/// | the successor and the shutdown of a task that ended; `desiredState` from `ready` to `running` | Restarts |
 /// | the successor of an outdated task; `isCanary`; `Service.update`; `spec` in an automatic rollback | Updates |
 /// | `Service.provenPorts`; `predecessorPorts` of an existing task | Updates |
 /// | `desiredState` shutdown of tasks whose node is lost, drained or unfit; `status` orphaned | Nodes |

@@ -111,6 +111,10 @@ public struct RestartsLoop: CachingLoop {
             agenda.wake(TaskSlot(of: task), at: earliest)
             return
         }
-        batch.add(.update(task.desiring(.running)))
+        // An ended task is either restarted or relieved by a prepared one. Both retire it, so only one can happen.
+        let relieved = slot.filter {
+            task.awaitsPredecessor && $0.isActive && $0.status.state.isTerminal && task.mayTakeOver(from: $0)
+        }
+        batch.add([Change.update(task.desiring(.running))] + relieved.map { .update($0.desiring(.shutdown)) })
     }
 }
