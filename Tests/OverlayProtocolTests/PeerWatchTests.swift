@@ -41,6 +41,7 @@ private struct Listeners {
         if let answer = answers[peers[index].node], answer <= now {
             answers[peers[index].node] = nil
             (peers[index].heardAt, peers[index].unansweredSince) = (answer, nil)
+            peers[index].roundTripAt = answer
         }
         peers[index].sentAt = now
         if peers[index].unansweredSince == nil { peers[index].unansweredSince = now }
@@ -72,7 +73,7 @@ private struct Listeners {
         world.calls = [:]
         world.pass(.seconds(100))
         #expect((9...11).contains(world.calls[peer] ?? 0), "\(world.calls)")
-        world.peers[0].heardAt = world.now
+        (world.peers[0].heardAt, world.peers[0].roundTripAt) = (world.now, world.now)
         world.answerTime = .milliseconds(1)
         world.pass(.seconds(1))
         #expect(world.watch.silentPeers.isEmpty)

@@ -50,6 +50,7 @@ extension OverlayInstance {
             counters.drop(reason)
             return .nothing
         }
+        if isProbeReply(frame, vni: vxlan.vni, from: peer) { peers[peer].lastRoundTripAt = now }
         counters.framesOpened += 1
         counters.bytesOpened += UInt64(frame.count)
         return .frame(
@@ -61,6 +62,7 @@ extension OverlayInstance {
     mutating func confirmNext(peer: Int, now: Instant) {
         let former = peers[peer].keyIDs
         peers[peer].sessions.promoteNext()
+        peers[peer].lastRoundTripAt = now
         forgetKeyIDs(former, notIn: peer)
         if track == 0 { counters.sessionsAnswered += 1 }
         if tracks > 1, let keyID = peers[peer].sessions.current?.localKeyID {

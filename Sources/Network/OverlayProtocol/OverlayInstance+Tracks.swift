@@ -86,6 +86,7 @@ extension OverlayInstance {
             peers[peer].handshake = .idle
             peers[peer].sessions.install(initiated: session)
             peers[peer].lastReceivedAt = now
+            peers[peer].lastRoundTripAt = now
             peers[peer].unansweredSince = nil
             peers[peer].hasSentData = false
         case .responder: peers[peer].sessions.install(answered: session)

@@ -146,7 +146,8 @@ public struct OverlayInstance: Sendable {
             var status = OverlayPeerStatus(
                 node: peer.node, endpoint: peer.endpoint, sessionSince: peer.sessions.current?.createdAt,
                 suite: peer.sessions.current?.suite, queuedFrames: peer.queue.entries.count)
-            status.heardAt = [peer.lastReceivedAt, peer.lastInitiationAt].compactMap { $0 }.max()
+            status.heardAt = peer.lastReceivedAt
+            (status.initiatedAt, status.roundTripAt) = (peer.lastInitiationAt, peer.lastRoundTripAt)
             (status.sentAt, status.unansweredSince) = (peer.lastSentAt, peer.unansweredSince)
             if case .awaiting(let pending) = peer.handshake, peer.sessions.current == nil {
                 (status.sentAt, status.unansweredSince) = (pending.firstAttemptAt, pending.firstAttemptAt)
@@ -164,51 +165,16 @@ public struct OverlayPeerStatus: Hashable, Sendable {
     public var sessionSince: Instant?
     public var suite: CipherSuite?
     public var queuedFrames: Int
-    /// When data or a handshake was last received.
+    /// When data or a handshake response was last received.
     public var heardAt: Instant?
+    /// When the peer last started a handshake.
+    public var initiatedAt: Instant?
+    /// When the peer last answered a probe or completed a handshake.
+    public var roundTripAt: Instant?
     public var sentAt: Instant?
     /// When the first datagram after the last received one was sent. Without a session, the time of the first handshake
     /// attempt.
     public var unansweredSince: Instant?
-}
-
-/// Liveness probes of peers. Nodes of every version answer them.
-extension OverlayInstance {
-    /// Sends a probe. Only track 0 does this.
-    public mutating func call(_ call: PeerCall, now: Instant) {
-        guard let peer = indexByNode[call.node] else { return }
-        let request = peers[peer].sessions.current?.canSend(at: now) == true ? echoRequest(to: call.node) : nil
-        if let request { sendCopy(request.frame, vni: request.vni, checksum: .complete, peer: peer, now: now) }
-        guard call.needsKeys || request == nil, case .idle = peers[peer].handshake else { return }
-        peers[peer].handshake = .due(now)
-        needsTick = true
-    }
-
-    /// An echo request for the peer's kernel; this node's kernel ignores the reply. Nil if either node has no ingress
-    /// address.
-    private func echoRequest(to node: NodeID) -> (frame: [UInt8], vni: UInt32)? {
-        guard let nodeAddresses, let own = nodeAddresses.addresses[identity.node],
-            let other = nodeAddresses.addresses[node]
-        else { return nil }
-        return (EchoRequest.frame(from: own, to: other), nodeAddresses.vni)
-    }
-}
-
-/// The smallest `ping` (RFC 792), in an Ethernet frame.
-enum EchoRequest {
-    static func frame(from source: IPv4Address, to destination: IPv4Address) -> [UInt8] {
-        // 28 bytes, not to be fragmented, 64 hops, ICMP.
-        var header: [UInt8] = [0x45, 0, 0, 28, 0, 0, 0x40, 0, 64, 1, 0, 0] + source.bytes + destination.bytes
-        write(InternetChecksum.of(header), to: &header, at: 10)
-        var message: [UInt8] = [8, 0, 0, 0, 0, 0, 0, 0]
-        write(InternetChecksum.of(message), to: &message, at: 2)
-        return MACAddress(container: destination).bytes + MACAddress(container: source).bytes + [0x08, 0x00] + header
-            + message
-    }
-
-    private static func write(_ checksum: UInt16, to bytes: inout [UInt8], at offset: Int) {
-        (bytes[offset], bytes[offset + 1]) = (UInt8(checksum >> 8), UInt8(checksum & 0xff))
-    }
 }
 
 extension OverlayInstance {

@@ -18,6 +18,8 @@ struct PeerState: Sendable {
     /// When the last authenticated initiation arrived.
     var lastInitiationAt: Instant?
     var lastReceivedAt: Instant?
+    /// When the peer last proved that it receives this node's datagrams.
+    var lastRoundTripAt: Instant?
     /// When the first datagram after the last received one was sent.
     var unansweredSince: Instant?
     var lastSentAt: Instant?

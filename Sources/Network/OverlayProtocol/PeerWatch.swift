@@ -15,7 +15,10 @@ public struct PeerCall: Hashable, Sendable {
 /// Detects silent peers within a second, long before the managers do.
 ///
 /// A missing reply proves little: the last packet of a connection gets none, and syslog never does. So the peer is
-/// probed, and counts as silent if it does not answer the probe either. Any datagram from it ends that state.
+/// probed, and counts as silent if it does not answer the probe either. Only a round trip ends that state.
+///
+/// A peer that sends but cannot receive gets no replies, and so starts handshakes that it never completes. From the
+/// first of them, its data does not count as an answer. Healthy two-way traffic therefore needs no probes.
 public struct PeerWatch: Sendable {
     private enum State {
         case called(at: Instant, deadline: Instant)
@@ -28,18 +31,28 @@ public struct PeerWatch: Sendable {
     private struct Signs {
         var heardAt = Instant(nanoseconds: 0)
         var sentAt = Instant(nanoseconds: 0)
+        var initiatedAt = Instant(nanoseconds: 0)
+        var roundTripAt = Instant(nanoseconds: 0)
         var unansweredSince = Instant.distantFuture
 
         mutating func add(_ status: OverlayPeerStatus) {
             heardAt = max(heardAt, status.heardAt ?? heardAt)
             sentAt = max(sentAt, status.sentAt ?? sentAt)
+            initiatedAt = max(initiatedAt, status.initiatedAt ?? initiatedAt)
+            roundTripAt = max(roundTripAt, status.roundTripAt ?? roundTripAt)
             unansweredSince = min(unansweredSince, status.unansweredSince ?? unansweredSince)
         }
 
-        var isUnanswered: Bool { unansweredSince < .distantFuture && sentAt >= heardAt }
+        var hasOpenHandshake: Bool { initiatedAt > roundTripAt }
 
-        /// Since when the peer could have answered.
-        var quietSince: Instant { max(unansweredSince, heardAt) }
+        var answeredAt: Instant { hasOpenHandshake ? roundTripAt : max(heardAt, roundTripAt) }
+
+        /// Since when the peer could have answered; nil if it owes no answer.
+        var quietSince: Instant? {
+            let data = unansweredSince < .distantFuture && sentAt >= heardAt ? max(unansweredSince, heardAt) : nil
+            guard hasOpenHandshake, sentAt > roundTripAt else { return data }
+            return min(initiatedAt, data ?? initiatedAt)
+        }
     }
 
     /// The extended answer time of a peer that was considered silent, but was only busy or far away.
@@ -75,19 +88,25 @@ public struct PeerWatch: Sendable {
         // The probe budget may not cover all peers. Start with those unheard for the longest time, and take silent ones
         // last.
         let silent = silentPeers
-        let order = present.sorted { ($0.value.heardAt, $0.key) < ($1.value.heardAt, $1.key) }
+        let order = present.sorted { ($0.value.answeredAt, $0.key) < ($1.value.answeredAt, $1.key) }
         for (node, signs) in order.filter({ !silent.contains($0.key) }) + order.filter({ silent.contains($0.key) }) {
             if let call = step(node, signs, hasPaused: hasPaused, now: now) { calls.append(call) }
             if case .called = states[node] { isWaiting = true }
-            if states[node] == nil, signs.isUnanswered { isWaiting = true }
+            if states[node] == nil, signs.quietSince != nil { isWaiting = true }
         }
         return calls
     }
 
-    /// The timestamps of peers that have unanswered traffic or are being watched. Usually there are none.
+    /// The timestamps of peers that may owe an answer or are being watched. Usually there are none.
     private func signs(of peers: [OverlayPeerStatus]) -> [NodeID: Signs] {
         var found: [NodeID: Signs] = [:]
-        for peer in peers where peer.unansweredSince != nil || states[peer.node] != nil { found[peer.node] = Signs() }
+        for peer in peers {
+            var signs = Signs()
+            signs.add(peer)
+            if peer.unansweredSince != nil || signs.hasOpenHandshake || states[peer.node] != nil {
+                found[peer.node] = Signs()
+            }
+        }
         if found.isEmpty { return found }
         for peer in peers { found[peer.node]?.add(peer) }
         return found
@@ -96,16 +115,18 @@ public struct PeerWatch: Sendable {
     private mutating func step(_ node: NodeID, _ signs: Signs, hasPaused: Bool, now: Instant) -> PeerCall? {
         switch states[node] {
         case nil:
-            guard signs.isUnanswered, now >= signs.quietSince + OverlayLimits.unansweredTime, budget.take(at: now)
+            guard let since = signs.quietSince, now >= since + OverlayLimits.unansweredTime, budget.take(at: now)
             else { return nil }
             states[node] = .called(at: now, deadline: now + (slow[node]?.answerTime ?? OverlayLimits.answerTime))
             return PeerCall(node, needsKeys: false)
         case .answered(let end):
             if now >= end { states[node] = nil }
         case .called(let start, let deadline):
-            if signs.heardAt > start {
+            if signs.answeredAt > start {
                 states[node] = .answered(until: now + OverlayLimits.callSpacing)
-                if signs.heardAt > start + OverlayLimits.answerTime { slow[node]?.end = now + OverlayLimits.slowTime }
+                if signs.answeredAt > start + OverlayLimits.answerTime {
+                    slow[node]?.end = now + OverlayLimits.slowTime
+                }
             } else if hasPaused {
                 states[node] = .called(at: start, deadline: max(deadline, now + OverlayLimits.watchTime))
             } else if now >= deadline {
@@ -113,9 +134,9 @@ public struct PeerWatch: Sendable {
                 return PeerCall(node, needsKeys: true)
             }
         case .silent(let start, let calledAt):
-            if signs.heardAt > start {
+            if signs.roundTripAt > start {
                 states[node] = nil
-                if signs.heardAt < start + OverlayLimits.lateAnswerTime { grantTime(node, now) }
+                if signs.roundTripAt < start + OverlayLimits.lateAnswerTime { grantTime(node, now) }
             } else if now >= calledAt + PeerWatch.callSpacing(after: calledAt - start), budget.take(at: now) {
                 states[node] = .silent(since: start, calledAt: now)
                 return PeerCall(node, needsKeys: true)
