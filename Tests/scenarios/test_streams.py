@@ -433,11 +433,11 @@ class Streams(StreamCase):
         for stream in self.each("start"):
             stream.ends(stream.begin("sleep 1; printf late"), 0, b"late")
 
-    def test_closed_pipe_is_not_a_success(self):
-        for stream in self.each("exec"):
-            process = stream.begin("cat ../data; exit 3")
-            process.stdout.close()
-            self.assertIn(process.wait(TIMEOUT_SECONDS), (141, -13))
+    def test_reader_that_has_enough_decides_the_exit_code(self):
+        command = self.command("swarmctl", "exec", self.box, "yes")
+        for reader, status in (("grep -q y", 0), ("false", 1)):
+            result = self.execute("bash", "-o", "pipefail", "-c", f'"$@" | {reader}', "-", *command, must_succeed=False)
+            self.assertEqual(result.status, status, result.stderr)
 
     def test_input_that_cannot_be_read_is_an_error(self):
         command = self.command("swarmctl", "exec", "-i", self.box, "cat")

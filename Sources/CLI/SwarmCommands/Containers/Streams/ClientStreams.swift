@@ -1,4 +1,3 @@
-import ArgumentParser
 import DockerSchema
 import Foundation
 import NIOCore
@@ -73,14 +72,11 @@ struct ClientStreams {
 
     /// - Returns: false if the output ends within a frame.
     private func receiveOutput(from connection: inout EngineConnection) async throws -> Bool {
-        var output = ProgramOutput(hasFrames: hasFrames, exitsWhenUnread: false)
+        var output = ProgramOutput(hasFrames: hasFrames)
         do {
             while let bytes = try await connection.next() { try await output.write(bytes) }
         } catch let failure as CommandFailure {
             throw failure
-        } catch is OutputWriter.Unread {
-            // The program's exit code is unknown, so 0 would hide its failure.
-            throw ExitCode(128 + SIGPIPE)
         } catch let error as ChannelError where error == .alreadyClosed || error == .ioOnClosedChannel {
             // `sendInput` closed the connection, because the user detached.
         } catch {
