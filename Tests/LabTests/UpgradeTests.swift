@@ -27,7 +27,9 @@ import Testing
     /// Intentional differences, where the old behavior was wrong.
     private static let corrected = [
         // With the old default, a tag that was pushed again kept its old digest, unlike with Docker's client.
-        "swarmctl stack deploy --resolve-image: without it, it was changed"
+        "swarmctl stack deploy --resolve-image: without it, it was changed",
+        // A new source still follows main. One that exists keeps its branch, where it used to deploy main unasked.
+        "swarmctl git follow --branch: without it, it was main",
     ]
 }
 
