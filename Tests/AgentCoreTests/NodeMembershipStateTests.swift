@@ -30,6 +30,37 @@ extension NodeMembershipState {
         return standing
     }
 
+    // MARK: A full disk
+
+    private let full = Failure(.resourceExhausted, "the disk is full")
+
+    @Test func aSuspendedManagerKeepsItsLogThroughARenewalAndResumesAsTheSameMember() throws {
+        var standing = told(.manager(raftID: 7), manager)
+        let stopping = standing.beginSuspension(full)
+        #expect(stopping == "first")
+        standing.onStarted("while the first still writes")
+        #expect(standing.manager == nil)
+        standing.onSuspended()
+        #expect(standing.hindrance(hasLeader: false)?.message == full.message)
+        #expect(!standing.isRoleDue(certified: .manager) && !standing.hasLostLog)
+        let step = try standing.step(.manager, raftID: 7, askedAfter: 0)
+        #expect(step == "renew")
+        standing.onStarted("second")
+        #expect(standing.manager == "second" && standing.suspension == nil)
+        #expect(!standing.isRoleDue(certified: .manager))
+    }
+
+    @Test func aSuspendedMemberThatIsReplacedOrLosesItsLogNeverResumes() throws {
+        var replaced = told(.manager(raftID: 8), .suspended(raftID: 7, full))
+        #expect(replaced.isRoleDue(certified: .manager))
+        let step = try replaced.step(.manager, raftID: 8, askedAfter: 0)
+        #expect(step == "promote" && replaced.suspension == nil)
+        var deleted = Standing(.suspended(raftID: 7, full))
+        deleted.onSuspendedLogLost(loss)
+        deleted.onStarted("second")
+        #expect(deleted.hasLostLog)
+    }
+
     // MARK: Pending role changes
 
     @Test func aRoleChangeIsDueWhenTheAssignedRoleDiffers() {

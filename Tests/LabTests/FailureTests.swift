@@ -239,7 +239,7 @@ import Testing
             try lab.exec("n1", ["sh", "-c", "cat /dev/zero > /var/lib/swarm/filler 2>/dev/null; true"]).succeed()
             var acknowledged: [String] = []
             var failure: Command.Result?
-            while failure == nil, acknowledged.count < 20 {
+            while failure == nil, acknowledged.count < 40 {
                 let name = "large-\(acknowledged.count)"
                 let result = try lab.exec("n1", ["swarmctl", "config", "create", name, "/run/swarm/large"])
                 if result.status == 0 { acknowledged.append(name) } else { failure = result }
@@ -247,13 +247,10 @@ import Testing
             let answer = try #require(failure)
             #expect(answer.status == 1 && answer.errors.contains("the disk is full: make room"), "\(answer.errors)")
             #expect(acknowledged.count > 3)
-            try lab.waitUntil("swarmd has ended") { try !own("first.code").isEmpty }
-            #expect(try own("first.code") == "1\n")
-            let lines = try own("first.log").split(separator: "\n").filter { $0.contains("disk is full") }
-            #expect(lines.last?.hasPrefix("swarmd: this node has stopped taking part") == true, "\(lines)")
-            #expect(lines.filter { $0.hasPrefix("swarmd: ") }.count == 1, "\(lines)")
+            try lab.waitUntil("the manager is suspended") { try own("first.log").contains("this manager is suspended") }
             try lab.exec("n1", ["rm", "/var/lib/swarm/filler"]).succeed()
-            try startOwn("second")
+            try mountState("remount,size=60m")
+            try lab.waitUntil("the manager resumes") { try own("first.log").contains("and resumes") }
             try lab.waitUntilReady("n1")
             #expect(Set(try lab.configs()).isSuperset(of: acknowledged))
             try lab.on("n1", "config", "create", "after-full", "/run/swarm/large")
@@ -261,7 +258,7 @@ import Testing
             for pid in running.split(whereSeparator: \.isWhitespace) {
                 try lab.stop(String(pid), on: "n1", signal: "KILL")
             }
-            try lab.waitUntil("swarmd has ended") { try !own("second.code").isEmpty }
+            try lab.waitUntil("swarmd has ended") { try !own("first.code").isEmpty }
         }
     }
 }

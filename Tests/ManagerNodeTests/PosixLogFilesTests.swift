@@ -119,6 +119,42 @@ import Testing
         }
     }
 
+    @Test(.enabled(if: geteuid() == 0, "mounts a small file system: needs root"))
+    func theReserveServesOneSegmentButNoSnapshotAndReturnsWithTheRoom() async throws {
+        try await onDisk(megabytes: 30) { files in
+            let reserve = LogReserve(folder: files.path(of: ""))
+            #expect(reserve.replenish())
+            var snapshot = files.another()
+            try snapshot.create("snapshot", bytes: 0)
+            #expect(throws: Failure.self) {
+                try snapshot.write("snapshot", [UInt8](repeating: 1, count: 25 * megabyte), at: 0)
+            }
+            #expect(LogReserve.shortage(at: files.path(of: "")) == .space)
+            try files.create("first", bytes: LogLimits.segmentBytes)
+            try files.write("first", [UInt8](repeating: 1, count: LogLimits.segmentBytes), at: 0)
+            #expect(!reserve.replenish())
+            let failure = #expect(throws: Failure.self) { try files.create("second", bytes: LogLimits.segmentBytes) }
+            #expect(failure?.isDiskFull == true)
+            try snapshot.truncate("snapshot", to: 0)
+            snapshot.close()
+            #expect(reserve.replenish())
+        }
+    }
+
+    @Test(.enabled(if: geteuid() == 0, "mounts a small file system: needs root"))
+    func aReserveWithASegmentsHeaderIsReplacedBeforeItIsUsed() async throws {
+        try await onDisk(megabytes: 30) { files in
+            let reserve = LogReserve(folder: files.path(of: ""))
+            #expect(reserve.replenish())
+            try files.write(LogReserve.name, [1], at: 0)
+            let segment = files.path(of: "segment")
+            #expect(!reserve.take(LogLimits.segmentBytes, as: segment))
+            #expect(reserve.replenish())
+            #expect(reserve.take(LogLimits.segmentBytes, as: segment))
+            #expect(try files.read("segment").first == 0)
+        }
+    }
+
     private let megabyte = 1 << 20
 
     /// Runs `body` in a file system of the given size.

@@ -90,6 +90,11 @@ extension Daemon {
             if let tables { try beginLog(with: tables, of: admitted.membership.raftID, keys) }
             try folder.save(admitted.membership, admitted.credentials)
             try await start(admitted.membership, admitted.credentials, keys)
+            if runtime?.keeper.suspension != nil {
+                throw Failure(
+                    .resourceExhausted,
+                    "cannot begin a manager's log in \(folder.path)/raft/: the disk is full: make room, and try again")
+            }
         } catch {
             await abandon()
             throw error

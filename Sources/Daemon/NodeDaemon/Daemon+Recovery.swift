@@ -26,7 +26,7 @@ extension Daemon {
 
     /// - Throws: ``Failure`` `failedPrecondition` while the managers have a leader.
     func planRecovery(_ request: RecoveryRequest) async throws -> RecoveryPlan {
-        guard let manager = runtime?.manager else { throw notASurvivor }
+        guard let manager = runtime?.manager else { throw runtime?.keeper.suspension ?? notASurvivor }
         let deadline = Clock.now + Daemon.leaderless
         repeat {
             // The manager may discover meanwhile that its log is not valid, which leaves nothing to recover from.

@@ -68,14 +68,14 @@ final class NodeRuntime: Sendable {
         let slot = ManagerSlot()
         let parts = MembershipKeeper.Parts(
             open: { try openManager($0, credentials, keys, connections, surroundings, log) },
-            wipe: surroundings.wipe, setAside: surroundings.setAside)
+            wipe: surroundings.wipe, setAside: surroundings.setAside, folder: surroundings.folder)
         var loss: Failure?
         do {
             // Finish an interrupted demotion: the log must be removed before its key is stored unencrypted.
             if record.value.raftID == 0 { try surroundings.wipe(true) }
             loss = try LogMark(surroundings.folder).loss(of: record.value.raftID)
             if loss == nil, record.value.raftID != 0 { slot.set(try parts.open(record.value)) }
-        } catch let failure as Failure where [.dataLoss, .failedPrecondition].contains(failure.code) {
+        } catch let failure as Failure where failure.isUnusableLog || failure.isDiskFull && record.value.raftID != 0 {
             // Continue as a worker: the node has to be running in order to become a manager again.
             loss = failure
         } catch {
@@ -85,6 +85,9 @@ final class NodeRuntime: Sendable {
         if let manager = slot.manager {
             do {
                 try await SelfRenewal(manager: manager, record: record, credentials: credentials, log: log).run()
+            } catch let failure as Failure where failure.isDiskFull {
+                // The keeper retries.
+                log.warning("the node's certificate is not renewed yet: \(failure)")
             } catch {
                 connections.close()
                 try await manager.end()
@@ -156,6 +159,7 @@ final class NodeRuntime: Sendable {
             files, founders: [], sealing: try keys.logSealing())
         // Write the mark only now that the log exists: a mark without a log means that the log was lost.
         try LogMark(surroundings.folder).write(membership.raftID)
+        surroundings.folder.logReserve.prepare()
         let manager = Manager(
             settings: .init(
                 raftID: membership.raftID, address: membership.advertiseAddress,
@@ -228,4 +232,9 @@ final class NodeRuntime: Sendable {
         }
         await transfers.stop()
     }
+}
+
+extension Failure {
+    /// Whether this failure to open the log means that it is damaged, of another format, or sealed with another key.
+    var isUnusableLog: Bool { code == .dataLoss || code == .failedPrecondition }
 }

@@ -1,5 +1,6 @@
 import Glibc
 import LinuxSystem
+import ManagerNode
 import Primitives
 
 /// The node's state directory, which holds its identity. Only one daemon can use it at a time.
@@ -70,8 +71,12 @@ final class StateFolder: Sendable {
     // MARK: Raft's log
 
     private var log: String { "\(path)/raft" }
+    var logReserve: LogReserve { LogReserve(folder: log) }
     private var logAside: String { log + ".aside" }
     private var logGone: String { log + ".gone" }
+
+    /// The disk may have been too full even for the directory when the node was promoted.
+    func makeLogFolder() throws(Failure) { _ = try PosixLogFiles(folder: log) }
 
     /// Removes the log atomically, because a partial log would pass for a complete one at the next start. If `all`,
     /// also removes a log that was set aside, which the same key decrypts.
@@ -129,11 +134,12 @@ final class StateFolder: Sendable {
         let hint =
             switch code {
             case EACCES, EPERM: ": swarmd must run as root and own its state folder"
-            case ENOSPC, EDQUOT: ": the disk is full; make room, then start swarmd again"
             case EROFS: ": its file system is mounted read-only; look at the kernel's log, then mount it for writing"
             case ENOTDIR, ENOENT: ": its parent is missing or not a folder"
             default: ""
             }
-        return Failure(.unavailable, "cannot \(action) \(path): \(String(cString: strerror(code)))\(hint)")
+        return Failure(
+            .unavailable, "cannot \(action) \(path): \(String(cString: strerror(code)))\(hint)",
+            cause: DiskFull(code: code))
     }
 }

@@ -18,6 +18,8 @@ public struct NodeMembershipState<Manager: Sendable>: Sendable {
         case manager(Manager, raftID: UInt64)
         /// The manager is shutting down; no other transition starts until it has.
         case ending(Ending)
+        /// The disk has no room for the log. The log stays valid, and the same member resumes from it.
+        case suspended(raftID: UInt64, Failure)
         /// This member's log is lost and must not be recreated here, for the given reason.
         case lost(raftID: UInt64, Failure)
         /// Terminal: only a daemon restart helps. A log that is still being written must not be touched.
@@ -28,6 +30,8 @@ public struct NodeMembershipState<Manager: Sendable>: Sendable {
     public enum Ending: Sendable {
         /// Its log must never be used for this member again, and is set aside.
         case settingAside(raftID: UInt64, Failure)
+        /// The disk has no room for its log.
+        case suspension(raftID: UInt64, Failure)
         /// Raft removed this member, and the node is to rejoin with a new Raft id.
         case replacement(raftID: UInt64)
         /// The node is being demoted to worker.
@@ -110,7 +114,7 @@ public struct NodeMembershipState<Manager: Sendable>: Sendable {
         switch (verdict, part) {
         case (.refused(let failure), _), (_, .lost(_, let failure)), (_, .failed(let failure, _)): failure
         case (.parted(let failure), _): hasLeader ? nil : failure
-        case (.known, _): nil
+        case (.known, _): suspension
         }
     }
 
@@ -135,6 +139,7 @@ public struct NodeMembershipState<Manager: Sendable>: Sendable {
         case (.manager(let other), .manager(_, let raftID)): return role != .manager || other ?? raftID != raftID
         // A member whose log is lost is never restarted.
         case (.manager(let other), .lost(let raftID, _)): return other ?? raftID != raftID
+        case (.manager(let other), .suspended(let raftID, _)): return other ?? raftID != raftID
         case (.manager, .worker), (.manager, .retired), (.manager, .waiting): return true
         }
     }
@@ -174,7 +179,7 @@ extension NodeMembershipState {
         }
         try checkFence()
         if case .ending = part {
-            throw Failure(.unavailable, "the manager of this node is ending, and its log is set aside: try again")
+            throw Failure(.unavailable, "the manager of this node is ending: try again")
         }
         guard known == answersTaken else { return nil }
         answersTaken += 1
@@ -185,6 +190,11 @@ extension NodeMembershipState {
         case (.manager, .manager): return .renew
         // Only a new Raft member may start with an empty log.
         case (.manager, .lost(let own, _)) where own == raftID: return .renew
+        case (.manager, .suspended(let own, _)):
+            if own == raftID { return .renew }
+            // The promotion removes the log, so the former member must not resume even if the promotion fails.
+            part = .waiting(raftID: own)
+            return .promote
         case (.manager, _): return .promote
         case (.worker, .worker), (.worker, .retired): return .renew
         case (.worker, _): return .demote
@@ -208,10 +218,12 @@ extension NodeMembershipState {
     /// The node is now a new Raft member; any lost log belonged to the previous one.
     public mutating func onMember(_ raftID: UInt64) { part = .waiting(raftID: raftID) }
 
-    /// The waiting member's manager has started.
+    /// The waiting or suspended member's manager has started.
     public mutating func onStarted(_ manager: Manager) {
-        guard case .waiting(let raftID) = part else { return }
-        part = .manager(manager, raftID: raftID)
+        switch part {
+        case .waiting(let raftID), .suspended(let raftID, _): part = .manager(manager, raftID: raftID)
+        default: break
+        }
     }
 
     /// The node is no longer a Raft member.
@@ -257,6 +269,31 @@ extension NodeMembershipState {
     /// The node continues as a worker until it rejoins Raft as a new member.
     public mutating func onLogSetAside() {
         if case .ending(.settingAside(let raftID, let loss)) = part { part = .lost(raftID: raftID, loss) }
+    }
+
+    /// The reason why the manager waits for room on the disk, or nil.
+    public var suspension: Failure? {
+        switch part {
+        case .suspended(_, let reason), .ending(.suspension(_, let reason)): reason
+        default: nil
+        }
+    }
+
+    /// - Returns: the manager to stop; nil if none runs.
+    public mutating func beginSuspension(_ reason: Failure) -> Manager? {
+        guard case .manager(let manager, let raftID) = part else { return nil }
+        part = .ending(.suspension(raftID: raftID, reason))
+        return manager
+    }
+
+    /// The manager no longer writes to its log, which may now be opened again.
+    public mutating func onSuspended() {
+        if case .ending(.suspension(let raftID, let reason)) = part { part = .suspended(raftID: raftID, reason) }
+    }
+
+    /// The suspended member's log has turned out to be missing, damaged or a clone's.
+    public mutating func onSuspendedLogLost(_ loss: Failure) {
+        if case .suspended(let raftID, _) = part { part = .lost(raftID: raftID, loss) }
     }
 
     /// Records a failure that only a daemon restart can fix. The first one is kept.

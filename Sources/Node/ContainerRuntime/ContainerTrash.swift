@@ -20,7 +20,8 @@ final class ContainerTrash: Sendable {
 
     /// Moves a directory to the trash; its path is free when this returns. Succeeds if it does not exist.
     func take(_ folder: String, id: String) throws(Errno) {
-        try File.createFolders(place, mode: 0o700)
+        // A full disk has no room for the trash.
+        guard (try? File.createFolders(place, mode: 0o700)) != nil else { return try File.removeTree(folder) }
         // Random suffix: a container with the same id may be removed before this deletion finishes.
         let new = "\(place)/\(id).\(UInt64.random(in: 0 ... .max))"
         if rename(folder, new) == 0 { return delete(new) }

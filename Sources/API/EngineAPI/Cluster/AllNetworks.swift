@@ -91,7 +91,7 @@ extension EngineAPI {
         return try await cluster.tables()
     }
 
-    fileprivate func entries() async throws -> [Entry] {
+    fileprivate func entries(onlyLocal: Bool = false) async throws -> [Entry] {
         var found = try await localNetworks().map { network in
             let isPredefined = Docker.predefinedNetworks.contains(network.Name)
             return Entry(
@@ -100,7 +100,7 @@ extension EngineAPI {
                 isUsed: isPredefined || network.Scope != "local" || !network.Containers.isEmpty,
                 isPredefined: isPredefined)
         }
-        if let tables = try await clusterTables() {
+        if !onlyLocal, let tables = try await clusterTables() {
             let used = Self.users(of: tables)
             found += tables.networks.sorted.filter { !$0.isRemoved }.map { network in
                 Entry(network: Docker.Network(network), isUsed: used[network.id] != nil, isPredefined: false)
@@ -154,7 +154,10 @@ extension EngineAPI {
         let filters = try Filters(exchange.query, allowed: ["until", "label", "label!"])
         let until = try filters["until"].map { try Query.timeOrAge($0, "filters.until", now: cluster.now()) }.min()
         var removed: [String] = []
-        for entry in try await entries() where !entry.isUsed {
+        // Full disks can cost the managers their majority. `system prune` must then get past networks to the images.
+        var onlyLocal = false
+        if await cluster.membership().isDiskFull { onlyLocal = (try? await tablesWithTimeout()) == nil }
+        for entry in try await entries(onlyLocal: onlyLocal) where !entry.isUsed {
             let network = entry.network
             // Never prune config-only and ingress networks, as in Docker. A macvlan network of the cluster may need a
             // config-only network on this node.

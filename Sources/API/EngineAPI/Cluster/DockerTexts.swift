@@ -18,6 +18,8 @@ enum DockerTexts {
                 .unavailable,
                 "Swarm is encrypted and needs to be unlocked before it can be used. Please use \"swarmctl unlock\" to "
                     + "unlock it.")
+        case .error where membership.isSuspended:
+            Failure(.unavailable, "This manager is suspended" + reason(membership))
         case .error:
             Failure(.unavailable, "This node's membership is broken" + reason(membership))
         case .active where !membership.isManager:

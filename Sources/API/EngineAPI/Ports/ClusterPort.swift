@@ -115,6 +115,9 @@ public struct SwarmMembership: Sendable {
     public var error: String
     /// The node's certificate has expired.
     public var isExpired = false
+    public var isDiskFull = false
+    /// The node's manager has stopped until the disk has room for its log.
+    public var isSuspended = false
     /// Problems that become errors unless the operator acts.
     public var warnings: [String] = []
 

@@ -12,6 +12,7 @@ public struct PosixLogFiles: SharedLogFiles {
     private let removals: Removals
     private let spare: SpareFile
     private let ownsSpare: Bool
+    private var reserve: LogReserve { LogReserve(folder: folder) }
 
     /// A descriptor that is closed when the last copy of the ``PosixLogFiles`` releases it.
     private final class OpenFile: Sendable {
@@ -116,12 +117,21 @@ public struct PosixLogFiles: SharedLogFiles {
     }
 
     /// Creates a file with `bytes` preallocated. Uses the spare file for that if it is ready, and then starts filling a
-    /// new spare.
+    /// new spare. On a full disk, uses the reserve.
     public mutating func create(_ name: String, bytes: Int) throws(Failure) {
         if bytes > 0, let descriptor = spare.take(bytes, as: path(of: name)) {
             open = (name, OpenFile(descriptor))
             return spare.fill(bytes)
         }
+        do throws(Failure) {
+            try allocate(name, bytes: bytes)
+        } catch {
+            guard error.isDiskFull, reserve.take(bytes, as: path(of: name)) else { throw error }
+            open = (name, OpenFile(try openFile(name, O_RDWR)))
+        }
+    }
+
+    private mutating func allocate(_ name: String, bytes: Int) throws(Failure) {
         let descriptor = try openFile(name, O_RDWR | O_CREAT | O_TRUNC)
         if bytes > 0 {
             var result = posix_fallocate(descriptor, 0, off_t(bytes))
@@ -153,8 +163,8 @@ public struct PosixLogFiles: SharedLogFiles {
             let code = count < 0 ? errno : ENOSPC
             let isFull = code == ENOSPC || code == EDQUOT
             // A snapshot must not take the spare file's space: a missing segment stops the manager, while a failed
-            // snapshot is retried.
-            guard code == EINTR || isFull && ownsSpare && spare.drop() else {
+            // snapshot is retried. A copy-on-write file system needs free blocks even for a preallocated segment.
+            guard code == EINTR || isFull && ownsSpare && (spare.drop() || reserve.release()) else {
                 throw problem("write", path(of: name), code)
             }
         }
@@ -212,13 +222,14 @@ public struct PosixLogFiles: SharedLogFiles {
     private func problem(_ action: String, _ path: String, _ code: Int32 = errno) -> Failure {
         let hint =
             switch code {
-            case ENOSPC, EDQUOT: "; the disk is full: make room, then start swarmd again"
             case EACCES, EPERM: "; swarmd must run as root and own its state folder"
             case EROFS: "; the file system is read-only: look at the kernel's log"
             default: ""
             }
-        let kind: Failure.Code = code == ENOSPC || code == EDQUOT ? .resourceExhausted : .unavailable
-        return Failure(kind, "cannot \(action) \(path): \(String(cString: strerror(code)))\(hint)")
+        let full = DiskFull(code: code)
+        return Failure(
+            full == nil ? .unavailable : .resourceExhausted,
+            "cannot \(action) \(path): \(String(cString: strerror(code)))\(hint)", cause: full)
     }
 }
 

@@ -26,6 +26,7 @@ struct ManagerLinks: LinkService {
         let isHeard = try announcement.map { try manager.hear($0, from: peer.node) } ?? false
         return LinkUse(
             receive: { frame in
+                guard manager.failure == nil else { throw ManagerLinks.stopped }
                 guard case .messages(let messages) = try LinkContent(frame) else { throw ManagerLinks.unexpected }
                 for message in messages {
                     try manager.require(message, from: peer.node)
@@ -41,6 +42,7 @@ struct ManagerLinks: LinkService {
         return LinkUse(
             next: { outbox.next() },
             receive: { frame in
+                guard manager.failure == nil else { throw ManagerLinks.stopped }
                 guard case .proposals(let proposals) = try LinkContent(frame) else { throw ManagerLinks.unexpected }
                 guard manager.proposalLinks.counts(link, in: manager.view.status.term) else { throw ManagerLinks.late }
                 let refusal = ManagerLinks.refusal(of: peer.node, manager.view)
@@ -63,6 +65,8 @@ struct ManagerLinks: LinkService {
     }
 
     private static let unexpected = Failure(.invalidArgument, "a frame that does not belong on this link")
+    /// Ends a link, so that the peer's next one reaches the manager that resumes under the same Raft id.
+    private static let stopped = Failure(.unavailable, "this manager has stopped")
     private static let late = Failure(.unavailable, "proposals of an earlier term or link")
     private static let noManager = Failure(
         .permissionDenied, "only managers write, and this node is none any more")

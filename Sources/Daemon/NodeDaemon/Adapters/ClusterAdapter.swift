@@ -33,7 +33,10 @@ struct ClusterAdapter: ClusterPort {
             nodeID: runtime.id, address: runtime.membership.host, state: failure == nil ? .active : .error,
             isManager: runtime.manager != nil, error: failure?.description ?? "")
         membership.isExpired = runtime.keeper.isExpired
-        membership.warnings = [runtime.credentials.current.rootWarning(at: Clock.wallTime)].compactMap { $0 }
+        membership.isSuspended = runtime.keeper.suspension != nil
+        let fullDisk = runtime.keeper.disk.warning
+        membership.isDiskFull = fullDisk != nil
+        membership.warnings = [runtime.credentials.current.rootWarning(at: Clock.wallTime), fullDisk].compactMap { $0 }
         if failure == nil { membership.warnings += ClusterAdapter.outages(runtime) }
         return membership
     }
@@ -59,6 +62,7 @@ struct ClusterAdapter: ClusterPort {
 
     private func manager() throws -> Manager {
         guard let manager = daemon.runtime?.manager else {
+            if let suspension = daemon.runtime?.keeper.suspension { throw suspension }
             throw Failure(
                 .unavailable,
                 "This node is not a swarm manager. Use \"swarmctl init\" or \"swarmctl join\" to connect this node to "

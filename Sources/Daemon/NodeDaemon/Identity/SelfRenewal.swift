@@ -85,7 +85,7 @@ struct LogMark {
             let name = withUnsafeBytes(of: entry.pointee.d_name) {
                 String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
             }
-            if name != "." && name != ".." { return false }
+            if ![".", "..", LogReserve.name].contains(name), !name.hasSuffix(".tmp") { return false }
         }
         return true
     }

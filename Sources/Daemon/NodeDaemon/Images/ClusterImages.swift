@@ -18,6 +18,7 @@ final class ClusterImages: ImagePeers {
         var runtime: NodeRuntime?
         /// The images to keep as a manager; nil until they are known.
         var kept: Set<ContentDigest>?
+        var isKeptOutdated = false
     }
 
     private let state = Mutex(State())
@@ -25,7 +26,7 @@ final class ClusterImages: ImagePeers {
     var runtime: NodeRuntime? { state.withLock { $0.runtime } }
     /// The manifest digests of the images that this node keeps as a manager.
     var kept: Set<ContentDigest> { state.withLock { $0.kept ?? [] } }
-    var isKeptKnown: Bool { state.withLock { $0.kept != nil } }
+    var isKeptKnown: Bool { state.withLock { $0.kept != nil && !$0.isKeptOutdated } }
 
     func enter(_ runtime: NodeRuntime) { state.withLock { $0.runtime = runtime } }
 
@@ -33,7 +34,15 @@ final class ClusterImages: ImagePeers {
         state.withLock { state in if state.runtime === runtime { state = State() } }
     }
 
-    func keep(_ images: Set<ContentDigest>) { state.withLock { $0.kept = images } }
+    func keep(_ images: Set<ContentDigest>) {
+        state.withLock { state in
+            state.kept = images
+            state.isKeptOutdated = false
+        }
+    }
+
+    /// The kept images stay protected, but the cluster may need others too.
+    func markKeptOutdated() { state.withLock { $0.isKeptOutdated = true } }
 
     // MARK: Images on other nodes
 

@@ -23,8 +23,20 @@ struct ImageKeeper {
         var kept: [ImageReference] = []
         /// The earliest retry time for each image whose fetch failed.
         var resting: [ImageReference: Instant] = [:]
+        /// The manager whose state decides what is kept.
+        weak var followed = runtime.manager
         while !Task.isCancelled {
             let manager = runtime.manager
+            // A manager that is suspended, or replays its log afterwards, may have the only copies and not know it.
+            if runtime.membership.raftID != 0, manager == nil || manager !== followed {
+                images.markKeptOutdated()
+                guard (try? await manager?.freshTables()) != nil else {
+                    try? await Task.sleep(for: ClusterImageLimits.look)
+                    continue
+                }
+                followed = manager
+                nextLook = Clock.now
+            }
             let present = manager?.roster.cluster?.images ?? []
             // A starting manager has no state yet.
             let isKnown = manager == nil || manager?.roster.cluster != nil

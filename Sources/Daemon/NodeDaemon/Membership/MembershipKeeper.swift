@@ -26,6 +26,7 @@ actor MembershipKeeper {
         var wipe: @Sendable (_ all: Bool) throws(Failure) -> Void
         /// Permanently and durably takes the log out of use.
         var setAside: @Sendable () throws(Failure) -> Void
+        var folder: StateFolder
     }
 
     typealias Standing = NodeMembershipState<RunningManager>
@@ -61,12 +62,16 @@ actor MembershipKeeper {
     let complaints = RepeatedLogFilter()
     /// When to next check whether the cluster's root certificate is about to expire.
     private var nextRootLook = Clock.now
+    nonisolated let disk: DiskWatch
+    private var nextDiskCheck = Clock.now
     /// Signals that there may be work. Pending wake-ups are coalesced.
     private let wakeUps: AsyncStream<Void>
     private let waker: AsyncStream<Void>.Continuation
 
     /// Interval of the periodic checks and retries.
     private static let period = Duration.seconds(1)
+    /// Interval of the checks for room on the disk, and so of a suspended manager's attempts to resume.
+    private static let diskCheckInterval = Duration.seconds(2)
     /// The warning about an expiring root is logged once a day.
     private static let rootLook = Duration.seconds(86_400)
     /// Timeout for setting the log aside, which has to wait for a renewal in progress.
@@ -91,12 +96,15 @@ actor MembershipKeeper {
         self.parts = parts
         self.log = log
         self.describe = describe
+        disk = DiskWatch(folder: parts.folder.path)
         let (wakeUps, waker) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         (self.wakeUps, self.waker) = (wakeUps, waker)
         let raftID = record.value.raftID
         let part: Standing.Part =
             if let manager = slot.manager {
                 .manager(RunningManager(manager, onStop: waker), raftID: raftID)
+            } else if let loss, loss.isDiskFull {
+                .suspended(raftID: raftID, .suspension(after: loss))
             } else if let loss {
                 .lost(raftID: raftID, loss)
             } else {
@@ -122,11 +130,16 @@ actor MembershipKeeper {
         for await _ in wakeUps {
             if case .failed(let failure, _) = standing.part { throw failure }
             if let failure = standing.manager?.manager.failure {
+                if failure.isDiskFull {
+                    await suspend(after: failure)
+                    continue
+                }
                 // After data loss, do not exit: a restart would find the same log.
                 guard failure.code == .dataLoss else { throw failure }
                 log.error("\(failure)")
                 await setLogAside(failure)
             } else {
+                try checkDisk()
                 await look()
             }
         }
@@ -164,13 +177,15 @@ actor MembershipKeeper {
         }
         if standing.onRefusal(failure) { log.error("the managers refuse this node: \(failure)") }
         guard standing.isFenced else { return }
-        let isStopped = await setLogAside(
-            Failure(
-                .dataLoss,
-                "this manager was a copy of another one, so its log counts no more: `swarmctl join --renew TOKEN` with "
-                    + "the token of `swarmctl token manager` makes it a manager again once the other machine is gone"))
+        setSuspendedCloneAside()
+        let isStopped = await setLogAside(MembershipKeeper.lossOfClone)
         if isStopped { log.warning("the manager of this copy is stopped") }
     }
+
+    private static let lossOfClone = Failure(
+        .dataLoss,
+        "this manager was a copy of another one, so its log counts no more: `swarmctl join --renew TOKEN` with "
+            + "the token of `swarmctl token manager` makes it a manager again once the other machine is gone")
 
     var isPaused: Bool { session == nil }
 
@@ -220,7 +235,57 @@ actor MembershipKeeper {
         waker.yield()
     }
 
+    // MARK: A full disk
+
+    /// Stops the manager, whose write has failed. The write is never retried: the member resumes from the files alone,
+    /// as after a crash.
+    private func suspend(after failure: Failure) async {
+        let reason = Failure.suspension(after: failure)
+        guard let manager = standing.beginSuspension(reason) else { return }
+        log.error("this manager is suspended: \(reason)")
+        guard (try? await end(manager)) != nil else { return }
+        standing.onSuspended()
+        // A reserve that is left has not helped the log, and must not pass for room.
+        parts.folder.logReserve.release()
+        nextDiskCheck = Clock.now + MembershipKeeper.diskCheckInterval
+        setSuspendedCloneAside()
+    }
+
+    private func setSuspendedCloneAside() {
+        guard standing.isFenced, case .suspended = standing.part else { return }
+        do throws(Failure) {
+            try parts.setAside()
+            standing.onSuspendedLogLost(MembershipKeeper.lossOfClone)
+        } catch { fail(error, isLogWritten: false) }
+    }
+
+    /// - Throws: an error of opening the log that would also end the daemon at its start.
+    private func checkDisk() throws {
+        guard Clock.now >= nextDiskCheck, !isPaused else { return }
+        defer { nextDiskCheck = Clock.now + MembershipKeeper.diskCheckInterval }
+        disk.measure(log)
+        if standing.manager != nil { parts.folder.logReserve.replenish() }
+        guard case .suspended(let raftID, _) = standing.part else { return }
+        do {
+            // The operator may have made room by deleting the log.
+            if let loss = try LogMark(parts.folder).loss(of: raftID) { throw loss }
+            try parts.folder.makeLogFolder()
+            guard parts.folder.logReserve.replenish() else { return }
+            start(try parts.open(record.value))
+            log.notice("this manager has room for its log again, and resumes")
+        } catch let failure as Failure where failure.isDiskFull {
+            parts.folder.logReserve.release()
+            complain("this manager stays suspended: \(failure)")
+        } catch let loss as Failure where loss.isUnusableLog {
+            log.error("this node is not a manager for now: \(loss)")
+            standing.onSuspendedLogLost(loss)
+        }
+    }
+
     // MARK: Status
+
+    /// The reason why the manager waits for room on the disk, or nil.
+    nonisolated var suspension: Failure? { held.withLock { $0.suspension } }
 
     /// The reason why a stopped manager may still be writing to its log, or nil.
     nonisolated var hanging: Failure? {
@@ -257,15 +322,15 @@ actor MembershipKeeper {
     func findLostLog() async throws -> Bool {
         let deadline = Clock.now + MembershipKeeper.setAsideTimeout
         while true {
-            // Any failure other than data loss makes the daemon exit.
+            // Any failure other than data loss or a full disk makes the daemon exit.
             switch standing.part {
             case .failed(let failure, _): throw failure
             case .manager(let running, _):
-                guard let failure = running.manager.failure else { return false }
+                guard let failure = running.manager.failure, !failure.isDiskFull else { return false }
                 if failure.code != .dataLoss { throw failure }
             case .ending(.settingAside): break
             case .lost: return true
-            case .worker, .retired, .waiting, .ending: return false
+            case .worker, .retired, .waiting, .suspended, .ending: return false
             }
             guard Clock.now < deadline else {
                 throw Failure(.unavailable, "the manager of this node is still ending: try again in a moment")
@@ -326,7 +391,7 @@ extension MembershipKeeper {
                 if let cluster = running.manager.roster.cluster, try keys.follow(cluster) {
                     log.info("the node's keys are \(cluster.unlockKey == nil ? "not locked any more" : "locked anew")")
                 }
-            case .retired, .waiting, .ending, .lost, .failed: break
+            case .retired, .waiting, .suspended, .ending, .lost, .failed: break
             }
         } catch { complain("the node's keys are not locked as the cluster says: \(error)") }
     }
