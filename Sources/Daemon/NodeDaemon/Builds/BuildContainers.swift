@@ -73,6 +73,7 @@ struct BuildContainers: CommandRunner {
                 configuration in
                 configuration.mounts += command.mounts
                 configuration.files += command.files
+                configuration.outOfMemoryScoreAdjustment = OutOfMemoryPolicy.buildScore
             }
             try await maker.start(made)
             let record = try await withTaskCancellationHandler {

@@ -241,6 +241,9 @@ actor PlainContainers {
 
     private func watch(_ id: ContainerID, _ process: Container) {
         watches[id] = Task {
+            let policy = kept[id].flatMap { try? maker.task($0) }.map { OutOfMemoryPolicy($0.spec) }
+            let scoring = Task { await policy?.follow(process) }
+            defer { scoring.cancel() }
             let end: ContainerExit
             do {
                 end = .init(

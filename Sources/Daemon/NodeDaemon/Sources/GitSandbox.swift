@@ -3,6 +3,7 @@ import Glibc
 import LinuxSystem
 import Primitives
 import Synchronization
+import WorkerNode
 
 /// Runs one program that reads a remote, without root.
 ///
@@ -188,8 +189,8 @@ struct GitSandbox: Sendable {
         private let state = Mutex<(pid: Int32?, isEnded: Bool)>((nil, false))
 
         func adopt(_ pid: Int32) {
-            // swarmd is spared when memory runs out, and its children would be, too.
-            try? File.writeValue("/proc/\(pid)/oom_score_adj", "0")
+            // swarmd is spared when memory runs out, and its children would be, too. Like a build, a fetch can be repeated.
+            try? File.writeValue("/proc/\(pid)/oom_score_adj", "\(OutOfMemoryPolicy.buildScore)")
             state.withLock { state in
                 state.pid = pid
                 if state.isEnded { kill(pid, SIGKILL) }

@@ -93,7 +93,7 @@ public struct ContainerPlan: Sendable {
             adding: spec.capabilitiesAdded, dropping: spec.capabilitiesDropped)
         result.noNewPrivileges = spec.noNewPrivileges
         result.sysctls.merge(parameters) { $1 }
-        result.outOfMemoryScoreAdjustment = Int32(clamping: spec.oomScoreAdjustment)
+        result.outOfMemoryScoreAdjustment = OutOfMemoryPolicy(task.spec).initialScore
         result.usesInit = spec.initProcess
         let log = LogSettings(stored: task.spec.logDriver)
         result.keepsLog = log.destination != .nowhere

@@ -241,6 +241,8 @@ public final class ContainerTasks: Sendable {
     /// Returns when the container has exited.
     func waitForExit(of id: TaskID) async throws -> ContainerExit {
         let (container, record) = try find(id)
+        let scoring = Task { [policy = OutOfMemoryPolicy(record.task.spec)] in await policy.follow(container) }
+        defer { scoring.cancel() }
         // Emit the `die` event before the unmounts, which may wait for a volume plugin. An error is ignored here,
         // because `awaitEnd` throws it again.
         if let exit = try? await container.wait() { tell(record.task, .ended(exit)) }
