@@ -11,7 +11,7 @@ extension NodeNetwork {
         let thread = try NamespaceThread()
         try thread.start(name: "network")
         let kernel = KernelSlot(folder: runFolder, thread: thread, process: process)
-        threads = Threads(thread: thread, kernel: kernel, process: process, repair: Task {})
+        threads = Threads(thread: thread, kernel: kernel, process: process, repair: Task {}, proxyWatch: Task {})
         awaited = []
         former = [(task, thread.host)]
     }

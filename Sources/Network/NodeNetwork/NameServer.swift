@@ -58,5 +58,8 @@ final class NameServer: Sendable {
 
     func post(_ command: Command) { thread.post(command) }
 
+    /// Returns when all commands posted so far are processed.
+    func settle() throws(Errno) { try thread.settle() }
+
     func stop() { thread.stop() }
 }

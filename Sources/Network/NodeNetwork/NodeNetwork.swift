@@ -22,6 +22,7 @@ public actor NodeNetwork {
         var kernel: KernelSlot
         var process: NetworkProcess
         var repair: Task<Void, Never>
+        var proxyWatch: Task<Void, Never>
     }
 
     /// This node's state as a cluster member.
@@ -138,7 +139,9 @@ public actor NodeNetwork {
             throw error
         }
         let kernel = KernelSlot(folder: runFolder, thread: thread, process: process)
-        threads = Threads(thread: thread, kernel: kernel, process: process, repair: repairing(kernel))
+        threads = Threads(
+            thread: thread, kernel: kernel, process: process, repair: repairing(kernel),
+            proxyWatch: Task { [proxy] in await proxy.watchForHangs() })
         readUpstreams()
     }
 
@@ -178,6 +181,7 @@ public actor NodeNetwork {
         guard let threads else { return }
         self.threads = nil
         threads.repair.cancel()
+        threads.proxyWatch.cancel()
         viewRefresh?.task.cancel()
         viewRefresh = nil
         await threads.process.close()
@@ -210,6 +214,11 @@ public actor NodeNetwork {
 
     /// The data path's counters; zeros if there is none.
     public func counters() async throws -> NetworkCounters { try await started().process.counters() }
+
+    /// The results of the latest probes. A process that is not needed counts as responsive.
+    public var health: (networkProcess: ProcessHealth, proxy: ProcessHealth) {
+        (threads?.process.health ?? ProcessHealth(), proxy.health)
+    }
 
     // MARK: The kernel's state
 

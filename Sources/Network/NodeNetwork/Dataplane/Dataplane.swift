@@ -162,6 +162,9 @@ public final class Dataplane: Sendable {
     /// Stops serving a network; its TAP descriptor is closed.
     public func removeNetwork(vni: UInt32) { for thread in threads { thread.post(.remove(vni: vni)) } }
 
+    /// Has each thread call `answer` from its loop, and returns the number of calls to expect.
+    func probe(_ answer: @escaping @Sendable () -> Void) -> Int { threads.count { $0.post(.probe(answer)) } }
+
     /// The name of the AES-256-GCM implementation in use; nil if the CPU has no AES instructions.
     public static var aesEngine: String? { AESEngineBenchmark.fastest.map { "\($0.name)" } }
 

@@ -10,6 +10,8 @@ enum DataplaneCommand: Sendable {
     /// A message from another data path thread.
     case message(TrackMessage)
     case parcel(Parcel)
+    /// Calls back from the thread, which shows that its loop runs.
+    case probe(@Sendable () -> Void)
     case stop(handsOver: Bool)
 
     fileprivate var isTables: Bool { if case .tables = self { true } else { false } }
@@ -63,7 +65,7 @@ final class DataplaneShared: Sendable {
                 if mailbox.parcels == DataplaneLimits.waitingParcels { return false }
                 mailbox.parcels += 1
             case .tables: mailbox.dropTables()
-            case .add, .remove, .message: break
+            case .add, .remove, .message, .probe: break
             }
             mailbox.commands.append(command)
             isMailWaiting.store(true, ordering: .releasing)

@@ -145,6 +145,7 @@ struct DataplaneWorker: ~Copyable {
                 path.add(network)
                 if network.isRead, overlay_poll_add(poll, network.tap, Token.tap(network.vni)) < 0 { lose(network) }
             case .remove(let vni): remove(vni)
+            case .probe(let answer): answer()
             }
         }
     }

@@ -30,8 +30,10 @@ final class ProxyControl: Sendable {
     private let changes = Mutex((wished: 0, followed: 0))
     private let work = Mutex(Work())
     private let current = Mutex(DoorStatus.off)
+    private let latestHealth = Mutex(ProcessHealth())
 
     var status: DoorStatus { current.withLock { $0 } }
+    var health: ProcessHealth { latestHealth.withLock { $0 } }
 
     init(runFolder: String, cgroup: Cgroup?, report: @escaping @Sendable (String) -> Void) {
         let folder = runFolder.hasPrefix("/") ? runFolder : "/proc/\(CurrentProcess.pid)/cwd/" + runFolder
@@ -77,6 +79,17 @@ final class ProxyControl: Sendable {
                 if status.fault != before.fault, !status.fault.isEmpty { report("front door: \(status.fault)") }
                 if entryPlan != nil, !exchange(&work.isSweeping, with: true) { Task { await self.sweep() } }
             }
+        }
+    }
+
+    /// Replaces the proxy whenever it hangs, until the task is cancelled. It does not take the lock of ``follow()``, which
+    /// may be waiting for that proxy.
+    func watchForHangs() async {
+        var watchdog = ProxyWatchdog(process)
+        while (try? await Task.sleep(for: .milliseconds(HangDetector.intervalMilliseconds))) != nil {
+            if watchdog.sample(now: Clock.now) { report("front door: the proxy is started again: it hangs") }
+            let health = watchdog.health
+            latestHealth.withLock { $0 = health }
         }
     }
 

@@ -10,7 +10,7 @@ struct ProxyProcess: Sendable {
 
     private var keeperFile: String { folder + "/keeper" }
 
-    private var keeper: ProcessIdentity? {
+    var keeper: ProcessIdentity? {
         let words = ((try? File.readText(keeperFile)) ?? "").split(separator: " ")
         guard words.count == 2, let pid = Int32(words[0]), let start = UInt64(words[1]) else { return nil }
         return ProcessIdentity(pid: pid, startTime: start)

@@ -35,9 +35,14 @@ final class NetworkCarrier {
     /// Wakes the main thread when the data path has news about peers, or another thread has rejected a duty.
     private final class Bell: Sendable {
         let wakeUp: WakeUp
+        /// Counts the data path threads that have answered a probe.
+        let probed: LinuxSystem.Semaphore
         private let refusals = Mutex<[String: String]>([:])
 
-        init() throws(Errno) { wakeUp = try WakeUp() }
+        init() throws(Errno) {
+            wakeUp = try WakeUp()
+            probed = try LinuxSystem.Semaphore()
+        }
 
         func refuse(_ duty: String, _ error: Errno) {
             refusals.withLock { $0[duty] = "its socket cannot be watched: \(error)" }
@@ -149,11 +154,19 @@ final class NetworkCarrier {
         case .count(let number):
             // Wait for the relays, so that dropped ports are free by the time of the reply.
             try relays.settle()
+            if number == ProcessLimits.probeNumber { try probeThreads() }
             try channel.send(ProcessReply.counted(number, counters).bytes)
         case .handOver: if let socket = transferSocket(message) { handOver(to: socket) }
         case .inherit: if let socket = transferSocket(message) { inherit(from: socket) }
         case .list, .end: break
         }
+    }
+
+    /// Waits for the resolver and the data path, so that `swarmd` notices a hang of a single thread.
+    private func probeThreads() throws(Errno) {
+        let expected = member?.dataplane.probe { [bell] in bell.probed.signal() } ?? 0
+        try names.settle()
+        for _ in 0..<expected { try bell.probed.wait() }
     }
 
     /// The socket for a handover. If it is missing or breaks, new sessions are negotiated.

@@ -51,6 +51,7 @@ final class NetworkProcess: Sendable {
         /// Rejections already reported to the user, so that retries do not repeat the message.
         var reported: [String: String] = [:]
         var unreachableNodes: Set<NodeID> = []
+        var hangs = HangDetector()
 
         /// The rejections to report, which excludes duties that were withdrawn.
         var missing: [(key: String, value: String)] {
@@ -68,6 +69,8 @@ final class NetworkProcess: Sendable {
         var socket: ProcessSocket
         /// The pid, if this process started it and therefore has to reap it.
         var child: Int32?
+
+        var keeper: Int32? { child ?? socket.peer }
     }
 
     let folder: String
@@ -276,6 +279,8 @@ final class NetworkProcess: Sendable {
 
     var unreachableNodes: Set<NodeID> { state.withLock { $0.unreachableNodes } }
 
+    var health: ProcessHealth { state.withLock { $0.hangs.health } }
+
     func follow(unreachable nodes: Set<NodeID>) {
         state.withLock { $0.unreachableNodes = nodes }
         onUnreachable()
@@ -396,7 +401,12 @@ final class NetworkProcess: Sendable {
         if link.socket.waitForEnd(milliseconds: 0) { return reap(link) }
         let isTold = (try? link.socket.send(ProcessRequest.end.bytes)) != nil
         if !isTold || !link.socket.waitForEnd(milliseconds: ProcessLimits.endMilliseconds) {
-            if let pid = link.child ?? link.socket.peer { kill(pid, SIGKILL) }
+            if let pid = link.keeper {
+                // A hung carrier would not notice the keeper's exit, and would keep the sockets.
+                let family = ProcessFamily(keeper: pid)
+                kill(pid, SIGKILL)
+                family.killAllExceptKeeper()
+            }
             _ = link.socket.waitForEnd(milliseconds: ProcessLimits.endMilliseconds)
         }
         return reap(link)
@@ -429,6 +439,7 @@ extension NetworkProcess {
         var token: UInt64 = 0
         var pace = RestartBackoff()
         var startAt = Instant(nanoseconds: 0)
+        var sampleAt = Instant(nanoseconds: 0)
     }
 
     func talk(_ former: Former?) {
@@ -441,10 +452,12 @@ extension NetworkProcess {
             }
             if demand.isUnneeded {
                 release(&talk)
+                state.withLock { $0.hangs.onAnswer() }
                 // The process does not remove its socket file itself, because by then the file may be its successor's.
                 try? File.remove("\(folder)/\(NetworkKeeper.socketName)")
             } else if let link = talk.link {
                 tell(link, &talk)
+                if !demand.isClosed { checkForHang(&talk) }
             }
             setLinked(talk.link != nil)
             settled()
@@ -533,6 +546,7 @@ extension NetworkProcess {
             talk.token += 1
             try link.socket.watch(in: events, token: talk.token)
             talk.link = link
+            talk.sampleAt = Clock.now + .milliseconds(HangDetector.intervalMilliseconds)
             note(nil)
         } catch {
             talk.startAt = Clock.now + talk.pace.onEnd(at: Clock.now)
@@ -545,8 +559,24 @@ extension NetworkProcess {
     private func release(_ talk: inout Talk) -> ProcessEnd? {
         guard let link = talk.link else { return nil }
         talk.link = nil
+        state.withLock { $0.hangs.onExit() }
         link.socket.unwatch(in: events)
         return end(link)
+    }
+
+    private func checkForHang(_ talk: inout Talk) {
+        guard let link = talk.link, talk.sampleAt <= Clock.now else { return }
+        // The answer may be queued. `listen` handles a broken connection.
+        try? hearAll(link)
+        let keeper = state.withLock { $0.hangs.isWaiting } ? link.keeper : nil
+        let threads = keeper.map { ProcessFamily(keeper: $0).threads } ?? [:]
+        let now = Clock.now
+        talk.sampleAt = now + .milliseconds(HangDetector.intervalMilliseconds)
+        switch state.withLock({ $0.hangs.onSample(now: now, threads: threads) }) {
+        case .wait: break
+        case .probe: try? say(.count(ProcessLimits.probeNumber), to: link)
+        case .replace: lose("hangs", &talk)
+        }
     }
 
     private func tell(_ link: Link, _ talk: inout Talk) {
@@ -592,6 +622,7 @@ extension NetworkProcess {
         let demand = demand
         var next = demand.nextDeadline
         if talk.link == nil, demand.isNeeded { next = min(next ?? talk.startAt, talk.startAt) }
+        if talk.link != nil { next = min(next ?? talk.sampleAt, talk.sampleAt) }
         let milliseconds = next.map { Int32(clamping: max(0, ($0 - Clock.now).wholeMilliseconds + 1)) }
         for event in (try? events.wait(timeoutMilliseconds: milliseconds)) ?? [] {
             if event.token == 0 { clearWakeUp() } else if event.token == talk.token { listen(&talk) }
@@ -610,8 +641,13 @@ extension NetworkProcess {
 
     func hear(_ message: ProcessSocket.Message) {
         switch try? ProcessReply(bytes: message.bytes) {
-        case .counted(let number, let counters): answer(number, counters)
-        case .failed(let text): note(text)
+        case .counted(let number, let counters):
+            state.withLock { $0.hangs.onAnswer() }
+            answer(number, counters)
+        case .failed(let text):
+            // The keeper is replacing the carrier, or the process has rejected a request. Neither is a hang.
+            state.withLock { $0.hangs.onExit() }
+            note(text)
         case .refused(let name, let text): refuse(name, text)
         case .unreachable(let nodes): follow(unreachable: nodes)
         case .duty, .listed, nil: break

@@ -17,6 +17,9 @@ enum ProcessLimits {
     static let unreachableRepeatMilliseconds: Int32 = 1_000
     /// Timeout for the peer to read or reply. A peer that takes longer is hung.
     static let answerSeconds: Int64 = 5
+    /// The number of the count request that probes for a hang. The carrier answers it once each of its threads has
+    /// responded. Releases up to 0.5.0 answer it like any other.
+    static let probeNumber = UInt32.max
     /// Timeout for receiving the old process's sessions, after which new ones are negotiated. It is shorter than
     /// `answerSeconds`, because the carrier cannot reply to `swarmd` meanwhile.
     static let handoverSeconds: Int64 = 2

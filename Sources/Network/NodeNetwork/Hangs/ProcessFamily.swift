@@ -1,0 +1,34 @@
+import Glibc
+import LinuxSystem
+
+/// A keeper, its children, and the members of its process group. Finding them reads all of /proc.
+struct ProcessFamily {
+    private let keeper: Int32
+    private let members: [ProcessIdentity]
+
+    init(keeper: Int32) {
+        self.keeper = keeper
+        members = ProcessFamily.samples(in: "/proc")
+            .filter { $0.key == keeper || $0.value.parent == keeper || $0.value.group == keeper }
+            .keys.compactMap { try? ProcessIdentity(ofProcess: $0) }
+    }
+
+    var threads: [Int32: ThreadSample] {
+        var all: [Int32: ThreadSample] = [:]
+        for member in members { all.merge(ProcessFamily.samples(in: "/proc/\(member.pid)/task")) { $1 } }
+        return all
+    }
+
+    func killAllExceptKeeper() {
+        for member in members where member.pid != keeper { try? member.send(SIGKILL) }
+    }
+
+    private static func samples(in folder: String) -> [Int32: ThreadSample] {
+        var found: [Int32: ThreadSample] = [:]
+        for name in (try? File.names(in: folder)) ?? [] {
+            guard let id = Int32(name), let line = try? File.readText("\(folder)/\(name)/stat") else { continue }
+            found[id] = ThreadSample(stat: line)
+        }
+        return found
+    }
+}
