@@ -24,11 +24,13 @@ extension LocalImages {
 
 /// Opens a store for a test and shuts it down afterwards.
 func withStore<Value>(
-    in folder: TemporaryFolder, insecure: [String] = [], _ body: (LocalImages) async throws -> Value
+    in folder: TemporaryFolder, insecure: [String] = [], mirrors: [String] = [],
+    _ body: (LocalImages) async throws -> Value
 ) async throws -> Value {
     let retry = RetryPolicy(attempts: 3, firstDelay: .milliseconds(5))
     let store = try await LocalImages.open(
-        folder: folder.path + "/store", insecure: InsecureRegistries(insecure), retry: retry)
+        folder: folder.path + "/store", insecure: InsecureRegistries(insecure), retry: retry,
+        mirrors: mirrors.map { try RegistryMirror(parsing: $0) })
     do {
         let value = try await body(store)
         try await store.shutdown()

@@ -60,6 +60,22 @@ import Testing
         #expect(search.users == [nodes[1].id] && search.keepers.isEmpty && !search.isOfCluster)
     }
 
+    @Test mutating func onlyAServiceThatHasRunADigestMayCopyItAfterADenial() throws {
+        let image = "registry:5000/db:1@\(new)"
+        try run(image, on: nodes[2], hasContainer: false)
+        let owner = try #require(world.tables.services.sorted.first)
+        #expect(ImageSearch(image, for: nodes[2].id, in: world.tables)?.services == [])
+        try run(image, on: nodes[1])
+        // The other service has run another digest of the repository, and now names this one.
+        let other = try world.service("other") { $0.task.container.image = image }
+        try world.task(of: other, slot: 1, on: nodes[2].id, .running) {
+            $0.spec.container.image = "registry:5000/db:1@sha256:" + String(repeating: "1", count: 64)
+            $0.status.container = ContainerStatus(containerID: "c")
+        }
+        #expect(ImageSearch(image, for: nodes[2].id, in: world.tables)?.services == [owner.id])
+        #expect(ImageSearch(image, for: nodes[0].id, in: world.tables)?.services == [])
+    }
+
     @Test mutating func managersKeepTheLastPushAndImagesThatServicesUse() throws {
         #expect(world.tables.imagesToKeep.isEmpty)
         try push("web", "1", old)

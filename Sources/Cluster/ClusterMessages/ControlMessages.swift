@@ -85,6 +85,8 @@ public struct ImageLocation: StructMessage {
     /// Whether the repository was pushed to the cluster, so the image may not exist in any registry.
     public var isOfCluster: Bool
     public var holders: [Holder]
+    /// The caller's services that have already run the image. Managers before 0.6.0 leave it empty.
+    public var services: [ServiceID] = []
 
     public init(digest: String, isOfCluster: Bool, holders: [Holder]) {
         self.digest = digest
@@ -98,6 +100,7 @@ public struct ImageLocation: StructMessage {
         try coder.field(1, "digest", &digest)
         try coder.field(2, "is_of_cluster", &isOfCluster)
         try coder.list(3, "holders", &holders)
+        try coder.list(4, "services", &services)
     }
 }
 

@@ -386,11 +386,13 @@ extension Manager {
             throw Failure(.notFound, "the cluster knows nothing of the image \(name)")
         }
         let users = found.users.shuffled().prefix(ManagerLimits.imageUsers)
-        return ImageLocation(
+        var location = ImageLocation(
             digest: found.digest, isOfCluster: found.isOfCluster,
             holders: (users + found.keepers.shuffled()).compactMap { id in
                 guard let holder = tables.nodes[id], let address = holder.agentAddress else { return nil }
                 return ImageLocation.Holder(node: id, address: address, hostname: holder.hostname)
             })
+        location.services = found.services
+        return location
     }
 }

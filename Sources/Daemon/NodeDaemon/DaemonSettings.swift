@@ -3,6 +3,7 @@ import ClusterModel
 import ContainerRuntime
 public import EngineAPI
 import Glibc
+import ImageStore
 import LinuxSystem
 public import Primitives
 import WorkerNode
@@ -17,6 +18,7 @@ public struct DaemonSettings: Sendable {
     private var containerInit: String
     var cgroupParent: String
     var insecureRegistries: [String]
+    private(set) var mirrors: [RegistryMirror] = []
     var secure: SecureListener?
     var metrics: MetricsListener?
     /// The listener for the webhooks of followed stacks; nil means none.
@@ -77,6 +79,11 @@ public struct DaemonSettings: Sendable {
         self.advertiseAddress = advertiseAddress
         self.namedManagers = namedManagers
         self.genericResources = try GenericResource.parse(genericResources)
+    }
+
+    /// - Parameter texts: `URL` or `REGISTRY=URL` each.
+    public mutating func setMirrors(_ texts: [String]) throws(Failure) {
+        mirrors = try texts.map { text throws(Failure) in try RegistryMirror(parsing: text) }
     }
 
     /// - Parameter text: `HOST:PORT` or `off`.

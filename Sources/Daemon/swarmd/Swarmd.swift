@@ -38,6 +38,8 @@ struct Swarmd: AsyncParsableCommand {
             "Do not check the certificate of this registry (HOST:PORT) or network (CIDR), and allow plain HTTP; repeatable"
     )
     var insecureRegistry: [String] = []
+    @Option(help: "Ask this mirror for images first: URL for Docker Hub, or REGISTRY=URL; repeatable")
+    var registryMirror: [String] = []
     @Option(
         help:
             "Disk space for images, such as 20GB; unused ones are removed above it, the longest unused first (default: no limit)"
@@ -136,6 +138,7 @@ struct Swarmd: AsyncParsableCommand {
                     return name
                 }, genericResources: genericResource)
             try settings.setLabels(labels)
+            try settings.setMirrors(registryMirror)
             if let usersAddress { try settings.setUsersAddress(usersAddress) }
             try settings.setLogs(driver: logDriver, options: logOpt)
             settings.imageLimitBytes = imageLimit?.bytes

@@ -117,7 +117,7 @@ public struct ImageReference: Hashable, Comparable, Sendable, CustomStringConver
         return (registry, text[text.index(after: slash)...])
     }
 
-    private static func isRegistry(_ text: String) -> Bool {
+    static func isRegistry(_ text: String) -> Bool {
         let bytes = Array(text.utf8)
         var host = bytes[...]
         if bytes.first == UInt8(ascii: "[") {

@@ -72,6 +72,20 @@ enum ImageStoreLimits {
     static let maximumRetryDelayMilliseconds: Int64 = 5_000
     /// The longest `Retry-After` that is honored. A longer one is reported to the caller.
     static let maximumRetryAfter = Duration.seconds(120)
+    /// The longest `Retry-After` of a rate limit that a task's pull waits for before it asks other nodes.
+    static let retryAfterBeforePeers = Duration.seconds(2)
+    /// How long a task waits in all for a rate limit to end, and its first and longest pause unless the registry asks
+    /// for more.
+    static let rateLimitPatience = Duration.seconds(600)
+    static let firstRateLimitPause = Duration.seconds(5)
+    static let longestRateLimitPause = Duration.seconds(60)
+    /// Memory for manifests that registries have sent, and their number.
+    static let recentManifestBytes = 2 << 20
+    static let recentManifests = 512
+    /// The tokens that are kept. Each job of a CI system may bring an account of its own.
+    static let cachedAuthorizations = 512
+    /// How long a mirror may take to answer for a manifest, before the next source is asked.
+    static let mirrorTimeoutSeconds: Int64 = 15
     /// Maximum tags per repository, and per response.
     static let maximumTagsPerRepository = 10_000
     static let tagsPerAnswer = 1_000

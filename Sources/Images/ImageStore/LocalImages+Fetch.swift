@@ -4,10 +4,30 @@ import Primitives
 
 /// The steps of a pull.
 extension LocalImages {
+    /// The reference's repository at its registry, with the manifests that need not be fetched again.
+    func repository(of reference: ImageReference, _ credentials: RegistryCredentials?) -> RegistryClient.Target {
+        var target = RegistryClient.Target(reference, credentials)
+        for (name, entry) in index.references
+        where name.repository == reference.repository && name.registry == reference.registry {
+            target.stored.formUnion([entry.target, entry.manifest])
+            target.stored.formUnion(index.images[entry.manifest]?.innerIndexes ?? [])
+        }
+        return target
+    }
+
+    /// Pulls from a mirror, or else from the registry.
+    func download(_ pull: PullKey, _ hub: ProgressHub) async throws -> ImageSummary {
+        var target = repository(of: pull.reference, pull.credentials)
+        if pull.kind == .forTask { target.patience = ImageStoreLimits.retryAfterBeforePeers }
+        return try await registry.fromFirstSource(of: target) {
+            try await self.performPull(pull.reference, pull.platform, from: $0, hub)
+        }
+    }
+
     func performPull(
         _ reference: ImageReference, _ platform: ImagePlatform?, from target: RegistryClient.Target, _ hub: ProgressHub
     ) async throws -> ImageSummary {
-        hub.begin(at: reference.registry, target.origin)
+        hub.begin(at: target.mirror?.url ?? reference.registry, target.origin)
         let top = try await registry.manifest(reference.manifestName, of: target)
         hub.report(.resolved(top.digest))
         let (chosen, innerIndexes) = try await choose(from: top, platform, target)

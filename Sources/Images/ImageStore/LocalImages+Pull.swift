@@ -51,6 +51,16 @@ final class ProgressHub: Sendable {
     }
 }
 
+/// Who a pull is for, which decides where it looks and how long it waits.
+enum PullKind: Hashable, Sendable {
+    /// A user or a build has asked for it.
+    case asked
+    /// A rate limit ends the pull early, so that other nodes are asked before the task waits.
+    case forTask
+    /// From these nodes only, for a service that has run the image.
+    case copy(FoundImage)
+}
+
 extension LocalImages {
     /// Downloads, verifies and unpacks an image. Concurrent pulls of the same image are merged.
     ///
@@ -63,10 +73,16 @@ extension LocalImages {
         _ reference: ImageReference, platform: ImagePlatform? = nil, credentials: RegistryCredentials? = nil,
         progress: @escaping ImageProgressHandler = { _ in }
     ) async throws -> ImageSummary {
-        if reference.digest != nil, let image = image(reference, for: platform) {
+        do {
+            return try await join(PullKey(reference: reference, platform: platform, credentials: credentials), progress)
+        } catch { throw Self.failure("pull", reference, error) }
+    }
+
+    /// Waits for a pull, which begins unless it is under way. Its errors do not name the image yet.
+    func join(_ key: PullKey, _ progress: @escaping ImageProgressHandler = { _ in }) async throws -> ImageSummary {
+        if key.reference.digest != nil, let image = image(key.reference, for: key.platform) {
             return try await summary(of: image)
         }
-        let key = PullKey(reference: reference, platform: platform, credentials: credentials)
         if let running = pulls[key] {
             running.observers.add(progress)
             return try await LocalImages.outcome(of: running.task)
@@ -77,12 +93,12 @@ extension LocalImages {
             defer { pulls[key] = nil }
             let begun = Clock.now
             do {
-                let image = try await storing { try await fetch(reference, platform, credentials, hub) }
+                let image = try await storing { try await fetch(key, hub) }
                 pullTimes.note(Clock.now - begun)
                 return image
             } catch {
                 failedPulls.add()
-                throw Self.failure("pull", reference, error)
+                throw error
             }
         }
         pulls[key] = (task, hub)
@@ -91,7 +107,10 @@ extension LocalImages {
 
     /// The progress of the pull for this machine's platform; nil if none is under way.
     public func progress(ofPull reference: ImageReference, credentials: RegistryCredentials?) -> PullProgress? {
-        pulls[PullKey(reference: reference, platform: nil, credentials: credentials)]?.observers.progress
+        let pull = pulls.first { key, _ in
+            key.reference == reference && key.platform == nil && key.credentials == credentials
+        }
+        return pull?.value.observers.progress
     }
 
     /// Waits for the task until the caller is cancelled. `Task.value` alone ignores the caller's cancellation.
@@ -108,15 +127,17 @@ extension LocalImages {
     /// The digest that the registry currently resolves the reference to, for pinning. It is the index's digest if there
     /// is an index.
     ///
-    /// - Parameter patience: the timeout, 5 s by default. Creating a service waits for the result, but works without
-    ///   it.
+    /// - Parameter patience: the timeout of each mirror and of the registry, 5 s by default. Creating a service waits
+    ///   for the result, but works without it.
     public nonisolated func resolve(
         _ reference: ImageReference, credentials: RegistryCredentials? = nil,
         within patience: Duration? = nil
     ) async throws -> ContentDigest {
         do {
-            return try await registry.resolve(
-                reference, credentials, within: patience ?? .seconds(ImageStoreLimits.digestTimeoutSeconds))
+            return try await registry.fromFirstSource(of: RegistryClient.Target(reference, credentials)) { [registry] in
+                try await registry.resolve(
+                    reference, at: $0, within: patience ?? .seconds(ImageStoreLimits.digestTimeoutSeconds))
+            }
         } catch {
             throw Self.failure("resolve", reference, error)
         }
@@ -141,8 +162,10 @@ extension LocalImages {
         of reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async throws -> (bytes: [UInt8], mediaType: String) {
         do {
-            let target = RegistryClient.Target(reference, credentials)
-            let manifest = try await registry.manifest(reference.manifestName, of: target)
+            let target = await repository(of: reference, credentials)
+            let manifest = try await registry.fromFirstSource(of: target) { [registry] in
+                try await registry.manifest(reference.manifestName, of: $0)
+            }
             switch manifest.document {
             case .image(_, let type), .list(_, let type): return (manifest.bytes, type)
             }
@@ -156,15 +179,13 @@ extension LocalImages {
     public nonisolated func platforms(
         of reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async -> [ImagePlatform] {
-        await withTaskGroup(of: [ImagePlatform].self) { group in
-            group.addTask { [registry] in (try? await registry.platforms(of: reference, credentials)) ?? [] }
-            group.addTask {
-                try? await Task.sleep(for: .seconds(ImageStoreLimits.platformsTimeoutSeconds))
-                return []
+        let target = await repository(of: reference, credentials)
+        let found = try? await registry.fromFirstSource(of: target) { [registry] source in
+            try await RegistryClient.answer(of: source, within: .seconds(ImageStoreLimits.platformsTimeoutSeconds)) {
+                try await registry.platforms(of: reference, at: source)
             }
-            defer { group.cancelAll() }
-            return await group.next() ?? []
         }
+        return found ?? []
     }
 
     /// Checks the credentials at a registry, `HOST[:PORT]`.

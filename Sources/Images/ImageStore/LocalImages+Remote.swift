@@ -29,7 +29,7 @@ extension LocalImages {
         at reference: ImageReference, credentials: RegistryCredentials? = nil
     ) async throws -> RemoteContent? {
         do {
-            let target = RegistryClient.Target(reference, credentials)
+            let target = await repository(of: reference, credentials)
             var manifest = try await registry.manifest(reference.manifestName, of: target)
             if case .list(let list, _) = manifest.document {
                 // BuildKit's older caches are lists of layers.

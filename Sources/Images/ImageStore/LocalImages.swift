@@ -38,6 +38,7 @@ public actor LocalImages {
         var reference: ImageReference
         var platform: ImagePlatform?
         var credentials: RegistryCredentials?
+        var kind = PullKind.asked
     }
 
     nonisolated let folder: String
@@ -92,24 +93,24 @@ public actor LocalImages {
     /// - Parameter makesLayerImages: stores pulled layers as file system images if the kernel supports it.
     public static func open(
         folder: String, insecureRegistries: [String] = [], proxies: ProxySettings = .none,
-        makesLayerImages: Bool = false
+        mirrors: [RegistryMirror] = [], makesLayerImages: Bool = false
     ) async throws -> LocalImages {
         try await open(
             folder: folder, insecure: InsecureRegistries(insecureRegistries), proxies: proxies, retry: RetryPolicy(),
-            makesLayerImages: makesLayerImages)
+            mirrors: mirrors, makesLayerImages: makesLayerImages)
     }
 
     static func open(
         folder: String, insecure: InsecureRegistries, proxies: ProxySettings = .none, retry: RetryPolicy,
-        makesLayerImages: Bool = false
+        mirrors: [RegistryMirror] = [], makesLayerImages: Bool = false
     ) async throws -> LocalImages {
         let pool = NIOThreadPool(numberOfThreads: ImageStoreLimits.blockingThreads)
         pool.start()
         do {
             let opened = try await pool.runIfActive { try prepare(folder, makesLayerImages: makesLayerImages) }
-            let images = LocalImages(
-                folder, opened, RegistryClient(insecure: insecure, proxies: proxies, pool: pool, retry: retry),
-                pool)
+            let registry = RegistryClient(
+                insecure: insecure, proxies: proxies, pool: pool, retry: retry, mirrors: mirrors, blobs: opened.blobs)
+            let images = LocalImages(folder, opened, registry, pool)
             if !opened.unsettled.isEmpty { await images.settleSoon() }
             await images.countFilesSoon()
             return images

@@ -55,6 +55,12 @@ final class RegistryClient: Sendable {
         var credentials: RegistryCredentials?
         /// Other nodes to ask instead of the registry.
         var origin: PeerOrigin?
+        /// A mirror to ask instead of the registry.
+        private(set) var mirror: RegistryMirror?
+        /// The manifests that the store has of this repository.
+        var stored: Set<ContentDigest> = []
+        /// The longest `Retry-After` of a rate limit that a request waits for.
+        var patience = ImageStoreLimits.maximumRetryAfter
 
         init(_ reference: ImageReference, _ credentials: RegistryCredentials?) {
             registry = reference.registry
@@ -64,17 +70,35 @@ final class RegistryClient: Sendable {
 
         /// Docker Hub's API host differs from the name used in references.
         var host: String { registry == "docker.io" ? "registry-1.docker.io" : registry }
+
+        var name: String { registry + "/" + repository }
+
+        /// The repository at a mirror, without the credentials, which are for the registry.
+        func at(_ mirror: RegistryMirror) -> Target {
+            var target = self
+            target.mirror = mirror
+            target.credentials = nil
+            return target
+        }
+
+        /// Whether to repeat a request after a transient error. A mirror is not waited for: the registry comes next.
+        func waits(after error: RegistryError, hasProgressed: Bool) -> Bool {
+            if mirror != nil { return hasProgressed }
+            return !error.isRateLimit || (error.retryAfter ?? .zero) <= patience
+        }
     }
 
     private struct TokenKey: Hashable {
-        var target: Target
+        var base: String
+        var repository: String
+        var credentials: RegistryCredentials?
         var actions: String
         var source: String?
 
         /// The token scope, in the format that a registry's challenge would use.
         var scope: String {
             guard !actions.isEmpty else { return "" }
-            return "repository:\(target.repository):\(actions)" + (source.map { " repository:\($0):pull" } ?? "")
+            return "repository:\(repository):\(actions)" + (source.map { " repository:\($0):pull" } ?? "")
         }
     }
 
@@ -86,12 +110,18 @@ final class RegistryClient: Sendable {
     let pool: NIOThreadPool
     private let retry: RetryPolicy
     let transport: RegistryTransport
+    let mirrors: [RegistryMirror]
+    /// Holds the manifests of ``Target/stored``.
+    let blobs: BlobStore?
+    let recent = Mutex(RecentManifests())
     private let state = Mutex(State())
 
     init(
         insecure: InsecureRegistries, proxies: ProxySettings = .none, pool: NIOThreadPool,
-        retry: RetryPolicy = RetryPolicy()
+        retry: RetryPolicy = RetryPolicy(), mirrors: [RegistryMirror] = [], blobs: BlobStore? = nil
     ) {
+        self.mirrors = mirrors
+        self.blobs = blobs
         self.pool = pool
         self.retry = retry
         transport = RegistryTransport(insecure: insecure, proxies: proxies, pool: pool)
@@ -104,7 +134,8 @@ final class RegistryClient: Sendable {
     ///
     /// - Parameter deadline: no retry starts after it; the last error is thrown instead.
     func retrying<Value: Sendable>(
-        progress: () -> Int64 = { 0 }, until deadline: ContinuousClock.Instant? = nil, _ body: () async throws -> Value
+        at target: Target, progress: () -> Int64 = { 0 }, until deadline: ContinuousClock.Instant? = nil,
+        _ body: () async throws -> Value
     ) async throws -> Value {
         var attempt = 0
         var reached = progress()
@@ -121,6 +152,7 @@ final class RegistryClient: Sendable {
                 let error = RegistryError(transport: error)
                 try Task.checkCancellation()
                 let now = progress()
+                guard target.waits(after: error, hasProgressed: now > reached) else { throw error }
                 attempt = now > reached ? 0 : attempt
                 reached = now
                 guard error.isTransient, attempt + 1 < retry.attempts,
@@ -137,8 +169,10 @@ final class RegistryClient: Sendable {
     /// ``RegistryError``. A peer origin answers directly, without authorization or status check.
     func send(_ request: RegistryRequest, to target: Target, accepting: Set<UInt>) async throws -> HTTPClientResponse {
         if let origin = target.origin { return try await origin.answer(request) }
-        let base = try await baseURL(of: target.host)
-        let key = TokenKey(target: target, actions: request.actions, source: request.source)
+        let base = try await baseURL(of: target)
+        let key = TokenKey(
+            base: base, repository: target.repository, credentials: target.credentials, actions: request.actions,
+            source: request.source)
         var response = try await execute(request, base: base, authorization: cachedAuthorization(key))
         if response.status.code == 401,
             let challenge = AuthenticationChallenge.parse(response.headers["www-authenticate"])
@@ -194,7 +228,9 @@ final class RegistryClient: Sendable {
     /// Uses HTTPS, unless the registry is listed as insecure and serves only HTTP. Probes until one scheme responds,
     /// then caches it. HTTPS goes first, so that a registry that redirects from HTTP never gets credentials in clear
     /// text.
-    private func baseURL(of host: String) async throws -> String {
+    private func baseURL(of target: Target) async throws -> String {
+        if let mirror = target.mirror { return mirror.url }
+        let host = target.host
         guard await transport.isInsecure(host) else { return "https://" + host }
         if let known = state.withLock({ $0.baseURLs[host] }) { return known }
         for base in ["https://" + host, "http://" + host] {
@@ -219,7 +255,7 @@ final class RegistryClient: Sendable {
     }
 
     private func cachedAuthorization(_ key: TokenKey) -> String? {
-        if let token = key.target.credentials?.registryToken { return "Bearer " + token }
+        if let token = key.credentials?.registryToken { return "Bearer " + token }
         return state.withLock { state in
             guard let cached = state.authorizations[key] else { return nil }
             if let expires = cached.expires, expires < .now {
@@ -230,14 +266,21 @@ final class RegistryClient: Sendable {
         }
     }
 
+    private func keep(_ header: String, for key: TokenKey, until expiry: ContinuousClock.Instant?) {
+        state.withLock { state in
+            if state.authorizations.count >= ImageStoreLimits.cachedAuthorizations { state.authorizations = [:] }
+            state.authorizations[key] = (header, expiry)
+        }
+    }
+
     private func authorization(
         for challenge: AuthenticationChallenge, key: TokenKey, base: String
     ) async throws -> String? {
         switch challenge {
         case .basic:
-            guard let credentials = key.target.credentials, credentials.identityToken == nil else { return nil }
+            guard let credentials = key.credentials, credentials.identityToken == nil else { return nil }
             let header = Self.basic(credentials)
-            state.withLock { $0.authorizations[key] = (header, nil) }
+            keep(header, for: key, until: nil)
             return header
         case .bearer(let realm, let service, let scope):
             guard realm.hasPrefix("https://") || (realm.hasPrefix("http://") && base.hasPrefix("http://")) else {
@@ -246,10 +289,10 @@ final class RegistryClient: Sendable {
                     isTransient: false)
             }
             let scope = scope ?? key.scope
-            let (token, lifetime) = try await token(realm, service: service, scope: scope, key.target.credentials)
+            let (token, lifetime) = try await token(realm, service: service, scope: scope, key.credentials)
             let seconds = max(0, lifetime - ImageStoreLimits.tokenRenewalMarginSeconds)
             let header = "Bearer " + token
-            state.withLock { $0.authorizations[key] = (header, .now + .seconds(seconds)) }
+            keep(header, for: key, until: .now + .seconds(seconds))
             return header
         }
     }
@@ -349,6 +392,9 @@ enum BlobUpload: Hashable, Sendable {
 }
 
 extension RegistryClient {
+    /// Registries differ in how they confirm a write: Amazon ECR answers a PATCH with 201, where the spec has 202.
+    static let successes: Set<UInt> = [200, 201, 202, 204]
+
     /// Uploads a blob unless the repository has it.
     ///
     /// - Parameter source: a repository of the same registry that may have the blob.
@@ -356,7 +402,7 @@ extension RegistryClient {
         _ descriptor: ContentDescriptor, path: String, to target: Target, source: String? = nil,
         onRead: @escaping @Sendable (Int) -> Void
     ) async throws -> BlobUpload {
-        try await retrying {
+        try await retrying(at: target) {
             let blobs = "/v2/\(target.repository)/blobs/"
             var request = RegistryRequest(method: .HEAD, location: "\(blobs)\(descriptor.digest)")
             request.actions = "pull,push"
@@ -371,14 +417,14 @@ extension RegistryClient {
             request.headers = [("Content-Type", "application/octet-stream")]
             request.content = .file(FileChunks(path: path, pool: pool, onRead: onRead), size: descriptor.size)
             request.timeout = .hours(ImageStoreLimits.uploadTimeoutHours)
-            let sent = try await send(request, to: target, accepting: [202, 204])
+            let sent = try await send(request, to: target, accepting: Self.successes)
             _ = await errorBody(sent)
-            let location = try Self.location(sent)
+            let location = try sent.headers.contains(name: "location") ? Self.location(sent) : request.location
             request.method = .PUT
             request.location =
                 location + (location.contains("?") ? "&" : "?") + "digest=" + percentEncoded("\(descriptor.digest)")
             request.content = .none
-            _ = await errorBody(try await send(request, to: target, accepting: [201, 204]))
+            _ = await errorBody(try await send(request, to: target, accepting: Self.successes))
             return .sent
         }
     }

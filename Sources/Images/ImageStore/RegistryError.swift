@@ -18,6 +18,10 @@ struct RegistryError: Error, CustomStringConvertible {
     /// No credentials were given, and the registry denies anonymous access.
     var lacksAccount = false
     var certificateFault: CertificateFault?
+    /// The HTTP status, if that is the error.
+    var status: UInt?
+
+    var isRateLimit: Bool { status == 429 }
 
     /// The user-facing error, naming the image, the registry and the reason.
     func failure(_ verb: String, _ reference: ImageReference) -> Failure {
@@ -55,6 +59,7 @@ extension RegistryError {
         description = (said ?? "the answer was HTTP status \(status)") + (said == nil ? "" : " (HTTP \(status))")
         isTransient = status == 408 || status == 429 || (500...504).contains(status)
         lacksAccount = !hasCredentials && [401, 403].contains(status)
+        self.status = status
         switch status {
         case 401:
             code = .unauthenticated

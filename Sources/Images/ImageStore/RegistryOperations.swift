@@ -4,46 +4,69 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import Primitives
+import Synchronization
 
 /// A manifest as the registry sent it.
 struct FetchedManifest: Sendable {
     var bytes: [UInt8]
     var digest: ContentDigest
     var document: ManifestDocument
+
+    fileprivate init(_ bytes: [UInt8], _ digest: ContentDigest, headers: HTTPHeaders) throws {
+        let type = headers.first(name: "content-type").map { String($0.prefix { $0 != ";" }) }
+        self.bytes = bytes
+        self.digest = digest
+        document = try ManifestDocument.decode(bytes, contentType: type)
+    }
 }
 
 extension RegistryClient {
     private static let acceptedManifests = [("Accept", MediaType.manifests.joined(separator: ", "))]
 
+    private func askForManifest(_ method: HTTPMethod, _ name: String, of target: Target) async throws
+        -> HTTPClientResponse
+    {
+        var request = RegistryRequest(
+            method: method, location: "/v2/\(target.repository)/manifests/\(name)", headers: Self.acceptedManifests)
+        if target.mirror != nil { request.timeout = .seconds(ImageStoreLimits.mirrorTimeoutSeconds) }
+        return try await send(request, to: target, accepting: [200])
+    }
+
     /// The current digest of a tag. Uses HEAD, and falls back to GET if the registry sends no digest header.
     func resolve(
-        _ reference: ImageReference, _ credentials: RegistryCredentials?, within patience: Duration
+        _ reference: ImageReference, at target: Target, within patience: Duration
     ) async throws -> ContentDigest {
         let deadline = ContinuousClock.now + patience
-        return try await withThrowingTaskGroup(of: ContentDigest.self) { group in
-            group.addTask {
-                try await self.resolve(Target(reference, credentials), reference.manifestName, until: deadline)
-            }
+        return try await Self.answer(of: target, within: patience) {
+            try await self.resolve(target, reference.manifestName, until: deadline)
+        }
+    }
+
+    /// Cancels requests that take too long, and throws `unavailable` then.
+    static func answer<Value: Sendable>(
+        of target: Target, within patience: Duration, _ requests: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
+        let deadline = ContinuousClock.now + patience
+        return try await withThrowingTaskGroup(of: Value.self) { group in
+            group.addTask { try await requests() }
             group.addTask {
                 try await Task.sleep(until: deadline, clock: .continuous)
-                throw Failure(.unavailable, "\(reference.registry) has not answered within \(patience)")
+                throw Failure(
+                    .unavailable, "\(target.mirror?.url ?? target.registry) has not answered within \(patience)")
             }
             defer { group.cancelAll() }
-            guard let digest = try await group.next() else { throw CancellationError() }
-            return digest
+            guard let value = try await group.next() else { throw CancellationError() }
+            return value
         }
     }
 
     private func resolve(
         _ target: Target, _ name: String, until deadline: ContinuousClock.Instant
     ) async throws -> ContentDigest {
-        let known = try await retrying(until: deadline) { () -> ContentDigest? in
-            let request = RegistryRequest(
-                method: .HEAD, location: "/v2/\(target.repository)/manifests/\(name)",
-                headers: Self.acceptedManifests)
+        let known = try await retrying(at: target, until: deadline) { () -> ContentDigest? in
             let response: HTTPClientResponse
             do {
-                response = try await send(request, to: target, accepting: [200])
+                response = try await askForManifest(.HEAD, name, of: target)
             } catch let error as RegistryError where error.code != .unavailable {
                 // A HEAD response has no body, so let GET report the reason.
                 return nil
@@ -55,8 +78,7 @@ extension RegistryClient {
     }
 
     /// The platforms of an image: all those of its index, or the one in its configuration.
-    func platforms(of reference: ImageReference, _ credentials: RegistryCredentials?) async throws -> [ImagePlatform] {
-        let target = Target(reference, credentials)
+    func platforms(of reference: ImageReference, at target: Target) async throws -> [ImagePlatform] {
         switch try await manifest(reference.manifestName, of: target).document {
         case .list(let list, _): return try await platforms(of: list, target, depth: 1)
         case .image(let manifest, _):
@@ -84,7 +106,7 @@ extension RegistryClient {
     }
 
     func configuration(_ descriptor: ContentDescriptor, of target: Target) async throws -> [UInt8] {
-        try await retrying {
+        try await retrying(at: target) {
             let request = RegistryRequest(method: .GET, location: "/v2/\(target.repository)/blobs/\(descriptor.digest)")
             let response = try await send(request, to: target, accepting: [200])
             let buffer: ByteBuffer
@@ -126,7 +148,7 @@ extension RegistryClient {
         var tags: [String] = []
         var next: String? = "/v2/\(target.repository)/tags/list?n=\(ImageStoreLimits.tagsPerAnswer)"
         while let location = next {
-            let (names, rest) = try await retrying {
+            let (names, rest) = try await retrying(at: target) {
                 let response = try await send(
                     RegistryRequest(method: .GET, location: location), to: target, accepting: [200])
                 let body = try await response.body.collect(upTo: ImageStoreLimits.maximumTagListBytes)
@@ -165,7 +187,7 @@ extension RegistryClient {
     /// Requests the API root with the target's credentials. If the registry uses tokens, gets one without a repository
     /// scope (OCI distribution spec, `GET /v2/`).
     func authenticate(_ target: Target) async throws {
-        try await retrying {
+        try await retrying(at: target) {
             let request = RegistryRequest(method: .GET, location: "/v2/", actions: "")
             _ = await errorBody(try await send(request, to: target, accepting: [200]))
         }
@@ -173,10 +195,9 @@ extension RegistryClient {
 
     /// Fetches a manifest by tag or digest. Throws `dataLoss` if it does not match a requested digest.
     func manifest(_ name: String, of target: Target) async throws -> FetchedManifest {
-        try await retrying {
-            let request = RegistryRequest(
-                method: .GET, location: "/v2/\(target.repository)/manifests/\(name)", headers: Self.acceptedManifests)
-            let response = try await send(request, to: target, accepting: [200])
+        try await retrying(at: target) {
+            if let known = try await knownManifest(name, of: target) { return known }
+            let response = try await askForManifest(.GET, name, of: target)
             let buffer: ByteBuffer
             do {
                 buffer = try await response.body.collect(upTo: ImageStoreLimits.maximumManifestBytes)
@@ -189,10 +210,36 @@ extension RegistryClient {
             if let expected = ContentDigest(name), expected != digest {
                 throw Failure(.dataLoss, "the registry sent a manifest with the digest \(digest) for \(expected)")
             }
-            let type = response.headers.first(name: "content-type").map { String($0.prefix { $0 != ";" }) }
-            return FetchedManifest(
-                bytes: bytes, digest: digest, document: try ManifestDocument.decode(bytes, contentType: type))
+            let manifest = try FetchedManifest(bytes, digest, headers: response.headers)
+            if target.origin == nil { recent.withLock { $0.keep(bytes, digest, of: target.name) } }
+            return manifest
         }
+    }
+
+    /// A manifest that this node has already, if the registry confirms the name and the access to it with HEAD. Docker
+    /// Hub counts only a GET against its quota.
+    ///
+    /// Only manifests of the same repository count. Otherwise a registry would get any image here by naming its digest.
+    private func knownManifest(_ name: String, of target: Target) async throws -> FetchedManifest? {
+        let remembered = recent.withLock { $0.manifests(of: target.name) }
+        let known = target.stored.union(remembered.keys)
+        let pinned = ContentDigest(name)
+        guard target.origin == nil, pinned.map({ known.contains($0) }) ?? !known.isEmpty else { return nil }
+        let headers: HTTPHeaders
+        do {
+            headers = try await askForManifest(.HEAD, name, of: target).headers
+        } catch let error as RegistryError where error.status != nil && !error.isRateLimit {
+            // Some registries lack HEAD, and only the answer to GET has the reason for a refusal.
+            return nil
+        }
+        let named = headers.first(name: "docker-content-digest").flatMap { ContentDigest($0) }
+        guard let digest = pinned ?? named, known.contains(digest) else { return nil }
+        if let bytes = remembered[digest] { return try FetchedManifest(bytes, digest, headers: headers) }
+        // The image may have been removed meanwhile.
+        let bytes = try await pool.runIfActive { [blobs] in
+            try? blobs?.read(digest, limit: ImageStoreLimits.maximumManifestBytes)
+        }
+        return try bytes.map { try FetchedManifest($0, digest, headers: headers) }
     }
 
     /// Writes the blob into `writer`, resuming after a broken connection.
@@ -200,7 +247,7 @@ extension RegistryClient {
         _ descriptor: ContentDescriptor, of target: Target, into writer: BlobWriter,
         progress: @Sendable (Int64) -> Void
     ) async throws {
-        try await retrying(progress: { writer.count }) {
+        try await retrying(at: target, progress: { writer.count }) {
             let offset = writer.count
             if offset == descriptor.size, offset > 0 { return }
             var request = RegistryRequest(method: .GET, location: "/v2/\(target.repository)/blobs/\(descriptor.digest)")
@@ -259,12 +306,12 @@ extension RegistryClient {
 
     /// Stores the manifest under a tag or its digest. Call it last, because registries check that its blobs exist.
     func putManifest(_ bytes: [UInt8], mediaType: String, name: String, to target: Target) async throws {
-        try await retrying {
+        try await retrying(at: target) {
             var request = RegistryRequest(method: .PUT, location: "/v2/\(target.repository)/manifests/\(name)")
             request.actions = "pull,push"
             request.headers = [("Content-Type", mediaType)]
             request.content = .bytes(bytes)
-            _ = await errorBody(try await send(request, to: target, accepting: [201, 202]))
+            _ = await errorBody(try await send(request, to: target, accepting: Self.successes))
         }
     }
 }

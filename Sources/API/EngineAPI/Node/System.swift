@@ -105,7 +105,8 @@ extension EngineAPI {
         }
         info.Warnings += facts.warnings.map { "WARNING: \($0)" }
         info.IndexServerAddress = "https://index.docker.io/v1/"
-        return try Reply.json(try JSONValue(encoding: info).completed(with: Docker.Info.defaults))
+        let json = try JSONValue(encoding: info).completed(with: ["RegistryConfig": facts.registryConfig])
+        return try Reply.json(json.completed(with: Docker.Info.defaults))
     }
 
     private func swarmInfo() async throws -> (info: Docker.SwarmInfo, volumeWarnings: [String]) {
@@ -153,6 +154,19 @@ extension EngineAPI {
             guard let tables = try await group.next() else { throw CancellationError() }
             return tables
         }
+    }
+}
+
+extension NodeFacts {
+    /// The mirrors as Docker shows them: each ends with a slash, and those of Docker Hub are listed twice.
+    fileprivate var registryConfig: JSONValue {
+        func urls(_ registry: String) -> JSONValue { .array(mirrors[registry, default: []].map { .string($0 + "/") }) }
+        var indexes: [String: JSONValue] = [:]
+        for registry in mirrors.keys {
+            // Docker's client lists an entry without `Secure` among the insecure registries.
+            indexes[registry] = ["Name": .string(registry), "Mirrors": urls(registry), "Secure": true]
+        }
+        return ["Mirrors": urls("docker.io"), "IndexConfigs": .object(indexes)]
     }
 }
 

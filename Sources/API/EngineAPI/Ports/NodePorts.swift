@@ -42,6 +42,8 @@ public struct NodeFacts: Hashable, Sendable {
     public var warnings: [String] = []
     /// The default log driver.
     public var logDriver = "json-file"
+    /// The URLs of mirrors, by registry.
+    public var mirrors: [String: [String]] = [:]
 
     public init(
         hostname: String, cpus: Int, memoryBytes: Int64, kernelVersion: String, operatingSystem: String,

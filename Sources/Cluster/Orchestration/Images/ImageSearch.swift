@@ -11,6 +11,9 @@ public struct ImageSearch: Hashable, Sendable {
     public var users: [NodeID]
     /// For an image pushed to the cluster: the managers not in ``users``, which keep copies of it. Ordered by id.
     public var keepers: [NodeID]
+    /// The services with a task on the caller that have had a container with this image, ordered by id. Only their
+    /// tasks may copy an image that its registry denies.
+    public var services: [ServiceID]
 
     /// Nil for a tag that was not pushed to the cluster, and for an image that the caller may not access. A digest
     /// suffices to fetch an image from any node, so a worker learns only about its own tasks' images and those pushed
@@ -26,23 +29,30 @@ public struct ImageSearch: Hashable, Sendable {
         guard isAllowed else { return nil }
         self.digest = digest
         func isThere(_ id: NodeID) -> Bool { id != caller && tables.nodes[id]?.status.state == .ready }
-        let users = ImageSearch.users(of: digest, in: tables).filter(isThere)
+        let uses = ImageSearch.uses(of: digest, in: tables)
+        services = uses.services.intersection(tables.tasks(on: caller).map(\.serviceID)).sorted()
+        let users = uses.nodes.filter(isThere)
         self.users = users.sorted()
         keepers =
             isOfCluster
             ? tables.nodes.sorted.filter { $0.manager != nil && !users.contains($0.id) }.map(\.id).filter(isThere) : []
     }
 
-    private static func users(of digest: String, in tables: ClusterTables) -> Set<NodeID> {
-        var users: Set<NodeID> = []
+    private static func uses(of digest: String, in tables: ClusterTables) -> (
+        nodes: Set<NodeID>, services: Set<ServiceID>
+    ) {
+        var nodes: Set<NodeID> = []
+        var services: Set<ServiceID> = []
         tables.services.forEachUnordered { service in
             let specs = [service.spec, service.previousSpec].compactMap(\.self)
             guard specs.contains(where: { $0.task.container.uses(digest) }) else { return }
             for task in tables.tasks(of: service.id) where task.status.container != nil {
-                if let node = task.nodeID, task.spec.container.uses(digest) { users.insert(node) }
+                guard let node = task.nodeID, task.spec.container.uses(digest) else { continue }
+                nodes.insert(node)
+                services.insert(service.id)
             }
         }
-        return users
+        return (nodes, services)
     }
 }
 

@@ -151,5 +151,6 @@ extension FoundImage {
             holders: answer.holders.map {
                 ImageHolder(node: $0.node.description, address: $0.address, hostname: $0.hostname)
             })
+        services = Set(answer.services.map(\.description))
     }
 }

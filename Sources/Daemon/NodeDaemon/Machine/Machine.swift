@@ -98,7 +98,7 @@ final class Machine: NodePort {
         let store = try await LocalImages.open(
             folder: "\(settings.state)/images", insecureRegistries: settings.insecureRegistries,
             proxies: try ProxySettings { name in getenv(name).map { String(cString: $0) } },
-            makesLayerImages: settings.makesLayerImages)
+            mirrors: settings.mirrors, makesLayerImages: settings.makesLayerImages)
         if settings.makesLayerImages, !store.makesLayerImages {
             log.warning("layers become folders in spite of --layer-images: this kernel has no EROFS below overlays")
         }
@@ -233,6 +233,7 @@ final class Machine: NodePort {
             engineVersion: Machine.engineVersion, labels: settings.labels)
         facts.subnets = hostRoutes()
         facts.engineID = engineID
+        for mirror in settings.mirrors { facts.mirrors[mirror.registry, default: []].append(mirror.url) }
         facts.logDriver = settings.logs.driverName
         if AppArmor.isEnabled, runtime.appArmor.isDefault {
             do {

@@ -24,6 +24,8 @@ public struct FoundImage: Hashable, Sendable {
     public var isOfCluster: Bool
     /// The nodes that may have the image, tried in order.
     public var holders: [ImageHolder]
+    /// The ids of this node's services that have already run the image, on any node.
+    public var services: Set<String> = []
 
     public init(digest: ContentDigest, isOfCluster: Bool, holders: [ImageHolder]) {
         self.digest = digest

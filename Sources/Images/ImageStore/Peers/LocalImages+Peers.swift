@@ -9,11 +9,10 @@ extension LocalImages {
 
     /// Fetches images that were pushed to the cluster from its nodes, and all others from their registry. Falls back to
     /// other nodes if the registry is unreachable or no longer has the image.
-    func fetch(
-        _ reference: ImageReference, _ platform: ImagePlatform?, _ credentials: RegistryCredentials?, _ hub: ProgressHub
-    ) async throws -> ImageSummary {
-        let registry = RegistryClient.Target(reference, credentials)
-        guard let peers else { return try await performPull(reference, platform, from: registry, hub) }
+    func fetch(_ pull: PullKey, _ hub: ProgressHub) async throws -> ImageSummary {
+        let (reference, platform) = (pull.reference, pull.platform)
+        guard let peers else { return try await download(pull, hub) }
+        if case .copy(let found) = pull.kind { return try await take(found, as: reference, platform, from: peers, hub) }
         // A name without a registry may refer to an image of the cluster.
         let known = reference.registry == "docker.io" ? await peers.find(reference) : nil
         var refusal: (any Error)?
@@ -26,7 +25,7 @@ extension LocalImages {
             }
         }
         do {
-            return try await performPull(reference, platform, from: registry, hub)
+            return try await download(pull, hub)
         } catch {
             try Task.checkCancellation()
             if let refusal { throw Self.joined(error, refusal, reference) }
@@ -43,7 +42,8 @@ extension LocalImages {
         }
     }
 
-    /// Whether the registry is unreachable or lacks the image. A denial of access is final, and is not bypassed.
+    /// Whether the registry is unreachable or lacks the image. After a denial of access, only
+    /// ``copy(_:runBy:after:)`` asks other nodes.
     private static func isAway(_ error: any Error) -> Bool {
         guard let error = error as? RegistryError else { return false }
         return error.code == .unavailable || error.code == .notFound
@@ -57,8 +57,12 @@ extension LocalImages {
         return error
     }
 
-    private static func joined(_ error: any Error, _ other: any Error, _ reference: ImageReference) -> Failure {
+    private static func joined(_ error: any Error, _ other: any Error, _ reference: ImageReference) -> any Error {
         let registry = error as? RegistryError
+        if var limit = registry, limit.isRateLimit {
+            limit.description += "; nodes that may have it: \(other)"
+            return limit
+        }
         let code = registry?.code ?? (error as? Failure)?.code ?? .internal
         let text = registry.map { "registry \(reference.registry): \($0)" } ?? "\(error)"
         return Failure(code, "\(text); nodes that may have it: \(other)")

@@ -437,10 +437,22 @@ extension ContainerTasks {
             let credentials = attempts.account.map { RegistryCredentials(username: $0.username, password: $0.password) }
             steps.begin(.pull(reference, credentials))
             do {
-                let image = try await images.pull(reference, credentials: credentials)
+                let image = try await images.pullForTask(reference, credentials: credentials) { isPaused in
+                    steps.proceed(
+                        to: isPaused ? .rateLimit(registry: reference.registry) : .pull(reference, credentials))
+                }
                 if let warning = attempts.warning { log.warning("\(warning)") }
                 return image
-            } catch let failure as Failure { try attempts.retry(after: failure) }
+            } catch let failure as Failure {
+                do throws(Failure) {
+                    try attempts.retry(after: failure)
+                } catch {
+                    steps.proceed(to: .pull(reference, nil))
+                    let image = try await images.copy(reference, runBy: task.serviceID.description, after: error)
+                    log.warning("task \(task.name) has its image from another node: \(error)")
+                    return image
+                }
+            }
         }
     }
 

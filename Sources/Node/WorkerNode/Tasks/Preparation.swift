@@ -8,6 +8,7 @@ import Synchronization
 final class Preparation: Sendable {
     enum Step: Sendable {
         case pull(ImageReference, RegistryCredentials?)
+        case rateLimit(registry: String)
         /// Mounting, filling and binding these volumes. Each of the three can block on a share's server.
         case volumes([String])
     }
@@ -16,6 +17,9 @@ final class Preparation: Sendable {
 
     /// - Parameter step: nil for work that is not reported.
     func begin(_ step: Step?) { current.withLock { $0 = step.map { ($0, Clock.now) } } }
+
+    /// Replaces the step with one that continues it, and keeps the time at which it began.
+    func proceed(to step: Step) { current.withLock { $0?.step = step } }
 
     /// The step, once it has lasted long enough to be worth a write to the managers' log.
     var slowStep: Step? {
@@ -32,6 +36,7 @@ extension ContainerTasks {
         switch step {
         case .pull(let image, let credentials):
             await images.progress(ofPull: image, credentials: credentials)?.text(for: image)
+        case .rateLimit(let registry): "waiting for registry \(registry), which limits requests (HTTP 429)"
         // Only the volumes' records are read: their data directories may block.
         case .volumes(let names): Preparation.activity(awaiting: names.compactMap { try? volumes.folders.find($0) })
         case nil: nil
