@@ -37,10 +37,12 @@ extension EngineAPI {
         }
         let layers = exchange.query.flag("shared-size") ? LayerUse(all) : nil
         let manifests = exchange.query.flag("manifests") ? try await ManifestSummaries(self) : nil
+        let users = exchange.target.isOlder(thanMinor: 51) ? nil : try await containerCounts()
         return try Reply.json(
             records.map { image in
                 var summary = Docker.ImageSummary(image, for: exchange.target)
                 if let layers { summary.SharedSize = layers.sharedBytes(of: image) }
+                if let users { summary.Containers = users[image.id] ?? 0 }
                 summary.Manifests = manifests?.of(image)
                 // Docker reports manifests only from a store that also keeps the compressed layers, and counts both.
                 if let both = summary.Manifests?.first?.Size.Total { summary.Size = both }
@@ -50,6 +52,15 @@ extension EngineAPI {
                 }
                 return summary
             })
+    }
+
+    /// The number of containers that the caller sees, by the id of their image.
+    private func containerCounts() async throws -> [String: Int64] {
+        var counts: [String: Int64] = [:]
+        for container in try await containers.containers() where shown(container) != nil {
+            counts[container.imageID, default: 0] += 1
+        }
+        return counts
     }
 
     /// The creation time of the first named image; nil if `names` is empty.
