@@ -46,6 +46,18 @@ import TreeSync
         try scratch.expectEqual()
     }
 
+    @Test func aSparseFileThatShrinksWhileItIsReadGainsNoZeros() throws {
+        let scratch = try Scratch()
+        let path = scratch.source + "/sparse"
+        try put(filled(block), path)
+        try put(filled(block), path, at: 100 * block)
+        try put([9], path, at: 200 * block)
+        let receiver = TreeReceiver(roots: [scratch.target])
+        try scratch.sender().pass(
+            progress: { if $0.readBytes > 0 { _ = truncate(path, 150 * block) } }, emit: { try receiver.apply($0) })
+        #expect(status(scratch.target + "/sparse").st_size == 150 * block)
+    }
+
     @Test func holesCostNothingAndWrittenZerosStay() throws {
         let scratch = try Scratch()
         let far = 15 << 40

@@ -85,9 +85,10 @@ final class BlockReader {
         let block = TreeSyncLimits.blockBytes
         var next = size == 0 ? nil : try file.nextData(from: 0)
         if isDense { next = 0 }
+        var end: Int64 = 0
         while let data = next, data < size {
             let start = data - data % block
-            var end = start
+            end = start
             // SEEK_HOLE would scan all extents up to the next hole, again for each chunk.
             repeat {
                 end = min(end + block, size)
@@ -97,7 +98,10 @@ final class BlockReader {
             if count > 0 { try each(start, buffer[..<count]) }
             if count < end - start { return start + Int64(count) }
         }
-        return size
+        if end == size { return size }
+        // SEEK_DATA gives the same answer in a final hole and beyond the end of the file.
+        let present = try attempt(to: "find the end of", file.path) { try checked(lseek(file.number, 0, SEEK_END)) }
+        return min(size, max(end, Int64(present)))
     }
 }
 
