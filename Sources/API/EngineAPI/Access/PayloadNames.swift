@@ -2,6 +2,7 @@ import Access
 import ClusterModel
 import ClusterState
 import Crypto
+import DockerSchema
 import Primitives
 
 // The names of secrets and configs as callers see them; see `VersionedName`.
@@ -54,13 +55,58 @@ extension StoredPayload {
         do throws(Failure) {
             found = try find(text, by: api, tables)
         } catch { throw Failure(.invalidArgument, error.message) }
-        let shown = found.shownName(by: api, tables)
-        if shown == found.name { return found }
-        let own = tables.services.sorted.filter { api.caller.rights.mayDeploy($0.spec.stack) }
-        if own.contains(where: { found.isUsed(by: $0.spec) }) { return found }
-        throw api.refuse(
+        if found.mayBeNamed(by: api, tables) { return found }
+        throw refusal(of: found.shownName(by: api, tables), by: api)
+    }
+
+    /// Refuses a hidden name and a wrong guess at one alike, where a spec refers to an object by its name alone. Call it
+    /// before any check whose answer tells whether the object exists.
+    ///
+    /// - Parameter stack: that of the spec.
+    static func refuseGuess(_ name: String, in stack: String?, by api: EngineAPI, _ tables: ClusterTables)
+        throws(Failure)
+    {
+        guard !api.caller.isAdministrator, VersionedName(name) != nil, !api.isAllowed(kind, name, in: tables) else {
+            return
+        }
+        if let found = try? find(name, in: tables), found.name == name {
+            if found.mayBeNamed(by: api, tables) { return }
+        } else if let stack, api.caller.rights.mayDeploy(stack) {
+            // The deployment may be about to create it.
+            if Confinement(of: stack, in: tables).refusals(ofName: name, kind).isEmpty { return }
+        }
+        throw refusal(of: name, by: api)
+    }
+
+    /// Whether the caller sees the real name, in lists or in a spec of its own.
+    private func mayBeNamed(by api: EngineAPI, _ tables: ClusterTables) -> Bool {
+        shownName(by: api, tables) == name
+            || tables.services.sorted.contains { api.caller.rights.mayDeploy($0.spec.stack) && isUsed(by: $0.spec) }
+    }
+
+    private static func refusal(of name: String, by api: EngineAPI) -> Failure {
+        api.refuse(
             "the change",
-            reason: "the \(kind) \(shown) is not the stack's: an administrator allows it with `swarmctl stack allow`")
+            reason: "the \(kind) \(name) is not the stack's: an administrator allows it with `swarmctl stack allow`")
+    }
+}
+
+extension EngineAPI {
+    func refuseGuesses(inRoutesOf spec: ServiceSpec, _ tables: ClusterTables) throws(Failure) {
+        for name in spec.httpRoutes.flatMap(\.secrets) {
+            try Secret.refuseGuess(name, in: spec.stack, by: self, tables)
+        }
+    }
+
+    /// A trial looks up the names of references whose ids do not exist.
+    func refuseGuesses(inFilesOf spec: Docker.ServiceSpec, _ tables: ClusterTables) throws(Failure) {
+        let (stack, container) = (spec.Labels?[ClusterTask.stackLabel], spec.TaskTemplate?.ContainerSpec)
+        for name in (container?.Secrets ?? []).compactMap(\.SecretName) {
+            try Secret.refuseGuess(name, in: stack, by: self, tables)
+        }
+        for name in (container?.Configs ?? []).compactMap(\.ConfigName) {
+            try ClusterModel.Config.refuseGuess(name, in: stack, by: self, tables)
+        }
     }
 }
 

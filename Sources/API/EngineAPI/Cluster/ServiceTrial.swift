@@ -71,12 +71,16 @@ struct ServiceTrial {
         _ docker: Docker.ServiceSpec, among services: [Docker.ServiceSpec], locals: [Docker.Network],
         by api: EngineAPI, check: ServiceCheck
     ) throws(Failure) {
+        do { try api.refuseGuesses(inFilesOf: docker, tables) } catch {
+            return refuse(docker.Name ?? "", because: error.message)
+        }
         let docker = try withObjectsToBeMade(docker)
         var spec = try ServiceSpec(docker, resolving: ServiceChanges.references(in: tables, by: api, locals: locals))
         do {
             try ServiceValidation.validateAlone(spec)
             try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
             _ = ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+            try api.refuseGuesses(inRoutesOf: spec, tables)
             try expectRepositories(of: spec)
             try expectSecrets(ofRoutes: spec)
             tables = try PortRelease(for: spec, among: services, in: tables).applied(for: spec, to: tables, now: now)

@@ -95,6 +95,7 @@ extension Service: UpdatableKind {
         )
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+        try api.refuseGuesses(inRoutesOf: spec, tables)
         // docker-py sends the mode only to change it. Falling back to the default replica count would stop replicas.
         if body.value.Mode?.chosen.isEmpty ?? true {
             spec.mode = current.spec.mode
@@ -223,6 +224,7 @@ extension EngineAPI {
         ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+        try refuseGuesses(inRoutesOf: spec, tables)
         ServiceChanges.nameSlots(in: &spec, in: tables)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
         try Jobs.checkTimeZone(spec)
