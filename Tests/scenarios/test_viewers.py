@@ -86,6 +86,8 @@ class Viewers(LabCase):
         for path in ("/services", "/tasks", f"/events?until={time.time():.3f}"):
             self.assertIn(self.name, self.view(path, label="tier=front")[1], path)
             self.assertNotIn(self.name, self.view(path, label=f"hook=http://chat.test/{PASSWORD}")[1], path)
+        self.assertIn(self.name, self.view("/containers/json", "n2", label="note")[1])
+        self.assertNotIn(self.name, self.view("/containers/json", "n2", label=f"note={PASSWORD}")[1])
 
     def test_service_of_the_last_release_is_hidden_and_keeps_its_task(self) -> None:
         web, service = self.encrypted_service("n1"), f"{self.name}_web"
@@ -110,6 +112,19 @@ class Viewers(LabCase):
         labels = json.loads(self.view(f"/services/{self.name}_web")[1])["Spec"]["Labels"]
         self.assertEqual(labels[label], "postgres://db/shop?a=b")
         self.assertIn(f"viewers can read URL of an encrypted file in services.web.deploy.labels.{label}", result.output)
+
+    def test_secret_made_by_hand_outlasts_its_encrypted_successor(self) -> None:
+        self.write(".env", (DATA / "encrypted/app.env").read_text())
+        name, label = f"{self.name}_pw-20260101", f"com.docker.stack.namespace={self.name}"
+        self.swarmctl("secret", "create", "--label", label, name, "-", input="the only copy")
+        web = WEB | {"deploy": {"replicas": 0}, "secrets": ["pw"]}
+        self.deploy({"services": {"web": web}, "secrets": {"pw": {"external": True, "name": name}}}, "-d", **KEY)
+        # The first revision keeps the secret until it leaves the history.
+        for number in range(12):
+            services = {"web": web | {"environment": {"VERSION": str(number)}}}
+            self.deploy({"services": services, "secrets": {"pw": {"environment": "PASSWORD"}}}, "-d", "--prune", **KEY)
+        self.assertNotIn(name, json.dumps(self.bed.get(f"/stacks/{self.name}/revisions")))
+        self.assertIn(name, self.swarmctl("secret", "ls").text)
 
     def test_decrypted_secret_is_unchanged_and_then_pruned(self) -> None:
         self.write(".env", (DATA / "encrypted/app.env").read_text())

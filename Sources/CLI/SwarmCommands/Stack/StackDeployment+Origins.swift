@@ -18,32 +18,14 @@ extension StackDeployment {
     }
 
     /// Labels the plan's objects whose names the daemon cannot check, because their hashes are salted or it is too old.
-    /// Their earlier versions, which the stack has run, get the label too: 0.5.0 made them without it.
+    /// Earlier versions that 0.5.0 made get no label, because nothing tells them from objects made by hand.
     mutating func recordOrigins(of payloads: [PayloadPlan], _ kind: StackObjects.PayloadKind) async throws {
         var names: Set<String> = []
         for payload in payloads { if case .created(_, _, true) = payload.source { names.insert(payload.name) } }
-        let stems = Set(names.compactMap { VersionedName($0)?.stem })
-        let external = Set(payloads.filter { $0.source == .external }.map(\.name))
-        let versions = objects[kind].filter { stored in
-            let name = stored.Spec.Name ?? ""
-            return stored.Spec.Labels?[StackLabels.namespace] == plan.name && !external.contains(name)
-                && VersionedName(name).map { stems.contains($0.stem) } == true
+        let planned = objects[kind].filter {
+            $0.Spec.Labels?[StackLabels.namespace] == plan.name && names.contains($0.Spec.Name ?? "")
         }
-        let open = try await unproven(versions, kind)
-        let planned = open.filter { names.contains($0.Spec.Name ?? "") }
-        // Once a version has a proof, all that deployments made before it have one.
-        let proven = versions.filter { version in !open.contains { $0.ID == version.ID } }
-        let settled = Set(proven.compactMap { VersionedName($0.Spec.Name ?? "")?.stem })
-        var earlier = open.filter { stored in
-            let name = stored.Spec.Name ?? ""
-            return !names.contains(name) && !settled.contains(VersionedName(name)?.stem ?? "")
-        }
-        if !earlier.isEmpty {
-            let specs = try await rememberedSpecs() + objects.services(of: plan.name).map(\.Spec)
-            let used = Set(specs.flatMap(objects.used(by:)))
-            earlier.removeAll { !used.contains($0.ID) }
-        }
-        for stored in earlier + planned { try await label(stored.ID, kind) }
+        for stored in try await unproven(planned, kind) { try await label(stored.ID, kind) }
     }
 
     private mutating func label(_ id: String, _ kind: StackObjects.PayloadKind) async throws {
