@@ -109,7 +109,7 @@ class StandbyCase(LabCase):
 
 
 class OlderFolders(StandbyCase):
-    at_once = 4
+    at_once = 5
 
     def test_an_older_data_folder_is_used_only_by_choice(self) -> None:
         self.snapshot(self.volume(SOURCE) / "_data")
@@ -153,6 +153,17 @@ class OlderFolders(StandbyCase):
         (self.volume(SOURCE) / "_data/rows").write_text("old\n")
         self.scale(1)
         self.assert_protected(SOURCE, OLD)
+
+    def test_files_of_another_volume_may_be_copied_in(self) -> None:
+        other = f"other{self.port}"
+        self.swarmctl("volume", "create", other, node=SOURCE)
+        data = self.root(SOURCE) / "volumes" / other / "_data"
+        (data / "rows").write_text("other\n")
+        self.becomes(lambda: other in self.swarmctl("volume", "ls", "--cluster").output, True)
+        self.swarmctl("volume", "move", other, COPY)
+        self.add_row("new")
+        self.execute("cp", "-a", f"{self.root(COPY)}/volumes/{other}/_data/.", self.volume(SOURCE) / "_data")
+        self.assert_protected(SOURCE, ["other"])
 
 
 class OlderDisks(StandbyCase):

@@ -30,6 +30,25 @@ import Testing
         #expect(count(file: record(9, data: "3:1"), attribute: nil) == 0, "another folder, without attributes")
     }
 
+    @Test func otherFilesInTheSameDirectoryAreNewWrites() {
+        var file = record(9)
+        file.markedData = "2:1"
+        let foreign = record(2, of: VolumeIdentity(lineage: LineageID(value: 2)))
+        #expect(count(file: file, attribute: foreign) == 9, "cp -a from another volume")
+        #expect(count(file: file, attribute: nil) == 9, "rsync -aX from a plain folder")
+        #expect(count(file: file, attribute: record(4)) == 4, "cp -a from its own snapshot")
+        #expect(count(file: file, attribute: nil, isSeparate: true) == 0, "the roots of disks have the same inode")
+        let moved = identity.after(HandoverID(value: 7))
+        file.owner = RefreshRecord.owner(moved)
+        let place = RefreshRecord.Place(folder: "1:1", data: "2:1")
+        let fromBeforeTheMove = RefreshRecord.refreshes(file: file, attribute: record(4), of: moved, at: place)
+        #expect(fromBeforeTheMove == 0)
+        file.markedData = "2:0"
+        let reused = RefreshRecord.Place(folder: "1:1", data: "2:0")
+        #expect(RefreshRecord.refreshes(file: file, attribute: nil, of: moved, at: reused) == 0)
+        #expect(count(file: file, attribute: foreign) == 0, "another directory")
+    }
+
     @Test func theCountStaysWithTheData() {
         let former = VolumeIdentity(lineage: LineageID(value: 2))
         #expect(count(file: record(9), attribute: record(10)) == 9, "a crash between the writes")

@@ -41,6 +41,7 @@ final class RefreshCounts: Sendable {
         // Setting the attribute changes the ctime, by which an image's files would pass for written ones.
         let hasAttribute = data.isWritten ? try setAttribute(record, of: name) : false
         (record.folder, record.data) = (place.folder, hasAttribute ? "" : place.data)
+        if hasAttribute { record.markedData = place.data }
         try VolumeMarker.write(record, to: file(name))
     }
 

@@ -11,6 +11,9 @@ struct RefreshRecord: Equatable, StructMessage {
         var data: String
         /// `_data` is on another file system than its parent.
         var isSeparate = false
+
+        /// Without a generation, a new `_data` may have the stamp of the one that it replaces.
+        var hasGeneration: Bool { !data.hasSuffix(":0") }
     }
 
     var refreshes: UInt64
@@ -20,6 +23,8 @@ struct RefreshRecord: Equatable, StructMessage {
     var folder = ""
     /// In the file: ``Place/data``, if `_data` has not got the attribute.
     var data = ""
+    /// In the file: ``Place/data``, if `_data` has got the attribute.
+    var markedData = ""
 
     static let blank = RefreshRecord(refreshes: 0, owner: HandoverID(value: 0))
 
@@ -28,10 +33,17 @@ struct RefreshRecord: Equatable, StructMessage {
         try coder.field(2, "owner", &owner)
         try coder.field(3, "folder", &folder)
         try coder.field(4, "data", &data)
+        try coder.field(5, "marked_data", &markedData)
     }
 
     static func owner(_ identity: VolumeIdentity) -> HandoverID {
         HandoverID(value: identity.lineage.value &+ (identity.handovers.last?.value ?? 0))
+    }
+
+    /// Whether the record was written for the identity, or for an earlier state of it.
+    private func isInHistory(of identity: VolumeIdentity) -> Bool {
+        let handover = HandoverID(value: owner.value &- identity.lineage.value)
+        return handover.value == 0 || identity.handovers.contains(handover)
     }
 
     /// The refreshes that the present data is known to include. The attribute is written first, so after a crash it
@@ -39,6 +51,11 @@ struct RefreshRecord: Equatable, StructMessage {
     static func refreshes(
         file: RefreshRecord?, attribute: RefreshRecord?, of identity: VolumeIdentity, at place: Place
     ) -> UInt64 {
+        if let file, file.markedData == place.data, !place.isSeparate {
+            // Copying other files into the same directory replaces its attribute (`cp -a`) or removes it (`rsync -X`).
+            let isForeign = attribute.map { $0.owner != file.owner && !$0.isInHistory(of: identity) }
+            if isForeign ?? place.hasGeneration { return file.refreshes }
+        }
         if let attribute, file?.data.isEmpty ?? true {
             guard attribute.owner == file?.owner || attribute.owner == owner(identity) else { return 0 }
             // A tool that copies older files over the volume reverts the file, and leaves the attribute.
