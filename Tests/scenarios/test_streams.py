@@ -61,7 +61,7 @@ class Stream:
         self.folder.mkdir()
 
     def spawn(self, *words):
-        with open(self.folder / "errors", "w") as errors:
+        with open(self.folder / "errors", "a") as errors:
             process = self.case.spawn(self.case.command(self.client, *words, node=self.node), stderr=errors)
         timeout = threading.Timer(2 * TIMEOUT_SECONDS, process.kill)
         timeout.start()
@@ -211,6 +211,8 @@ class Copy(Stream):
         feed(upload.stdin, DATA + bytes(tarfile.RECORDSIZE))
         self.fails(download)
         self.fails(upload)
+        if self.node != self.case.restarted:
+            self.case.assertIn("was lost before it answered", self.errors)
 
 
 class Log(Stream):
@@ -362,7 +364,7 @@ class StreamCase(LabCase):
 
     def restart(self, node, signal):
         """All cells that pass through the node share one restart."""
-        plays = {}
+        plays, self.restarted = {}, node
         for event in RESTARTS:
             with ThreadPoolExecutor(8) as pool:
                 for cell in cells([event], ROUTES if node == WORKER else ["relayed"]):

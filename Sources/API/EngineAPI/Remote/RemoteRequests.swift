@@ -170,6 +170,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         case .end:
             state = .over
             call.finish()
+            guard call.channel.isActive else { return end(call.loss, socket) }
             do {
                 try join(call, before: socket)
             } catch { socket.close(promise: nil) }
@@ -187,8 +188,7 @@ final class RemoteRequests: ChannelDuplexHandler {
         let session = StreamSession(terms, client: client, api: api)
         let end = ProgramEnd(.socket, session)
         let pipeline = call.channel.pipeline.syncOperations
-        let loss = Failure(.unavailable, "the connection to node \(call.place.node) was lost before it answered")
-        try pipeline.addHandler(MissingAnswer(lastAnswer(loss)))
+        try pipeline.addHandler(MissingAnswer(lastAnswer(call.loss)))
         if call.target.createsExec { try pipeline.addHandler(ExecAnswerReader(api.remoteExecs, call.place)) }
         try reportLosses(of: call, client)
         try pipeline.addHandler(end)
@@ -242,6 +242,8 @@ private struct RemoteCall: Sendable {
     let caller: String?
     let isChunked: Bool
     let target: RemoteTarget
+
+    var loss: Failure { Failure(.unavailable, "the connection to node \(place.node) was lost before it answered") }
 
     func write(_ bytes: ByteBuffer) {
         if isChunked {

@@ -25,7 +25,8 @@ final class ExecLosses: Sendable {
 
     func check(_ id: String) throws(Failure) {
         guard let cause = losses.withLock({ all in all.first { $0.id == id }?.cause }) else { return }
-        let result = "during the command, so its input or output is incomplete: run it again"
+        let result =
+            "during the command, so its input or output is incomplete. It may still run: check before you repeat it"
         switch cause {
         case .nodeLost(let node): throw Failure(.unavailable, "node \(node) went away \(result)")
         case .closedByDaemon: throw Failure(.unavailable, "the daemon closed the connection \(result)")
