@@ -27,7 +27,7 @@ import Testing
         "GET /whoami", "POST /whoami/ticket", "GET /sources", "GET /_ping", "HEAD /_ping", "GET /version", "GET /info",
         "GET /plugins", "GET /events?until=1", "GET /metrics",
         "GET /swarm", "GET /swarm/http", "GET /swarm/volumes", "GET /swarm/volumes/slots", "GET /nodes",
-        "GET /nodes/n1",
+        "GET /nodes/n1", "GET /swarm/problems",
         "GET /nodes/NODE/stats?one-shot=1", "GET /nodes/NODE/curves", "GET /services", "GET /tasks", "GET /secrets",
         "GET /configs", "GET /networks", "GET /volumes", "GET /containers/json", "GET /images/json", "GET /v2/",
     ]

@@ -6,6 +6,7 @@ public enum ClusterMetric: Metric, CaseIterable {
     case sessions, startDelay
     case backupTime, backupOverdue, standbyAge, standbyStale, volumeProblem
     case certificateExpiry, doorServing
+    case problems, problem
 
     public var definition: MetricDefinition {
         switch self {
@@ -54,6 +55,8 @@ public enum ClusterMetric: Metric, CaseIterable {
                 "Unix time at which a host's certificate expires; 0 while it has none.")
         case .doorServing:
             .gauge("swarm_http_node_serving", "Whether a node answers at ports 80 and 443 (1) or not (0).")
+        case .problems: .gauge("swarm_problems", "Problems in swarmctl status by severity, without their consequences.")
+        case .problem: .gauge("swarm_problem", "A problem or a consequence in swarmctl status; always 1.")
         }
     }
 }

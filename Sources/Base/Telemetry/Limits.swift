@@ -13,4 +13,6 @@ public enum TelemetryLimits {
     public static let volumes = 2_000
     /// Maximum number of hosts with a series for their certificate.
     public static let hosts = 2_000
+    /// Maximum number of problems with their own series.
+    public static let problems = 2_000
 }

@@ -189,6 +189,10 @@ extension RegistryRoute {
     }
 }
 
+extension ProblemRoute {
+    var access: RouteAccess { .view(.filtered) }
+}
+
 extension AuditRoute {
     var access: RouteAccess { .view(.filtered) }
 }

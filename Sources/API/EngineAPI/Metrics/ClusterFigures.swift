@@ -103,6 +103,33 @@ extension Exposition {
         }
     }
 
+    /// Adds the list of problems. Consequences have series too, so that a stack's users find theirs.
+    mutating func add(problems: [Problem], _ omitted: inout Omissions) {
+        add(ClusterMetric.problems) { samples in
+            for severity in Problem.Severity.allCases {
+                samples.add(UInt64(problems.count { $0.severity == severity }), ["severity": severity.rawValue])
+            }
+        }
+        var all = problems.map { (problem: Docker.ClusterProblem($0, isWhole: false), cause: "") }
+        for root in problems {
+            all += root.consequences.map {
+                (problem: Docker.ClusterProblem($0, isWhole: false), cause: root.id.kind.name)
+            }
+        }
+        let listed = omitted.first(TelemetryLimits.problems, "problem", of: all) {
+            ($0.cause, $0.problem.ID) < ($1.cause, $1.problem.ID)
+        }
+        add(ClusterMetric.problem) { samples in
+            for (problem, cause) in listed {
+                let labels: MetricLabels = [
+                    "stack": problem.Stack ?? "", "kind": problem.Kind, "name": problem.Name,
+                    "severity": problem.Severity, "cause": cause, "id": problem.ID,
+                ]
+                samples.add(1, labels)
+            }
+        }
+    }
+
     private mutating func add(nodes: [Node]) {
         add(ClusterMetric.nodeUp) { samples in
             for node in nodes {

@@ -62,6 +62,10 @@ actor Scrapes {
             exposition.add(reading, &omitted)
             exposition.add(frontDoorOf: reading.tables, now: api.cluster.now(), &omitted)
             exposition.add(volumesOf: reading.tables, now: api.cluster.now(), &omitted)
+            // A follower would have to ask the leader, and a scrape waits for no other node.
+            let managers = reading.isLeader ? await api.cluster.managerHealth() : [:]
+            let problems = ProblemSurvey.problems(in: reading.tables, managers: managers, now: api.cluster.now())
+            exposition.add(problems: problems, &omitted)
         }
         await api.metrics?.write(to: &exposition)
         await addContainers(to: &exposition, api, &omitted)

@@ -118,7 +118,7 @@ final class RequestFigures: Sendable {
         "archive", "attach", "backup", "backups", "cancel", "changes", "check", "connect", "create", "curves", "df",
         "disconnect", "drain", "exec", "export",
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "move", "pause",
-        "placement", "promote",
+        "placement", "problems", "promote",
         "prune", "push", "rebalance", "recover", "remove", "rename", "renew", "http", "repositories", "resize",
         "restart", "restore",
         "resume", "revisions", "slots", "source", "sync", "ticket", "tokens", "use",

@@ -32,7 +32,7 @@ enum Route: Sendable {
         "services": [ObjectRoute<Service>.self, UpdateRoute<Service>.self, ServiceRoute.self],
         "sources": [SourceRoute.self],
         "stacks": [StackRoute.self, SourceRoute.self, StackKeyRoute.self, StackPolicyRoute.self],
-        "swarm": [SwarmRoute.self, ClusterVolumeRoute.self, BackupRoute.self, FrontDoorRoute.self],
+        "swarm": [SwarmRoute.self, ClusterVolumeRoute.self, BackupRoute.self, FrontDoorRoute.self, ProblemRoute.self],
         "system": [SystemRoute.self, MachineEndRoute.self],
         "tasks": [TaskRoute.self],
         "users": [UserRoute.self],

@@ -5,18 +5,19 @@ const shownEvents = 200, shownTroubles = 8;
 // The list of troubles: what, since when, why, and the last lines of the task that failed.
 function troubles() {
   const list = element("ul", {className: "troubles", ariaLabel: "In trouble"}), more = element("p", {className: "faint"});
-  const create = ({kind, id, name}) => element("li", {},
-    box("", kind === "volume" ? link(`Volume ${name}`, "#/volumes") : link(name, `#/${kind}s/${id}`), element("time")),
-    element("p"), lastWords());
+  const subject = ({kind, id, name}) => kind === "other" ? element("strong", {}, name) :
+    kind === "volume" ? link(`Volume ${name}`, "#/volumes") : link(name, `#/${kind}s/${id}`);
+  const create = item => element("li", {}, box("", subject(item), element("time")), element("p"), lastWords());
   return Object.assign(box("", list, more), {show(items) {
-    match(list, items.slice(0, shownTroubles), item => item.kind + item.id, create, (node, item) => {
+    match(list, items.slice(0, shownTroubles), item => item.problem?.ID ?? item.kind + item.id, create, (node, item) => {
       const [title, why, words] = node.children;
       node.className = `card ${item.isFailure ? "failure" : "waiting"}`;
       put(title.lastChild, item.since ? `since ${clock(item.since)}` : "");
-      put(why, item.reasons.join("\n"));
+      const remedies = (item.problem?.Remedies ?? []).map(remedy => `${remedy.Purpose}: ${remedy.Command}`);
+      put(why, [item.problem?.Summary, ...item.reasons, ...remedies].filter(Boolean).join("\n"));
       words.show(mayDeploy(cluster.services.find(row => row.ID === item.id)?.Stack) ? item.task : undefined);
     });
-    put(more, items.length > shownTroubles ? `and ${items.length - shownTroubles} more: see Services and Nodes` : "");
+    put(more, items.length > shownTroubles ? `and ${items.length - shownTroubles} more: swarmctl status lists all` : "");
   }});
 }
 

@@ -42,13 +42,15 @@ actor DashboardBackend {
         let found = try await services
         stacks = Dictionary(found.map { ($0.ID, $0.stackName) }) { first, _ in first }
         let ended = try await endedTasks(of: found)
-        let troubled = found.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
+        let problems = try await engine.problems()?.Problems
+        let troubled = found.filter { problems == nil && $0.needsAttention(ended: ended[$0.ID] ?? 0) }
             .sorted { $0.Spec.Name ?? "" < $1.Spec.Name ?? "" }
         let explained = ServiceTrouble.explained(among: troubled, limit: CommandLimits.dashboardExplainedServices)
         let inside = try await tasks(ofServices: explained.map(\.ID))
-        let volumes = try await troubledVolumes()
+        let volumes = problems == nil ? try await troubledVolumes() : []
         var overview = try DashboardOverview(
-            nodes: nodes, services: found, ended: ended, inside: inside, usage: usage, volumes: volumes)
+            nodes: nodes, services: found, ended: ended, inside: inside, usage: usage, volumes: volumes,
+            problems: problems)
         overview.caller = try await identity
         pictured = overview.pictured
         return overview

@@ -9,7 +9,7 @@ struct DashboardOverview: Codable, Hashable {
     var services: [[String: String]]
     /// The nodes whose usage figures are missing, and why.
     var gaps: [String]
-    /// The troubles of nodes, then of services, then of volumes; failures first.
+    /// Failures first.
     var troubles: [DashboardTrouble]
     /// The IDs of the nodes in the picture, if the cluster has too many tasks to show all.
     var pictured: [String]?
@@ -21,9 +21,11 @@ struct DashboardOverview: Codable, Hashable {
     /// - Parameters:
     ///   - ended: the number of completed tasks by service ID.
     ///   - inside: the tasks of services that are in trouble, by service ID.
+    ///   - problems: nil for an older daemon, whose troubles are derived from `inside` and `volumes`.
     init(
         nodes: [Docker.Node], services: [Docker.Service], ended: [String: Int] = [:],
-        inside: [String: DashboardTasksOfService] = [:], usage: ClusterUsage, volumes: [Docker.ClusterVolume] = []
+        inside: [String: DashboardTasksOfService] = [:], usage: ClusterUsage, volumes: [Docker.ClusterVolume] = [],
+        problems: [Docker.ClusterProblem]? = nil
     ) throws {
         let output = try OutputOptions.with()
         let machines = DashboardOverview.byKey("ID", usage.machines(by: .name))
@@ -38,15 +40,28 @@ struct DashboardOverview: Codable, Hashable {
             return row
         }.sorted { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
         let used = DashboardOverview.byKey("Name", usage.services(by: .name))
-        let states = DashboardOverview.byKey("ID", self.nodes)
         let byName = { (a: DashboardTrouble, b: DashboardTrouble) in a.name < b.name }
-        var found = nodes.compactMap { DashboardTrouble($0, state: states[$0.ID]?["StatusText"] ?? "") }.sorted(
-            by: byName)
-        found += services.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
-            .compactMap { DashboardTrouble($0, inside[$0.ID]) }.sorted(by: byName)
-        found += volumes.filter { !$0.Problems.isEmpty }.map { DashboardTrouble($0) }
+        var found: [DashboardTrouble]
+        let atRisk: Set<String>
+        if let problems {
+            found = problems.map { DashboardTrouble($0) }
+            found += nodes.compactMap { node -> DashboardTrouble? in
+                guard let disk = usage.disk(of: node.ID), let reason = NodeDisks.trouble(of: disk) else { return nil }
+                return DashboardTrouble(
+                    kind: .node, id: node.ID, name: node.Description?.Hostname ?? node.ID, reasons: [reason])
+            }.sorted(by: byName)
+            let all = problems + problems.flatMap(\.Consequences)
+            atRisk = Set(all.filter { $0.Object == "volume" }.flatMap(\.Services))
+        } else {
+            let states = DashboardOverview.byKey("ID", self.nodes)
+            found = nodes.compactMap { DashboardTrouble($0, state: states[$0.ID]?["StatusText"] ?? "") }.sorted(
+                by: byName)
+            found += services.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
+                .compactMap { DashboardTrouble($0, inside[$0.ID]) }.sorted(by: byName)
+            found += volumes.filter { !$0.Problems.isEmpty }.map { DashboardTrouble($0) }
+            atRisk = Set(volumes.filter { !$0.Problems.isEmpty }.flatMap(\.Services))
+        }
         troubles = found.filter(\.isFailure) + found.filter { !$0.isFailure }
-        let atRisk = Set(volumes.filter { !$0.Problems.isEmpty }.flatMap(\.Services))
         self.services = services.map { service in
             var row = DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, output)
             if atRisk.contains(service.Spec.Name ?? "") { row["AtRisk"] = "yes" }

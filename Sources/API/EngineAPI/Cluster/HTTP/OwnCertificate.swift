@@ -16,11 +16,7 @@ struct OwnCertificate {
         (self.secret, self.chain) = (secret, chain)
     }
 
-    var notAfter: Timestamp {
-        // A certificate that never expires has the year 9999, which a timestamp cannot hold.
-        let (nanoseconds, overflows) = Int64(chain[0].notValidAfter).multipliedReportingOverflow(by: 1_000_000_000)
-        return Timestamp(nanoseconds: overflows ? .max : nanoseconds)
-    }
+    var notAfter: Timestamp { chain[0].end }
 
     /// Why clients will refuse it for the host; nil if no reason is known.
     func fault(for host: HostName, now: Timestamp) -> String? {
@@ -63,5 +59,13 @@ struct OwnCertificate {
             }
         }
         return warnings
+    }
+}
+
+extension NIOSSLCertificate {
+    var end: Timestamp {
+        // A certificate that never expires has the year 9999, which a timestamp cannot hold.
+        let (nanoseconds, overflows) = Int64(notValidAfter).multipliedReportingOverflow(by: 1_000_000_000)
+        return Timestamp(nanoseconds: overflows ? .max : nanoseconds)
     }
 }

@@ -157,7 +157,7 @@ extension ClusterTables {
     }
 
     /// The moment that the target's data shows; nil while the copy is incomplete.
-    fileprivate func dataTime(of transfer: VolumeTransfer) -> Timestamp? {
+    func dataTime(of transfer: VolumeTransfer) -> Timestamp? {
         if let time = transfer.dataTime { return time }
         guard let copy = nodes[transfer.target]?.copy(for: transfer), copy.stage >= .consistent else { return nil }
         return copy.dataTime

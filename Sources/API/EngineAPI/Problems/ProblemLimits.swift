@@ -1,0 +1,28 @@
+/// The thresholds of the list of problems. `docs/status.md` names them.
+enum ProblemLimits {
+    /// Time for a new node's first heartbeat.
+    static let joinGrace = Duration.seconds(60)
+    /// Time for which a task may wait with an error, as for a port that its predecessor is releasing.
+    static let obstacleGrace = Duration.seconds(10)
+    /// Time for pulling an image and starting, without an error.
+    static let startGrace = Duration.seconds(600)
+    /// Consecutive crashes of one replica that are a loop.
+    static let loopCrashes = 3
+    /// A task that ran longer than this is not part of a loop.
+    static let loopRunTime = Duration.seconds(300)
+    /// A task that exits with 0 sooner than this has crashed too, unless its service sets a long restart delay.
+    static let earlyExitTime = Duration.seconds(10)
+    /// Minimum running time that ends a loop.
+    static let recoveryTime = Duration.seconds(30)
+    /// How long a kill for memory, and an automatic rollback, stay in the list.
+    static let memoryKillRetention = Duration.seconds(3600)
+    static let rollbackRetention = Duration.seconds(86_400)
+    /// Unreported runs for one commit, about 15 minutes: a commit often arrives before CI has pushed its image.
+    static let ordinaryRuns: UInt64 = 9
+    /// Remaining lifetimes at which certificates are listed.
+    static let rootNotice = Duration.seconds(90 * 86_400)
+    static let certificateNotice = Duration.seconds(14 * 86_400)
+    /// Different errors that one problem quotes, and replicas that it names for each.
+    static let quotedErrors = 3
+    static let namedReplicas = 3
+}

@@ -1,0 +1,70 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Primitives
+
+extension ProblemSurvey {
+    func ofNodes() -> [Problem] {
+        var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) }
+        if let majority = majority() { found.append(majority) }
+        return found
+    }
+
+    /// The word for a node in a command: its id if the host name is ambiguous, or would be taken for an option.
+    func argument(for node: Node) -> String {
+        let isPlain = node.hostname.utf8.first?.isLetterOrDigit == true
+        return isPlain && nodes.count(where: { $0.hostname == node.hostname }) == 1
+            ? node.hostname : node.id.description
+    }
+
+    private func loss(of node: Node) -> Problem? {
+        let (name, status) = (tables.shownName(of: node.id), node.status)
+        let state: String
+        switch status.state {
+        case .down: state = "is down"
+        case .disconnected: state = "is disconnected"
+        case .unknown where now - status.since > ProblemLimits.joinGrace: state = "has sent no heartbeat yet"
+        case .ready where managers[node.id]?.isReachable == false: state = "does not answer the leading manager"
+        case .unknown, .ready: return nil
+        }
+        var problem = Problem(
+            .nodeDown, node.spec.availability == .drain ? .warning : .failure, of: .node(node.id), name: name,
+            "Node \(name) \(state)", since: status.state == .ready ? nil : status.since)
+        if let message = Docker.NodeStatus(of: node, now: now).Message { problem.details = [.open(message)] }
+        problem.remedies = [Docker.Remedy("Start the machine, and check there", "systemctl", "status", "swarmd")]
+        guard status.state == .down else { return problem }
+        let (word, isManager) = (argument(for: node), node.spec.role == .manager)
+        let purpose = "If it and its volumes are lost for good"
+        if isManager { problem.remedies.append(Docker.Remedy(purpose, "swarmctl", "node", "demote", word)) }
+        problem.remedies.append(Docker.Remedy(isManager ? "After that" : purpose, "swarmctl", "node", "rm", word))
+        return problem
+    }
+
+    private func copy(of node: Node) -> Problem? {
+        guard !node.status.message.isEmpty, node.status.cause == .sharedIdentity else { return nil }
+        let name = tables.shownName(of: node.id)
+        var problem = Problem(
+            .nodeCopied, .warning, of: .node(node.id), name: name, "A second machine claims to be node \(name)",
+            since: nil)
+        problem.details = [.open(node.status.message)]
+        problem.remedies = [Docker.Remedy("On the second machine", "swarmctl", "leave", "--force")]
+        return problem
+    }
+
+    /// A cluster with one or two managers has no spare by design, so only a lost manager is reported.
+    private func majority() -> Problem? {
+        let voters = nodes.filter { node in
+            node.manager != nil && (managers[node.id].map { $0.isReachable != nil } ?? true)
+        }
+        let lost = voters.filter { node in !(managers[node.id]?.isReachable ?? (node.status.state != .down)) }
+        let reached = voters.count - lost.count
+        guard !lost.isEmpty, reached <= voters.count / 2 + 1 else { return nil }
+        var problem = Problem(
+            .majorityAtRisk, .warning, of: .cluster, name: "cluster",
+            "Only \(reached) of \(voters.count) managers answer: if another fails, the cluster has no leader",
+            since: lost.compactMap { downNode($0.id)?.status.since }.max())
+        problem.remedies = [Docker.Remedy("See the managers", "swarmctl", "node", "ls", "--filter", "role=manager")]
+        if lost.count == 1 { problem.cause = .loss(of: lost[0].id) }
+        return problem
+    }
+}

@@ -1,0 +1,45 @@
+import Access
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Following
+import Primitives
+
+extension ProblemSurvey {
+    /// The stacks that do not run the head of their branch. A paused stack is as its user wants it.
+    func ofSources() -> [Problem] {
+        var found: [Problem] = []
+        tables.stacks.forEachUnordered { record in
+            guard let source = record.source, !source.isEnding, source.pause == nil else { return }
+            let name = record.name
+            if let fault = source.pollFault {
+                var problem = problem(.sourceUnreachable, of: name, "The branch of stack \(name) cannot be read", fault)
+                problem.remedies.append(Docker.Remedy("Poll again", "swarmctl", "git", "sync", name))
+                found.append(problem)
+            }
+            if let attempt = source.attempt, let fault = fault(of: attempt, isFollowed: source.isFollowed) {
+                let summary = "The deployment of commit \(attempt.commit.prefix(7)) as stack \(name) has failed"
+                found.append(problem(.deploymentFailed, of: name, summary, fault))
+            }
+        }
+        return found
+    }
+
+    private func fault(of attempt: SourceDeployment, isFollowed: Bool) -> SourceFault? {
+        if isFollowed, attempt.runs > ProblemLimits.ordinaryRuns {
+            return attempt.fault ?? SourceFault(.other, "it is being tried again", since: attempt.time)
+        }
+        if let fault = attempt.fault { return isFollowed && attempt.retryAt != nil ? nil : fault }
+        guard let end = attempt.leaseEnd, end <= now else { return nil }
+        return SourceFault(.interrupted, "the push was interrupted: push again", since: end)
+    }
+
+    private func problem(_ kind: Problem.Kind, of stack: String, _ summary: String, _ fault: SourceFault) -> Problem {
+        var problem = Problem(kind, .failure, of: .stack(stack), name: stack, summary, since: fault.since)
+        // The further lines are the output of a task or a build.
+        let line = String(fault.message.prefix { !$0.isNewline })
+        (problem.stack, problem.details) = (stack, [.init(text: line, outline: line.outline)])
+        problem.remedies = [Docker.Remedy("See the details", "swarmctl", "git", "inspect", stack)]
+        return problem
+    }
+}

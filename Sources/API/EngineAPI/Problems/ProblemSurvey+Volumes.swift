@@ -1,0 +1,71 @@
+import Access
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Orchestration
+import Primitives
+
+extension ProblemSurvey {
+    func ofVolumes() -> [Problem] {
+        VolumeEntry.all(in: tables, now: now, isForProblems: true).flatMap { entry -> [Problem] in
+            if entry.problems.isEmpty { return [] }
+            let users = tables.services(naming: entry.volume, on: entry.node)
+            return entry.problems.map { problem($0, of: entry, users: users) }
+        }
+    }
+
+    private func problem(_ found: VolumeProblem, of entry: VolumeEntry, users: [Service]) -> Problem {
+        let (node, volume) = (entry.node, entry.volume)
+        let name = "\(tables.shownName(of: node.id))/\(volume.name)"
+        var problem = Problem(
+            .volume(found.kind), found.kind.severity, of: .volume(node.id, volume.name), name: name,
+            "Volume \(name) \(found.kind.predicate)", since: nil)
+        let outline = users.reduce(found.text.outline) { $1.decryptedSettings.outline(ofError: $0) }
+        problem.details = [.init(text: found.text, outline: outline)]
+        (problem.stack, problem.services) = (volume.stack.isEmpty ? nil : volume.stack, users.map(\.spec.name).sorted())
+        problem.remedies = [Docker.Remedy("See the volumes and their copies", "swarmctl", "volume", "ls", "--cluster")]
+        var lost: Node?
+        switch found.kind {
+        case .standbyUnplaced: lost = downNode(node.id) ?? users.compactMap { downNode(fitting: $0) }.first
+        case .standbyIncomplete, .standbyLacksImage, .moveWaiting, .standbyStale, .standbyFailing:
+            guard let transfer = entry.transfer else { break }
+            let isOld = found.kind == .standbyStale || found.kind == .standbyFailing
+            problem.since = (isOld ? tables.dataTime(of: transfer) : nil) ?? transfer.since
+            lost = downNode(node.id) ?? downNode(transfer.target)
+        case .backupOverdue, .backupFailing:
+            problem.since = volume.backup?.dueAt.flatMap { $0 <= now ? $0 : nil }
+            problem.remedies = [
+                Docker.Remedy("Back it up now", "swarmctl", "volume", "backup", "\(argument(for: node))/\(volume.name)")
+            ]
+            lost = downNode(node.id)
+            if found.kind == .backupOverdue {
+                problem.cause = .init(kind: .volume(.backupFailing), subject: problem.id.subject)
+            }
+        case .keepFailing, .repositoryDamaged, .checkFailing:
+            problem.remedies = [Docker.Remedy("See the repositories", "swarmctl", "volume", "repository", "ls")]
+        case .olderData: break
+        }
+        if let lost { problem.cause = .loss(of: lost.id) }
+        return problem
+    }
+}
+
+extension VolumeProblem.Kind {
+    fileprivate var severity: Problem.Severity {
+        [.standbyIncomplete, .keepFailing, .checkFailing].contains(self) ? .warning : .failure
+    }
+
+    fileprivate var predicate: String {
+        switch self {
+        case .standbyUnplaced, .standbyIncomplete, .standbyLacksImage: "would not survive the loss of its node"
+        case .standbyStale, .standbyFailing: "has no current standby copy"
+        case .olderData: "has gone back in time"
+        case .moveWaiting: "cannot finish its move"
+        case .backupOverdue: "has no current backup"
+        case .backupFailing: "cannot be backed up"
+        case .keepFailing: "keeps too many backups"
+        case .repositoryDamaged: "has its backups in a damaged repository"
+        case .checkFailing: "has unchecked backups"
+        }
+    }
+}

@@ -1,0 +1,72 @@
+// swift-format-ignore-file: AlwaysUseLowerCamelCase
+
+import Primitives
+
+// `GET /swarm/problems`: an extension of Docker's API. Kinds are strings, so that a client shows those of newer daemons.
+extension Docker {
+    public struct ProblemList: Codable, Hashable, Sendable {
+        /// Failures come before warnings.
+        public var Problems: [ClusterProblem]
+        /// Why there may be further problems; nil if the list is complete.
+        public var Incomplete: String?
+
+        public init(Problems: [ClusterProblem], Incomplete: String? = nil) {
+            self.Problems = Problems
+            self.Incomplete = Incomplete
+        }
+    }
+
+    public struct ClusterProblem: Codable, Hashable, Sendable {
+        /// The same on every manager, for as long as the problem lasts.
+        public var ID: String
+        public var Kind: String
+        /// `failure` or `warning`.
+        public var Severity: String
+        /// `cluster`, `node`, `stack`, `service`, `volume` or `host`.
+        public var Object: String
+        public var ObjectID: String
+        public var Name: String
+        public var Stack: String?
+        /// The names of the affected services.
+        public var Services: [String] = []
+        /// In RFC 3339; nil if the managers have no record of the beginning.
+        public var Since: String?
+        public var Summary: String
+        public var Details: [String] = []
+        public var Remedies: [Remedy] = []
+        /// The task whose log may explain the problem.
+        public var TaskID: String?
+        /// The problems that this one causes. They have no consequences of their own.
+        public var Consequences: [ClusterProblem] = []
+
+        public init(Kind: String, isFailure: Bool, Object: String, ObjectID: String, Name: String, Summary: String) {
+            ID = ObjectID.isEmpty ? Kind : "\(Kind)/\(ObjectID)"
+            self.Kind = Kind
+            Severity = isFailure ? "failure" : "warning"
+            self.Object = Object
+            self.ObjectID = ObjectID
+            self.Name = Name
+            self.Summary = Summary
+        }
+
+        public var isFailure: Bool { Severity != "warning" }
+    }
+
+    public struct Remedy: Codable, Hashable, Sendable {
+        /// When or why to run the command: "If it is lost for good".
+        public var Purpose: String
+        /// Quoted for a shell. The user fills in words in capitals.
+        public var Command: String
+
+        public init(_ purpose: String, _ words: String...) {
+            Purpose = purpose
+            Command = words.map(Remedy.quoted).joined(separator: " ")
+        }
+
+        private static func quoted(_ word: String) -> String {
+            let isPlain = word.utf8.allSatisfy { $0.isLetterOrDigit || "-_./:=".utf8.contains($0) }
+            if isPlain, !word.isEmpty { return word }
+            return "'" + word.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
+        }
+    }
+}

@@ -1,0 +1,177 @@
+import Access
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Primitives
+import Testing
+
+@testable import EngineAPI
+
+/// Three managers, and a service of the stack `shop` with one replica. Times are seconds.
+private struct ProblemScene {
+    var nodes: [Node] = (1...3).map { (number: UInt64) in
+        Node(
+            id: NodeID(value: UInt128(number)), spec: NodeSpec(role: .manager),
+            description: NodeDescription(hostname: "n\(number)", resources: Resources()),
+            status: NodeStatus(state: .ready), manager: ManagerStatus(raftID: number, address: ""))
+    }
+    var service = Service(
+        id: ServiceID(value: 9),
+        spec: ServiceSpec(
+            name: "web", labels: [ClusterTask.stackLabel: "shop"],
+            task: TaskSpec(container: ContainerSpec(image: "web:1"))))
+    var tasks: [ClusterTask] = []
+    var others: [ClusterObject] = []
+
+    static func time(_ seconds: Int) -> Timestamp {
+        Timestamp(nanoseconds: 1_800_000_000_000_000_000) + .seconds(seconds)
+    }
+
+    /// Replaces the replica's task by one that is created at `start`, and reaches its state a second later.
+    mutating func next(_ state: TaskState, at start: Int, _ error: String = "", cause: TaskCause? = nil) {
+        for index in tasks.indices { tasks[index].desiredState = .shutdown }
+        var status = TaskStatus(state: state, timestamp: Self.time(start + 1), error: error)
+        status.cause = cause
+        let id = TaskID(value: UInt128(100 + tasks.count))
+        tasks.append(
+            ClusterTask(
+                id: id, meta: Meta(createdAt: Self.time(start)), serviceID: service.id, slot: 1,
+                nodeID: state < .assigned ? nil : nodes[1].id, name: "web.1.\(id)", serviceName: "web",
+                serviceVersion: service.taskVersion, spec: service.spec.task, status: status,
+                isOfJob: service.spec.mode.isJob))
+    }
+
+    func list(at now: Int, for rights: Rights = .administrator) -> [Docker.ClusterProblem] {
+        var objects: [ClusterObject] = others + [.service(service)]
+        objects += nodes.map { ClusterObject.node($0) }
+        objects += tasks.map { ClusterObject.task($0) }
+        let tables = ClusterTables(objects: objects, index: 1)
+        return ProblemSurvey.problems(in: tables, managers: [:], now: Self.time(now)).compactMap {
+            $0.shown(to: rights, in: tables)
+        }
+    }
+
+    /// `node-down replicas-missing; crash-loop`: each problem with its consequences.
+    func kinds(at now: Int, for rights: Rights = .administrator) -> String {
+        list(at: now, for: rights).map { ([$0] + $0.Consequences).map(\.Kind).joined(separator: " ") }.joined(
+            separator: "; ")
+    }
+}
+
+@Suite struct ProblemTests {
+    private let viewer = Rights.limited(deploy: [], view: ["shop"])
+    private let stranger = Rights.limited(deploy: ["blog"], view: [])
+
+    @Test func `An update is no problem until its task waits too long`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        scene.service.taskVersion = 2
+        scene.next(.pending, at: 100, "host-mode port already in use")
+        #expect(scene.kinds(at: 150) == "")
+        scene.tasks[0].status = TaskStatus(state: .shutdown, timestamp: ProblemScene.time(150))
+        #expect(scene.kinds(at: 155) == "")
+        #expect(scene.kinds(at: 161) == "replicas-missing")
+        scene.next(.preparing, at: 200)
+        #expect(scene.kinds(at: 790) == "")
+        #expect(scene.kinds(at: 810) == "replicas-missing")
+    }
+
+    @Test func `A crash loop keeps its identity between crashes, and ends`() {
+        var scene = ProblemScene()
+        for start in [0, 10, 20] { scene.next(.failed, at: start, "exit 1") }
+        let first = scene.list(at: 22)
+        scene.next(.running, at: 30)
+        #expect(scene.kinds(at: 35) == "crash-loop")
+        #expect(scene.list(at: 35) == first)
+        #expect(first.first?.Since == ProblemScene.time(1).rfc3339)
+        #expect(scene.kinds(at: 62) == "")
+    }
+
+    @Test(arguments: [(5, "crash-loop"), (3600, "")])
+    func `Exits with 0 are a loop unless the service runs periodically`(delay: Int, expected: String) {
+        var scene = ProblemScene()
+        scene.service.spec.task.restart.delay = .seconds(delay)
+        for start in [0, 10, 20] { scene.next(.complete, at: start) }
+        scene.next(.ready, at: 22)
+        scene.tasks[3].notBefore = ProblemScene.time(22 + delay)
+        #expect(scene.kinds(at: 21 + delay) == expected)
+    }
+
+    @Test func `A kill for memory is listed for an hour, or until an update`() {
+        var scene = ProblemScene()
+        scene.next(.failed, at: 0, "killed", cause: .outOfMemory)
+        #expect(scene.kinds(at: 2) == "out-of-memory replicas-missing")
+        scene.next(.running, at: 5)
+        #expect(scene.kinds(at: 3000) == "out-of-memory")
+        #expect(scene.kinds(at: 3700) == "")
+        scene.service.taskVersion = 2
+        scene.next(.running, at: 10)
+        #expect(scene.kinds(at: 3000) == "")
+    }
+
+    @Test func `A lost node is one problem, of which users see their part`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        scene.next(.pending, at: 5000, "no suitable node")
+        scene.nodes[1].status = NodeStatus(state: .down, since: ProblemScene.time(5000))
+        scene.nodes[1].description?.volumes = [
+            NodeVolume(name: "data", usedAt: .zero, backup: BackupStatus(dueAt: ProblemScene.time(0)))
+        ]
+        #expect(scene.kinds(at: 5001) == "node-down majority-at-risk replicas-missing backup-overdue")
+        #expect(scene.kinds(at: 5001, for: viewer) == "node-down replicas-missing")
+        #expect(scene.kinds(at: 5001, for: stranger) == "")
+    }
+
+    @Test(arguments: [("n2", "n2"), ("a;b'c", #"'a;b'\''c'"#), ("n1", ""), ("--force", "")])
+    func `A command names exactly the lost node`(hostname: String, word: String) {
+        var scene = ProblemScene()
+        scene.nodes[1].status.state = .down
+        scene.nodes[1].description?.hostname = hostname
+        let expected = "swarmctl node rm " + (word.isEmpty ? scene.nodes[1].id.description : word)
+        #expect(scene.list(at: 0).first?.Remedies.last?.Command == expected)
+    }
+
+    @Test(arguments: [("task: unhealthy container (exit 1): hunter2", ""), ("no user hunter2", "user")])
+    func `Viewers get no output and no decrypted setting`(error: String, decrypted: String) throws {
+        var scene = ProblemScene()
+        if !decrypted.isEmpty { scene.service.spec.labels[DecryptedSettings.label] = decrypted }
+        scene.next(.failed, at: 0, error)
+        scene.service.update = UpdateStatus(state: .paused, startedAt: .zero, message: "update paused: \(error)")
+        let (whole, outline) = (
+            try DockerJSON.text(scene.list(at: 5)), try DockerJSON.text(scene.list(at: 5, for: viewer))
+        )
+        #expect(scene.kinds(at: 5, for: viewer) == "update-failed replicas-missing")
+        #expect(whole.contains("hunter2") && !outline.contains("hunter2"))
+    }
+
+    @Test func `Only an automatic rollback is listed, for a day`() {
+        var scene = ProblemScene()
+        scene.service.update = UpdateStatus(state: .rollbackCompleted, startedAt: ProblemScene.time(0), message: "")
+        #expect(scene.kinds(at: 86_000) == "update-failed")
+        #expect(scene.kinds(at: 87_000) == "")
+        scene.service.previousSpec = scene.service.spec
+        #expect(scene.kinds(at: 5) == "")
+    }
+
+    @Test func `A job has failed until a later run succeeds`() {
+        var scene = ProblemScene()
+        scene.service.spec.mode = .replicatedJob(completions: 1, concurrent: 1)
+        scene.service.spec.task.restart.condition = .none
+        scene.service.job = JobStatus(startedAt: .zero, decidedUntil: .zero)
+        scene.next(.failed, at: 0, "exit 1")
+        #expect(scene.kinds(at: 5) == "job-failed")
+        scene.service.taskVersion = 2
+        scene.next(.running, at: 60)
+        #expect(scene.kinds(at: 65) == "job-failed")
+        scene.tasks[1].status.state = .complete
+        #expect(scene.kinds(at: 70) == "")
+    }
+
+    @Test func `A node's certificate is listed two weeks before it expires`() {
+        var scene = ProblemScene()
+        scene.others = [.cluster(Cluster(id: ClusterID(value: 1), addressPools: []))]
+        scene.nodes[0].description?.certificate = CertificateInfo(expiresAt: ProblemScene.time(15 * 86_400))
+        #expect(scene.kinds(at: 0) == "")
+        #expect(scene.kinds(at: 2 * 86_400) == "node-certificate-expiring")
+    }
+}
