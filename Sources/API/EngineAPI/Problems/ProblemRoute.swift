@@ -21,8 +21,9 @@ extension EngineAPI {
     fileprivate func problemList() async throws -> Docker.ProblemList {
         let membership = await cluster.membership()
         if let refusal = DockerTexts.refusal(of: membership) {
+            let isManager = membership.isManager || membership.isSuspended
             guard caller.isAdministrator,
-                membership.state == .locked || membership.state == .error && membership.isManager
+                membership.state == .locked || membership.state == .error && isManager
             else { throw refusal }
             return Docker.ProblemList(only: .unavailability(of: membership))
         }
@@ -66,6 +67,10 @@ extension Problem {
                 ? Docker.Remedy("Enter its key", "swarmctl", "unlock")
                 : Docker.Remedy("Read its log", "journalctl", "-u", "swarmd")
         ]
+        if membership.isSuspended {
+            problem.summary = "This manager is suspended until its disk has room"
+            problem.remedies = [Docker.Remedy("Make room on it", "swarmctl", "system", "prune")]
+        }
         return problem
     }
 
