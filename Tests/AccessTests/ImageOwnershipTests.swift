@@ -87,10 +87,10 @@ import Testing
         var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
         cluster.images = [image("bank/web", "1"), image("shop/db", "1"), image("shop/web", "1")]
         let ownership = ImageOwnership(ClusterTables(objects: [.cluster(cluster)], index: 1)) { $0 == "shop" }
-        let new = image("shop/web", "2")
-        #expect(ownership.spareName(besides: new, share: 2) { _ in true } == image("shop/web", "1"))
-        #expect(ownership.spareName(besides: new, share: 2) { _ in false } == image("shop/db", "1"))
-        #expect(ownership.spareName(besides: new, share: 3) { _ in false } == nil)
+        let spares = [image("bank/web", "1"), image("shop/web", "1")]
+        #expect(ownership.spareName(among: spares, share: 2) == image("shop/web", "1"))
+        #expect(ownership.spareName(among: cluster.images, share: 2) == image("shop/db", "1"))
+        #expect(ownership.spareName(among: cluster.images, share: 3) == nil)
     }
 
     @Test func aNameThatWasBuiltHereBelongsToItsStack() {

@@ -148,7 +148,7 @@ import Testing
             "SnapshotObjects", "SnapshotTrailer", "LinkFrame", "LinkWelcome", "RaftMessages", "Proposals", "Proposal",
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
             "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
-            "ManifestDigest",
+            "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
     }

@@ -144,6 +144,10 @@ public actor FakeImages: ImagePort {
         return [.untagged(name), .deleted(record.id)]
     }
 
+    public func prune(_ candidates: [ImageRecord], all: Bool) throws -> [APIImageRemoval] {
+        try Set(candidates.map(\.id)).sorted().flatMap { try remove($0, platform: nil, force: false) }
+    }
+
     public func notePrune(reclaimedBytes: Int64) { reclaimed += reclaimedBytes }
     public func unpackedBytes() -> [String: Int64] {
         Dictionary(records.map { ($0.id, 2 * $0.sizeBytes) }) { first, _ in first }

@@ -60,7 +60,7 @@ public actor FakeRegistry: RegistryPort {
         return !isAlone
     }
 
-    public func prune() {}
+    public func prune(all: Bool) {}
 
     fileprivate func add(_ bytes: [UInt8], expecting digest: String) throws {
         guard Self.digest(bytes) == digest else {

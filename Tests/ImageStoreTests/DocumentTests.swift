@@ -300,7 +300,5 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
         #expect(try index.find("aaaa") == first)
         #expect(try index.find(digest("b")) == second)
         #expect(throws: Failure.self) { try index.find("cccc") }
-        #expect(index.dangling(inUse: []) == [second])
-        #expect(index.dangling(inUse: [second.config.digest]).isEmpty)
     }
 }

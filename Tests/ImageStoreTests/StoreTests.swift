@@ -20,6 +20,14 @@ extension LocalImages {
         let user = ImageUser.container(name: "web.1", id: "0123456789abcdef")
         return try await remove(image, force: force) { Dictionary(uniqueKeysWithValues: inUse.map { ($0, user) }) }
     }
+
+    /// Prunes the images without a tag, and returns their ids.
+    @discardableResult
+    func prune(inUse: Set<ContentDigest>) async throws -> [ContentDigest] {
+        let users = Dictionary(uniqueKeysWithValues: inUse.map { ($0, ImageUser.container(name: "web.1", id: "0")) })
+        let ids = Set(try await list().map(\.id))
+        return try await sweep(.prune(ids: ids, all: false), needs: .noCluster) { users }.map(\.id)
+    }
 }
 
 /// Opens a store for a test and shuts it down afterwards.
@@ -186,8 +194,8 @@ struct StoreTests {
             let forced = try await store.remove("two", inUse: [two.id], force: true)
             #expect(forced.deleted.isEmpty)
             #expect(try await store.layersForMount(imageID: two.id).count == 1)
-            #expect(try await store.prune(inUse: [two.id]).deleted.isEmpty)
-            #expect(try await store.prune(inUse: []).deleted == [two.id])
+            #expect(try await store.prune(inUse: [two.id]).isEmpty)
+            #expect(try await store.prune(inUse: []) == [two.id])
             #expect(try names("layers").isEmpty)
             #expect(try names("blobs/sha256").isEmpty)
         }

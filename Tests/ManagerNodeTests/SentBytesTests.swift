@@ -67,6 +67,7 @@ import Testing
             (NodeCalls.findImage.descriptor, "swarm.v1.Control/FindImage"),
             (NodeCalls.activeManagers.descriptor, "swarm.v1.Control/ActiveManagers"),
             (NodeCalls.readBlob.descriptor, "swarm.v1.Images/Read"),
+            (NodeCalls.neededImages.descriptor, "swarm.v1.Control/NeededImages"),
             (NodeCalls.namedVolumes.descriptor, "swarm.v1.Control/NamedVolumes"),
             (NodeCalls.copyVolumes.descriptor, "swarm.v1.Volumes/Copy"),
             (NodeCalls.surveyVolumes.descriptor, "swarm.v1.Volumes/Survey"),
@@ -235,6 +236,8 @@ import Testing
 
     @Test func images() throws {
         let holder = ImageLocation.Holder(node: NodeID(value: 3), address: "a:1")
+        try request(NodeCalls.neededImages, ListMessage(["a", "b"]), "0a01610a0162")
+        try answer(NodeCalls.neededImages, ValueMessage([0, 2]), "0a020002")
         try request(NodeCalls.findImage, ValueMessage("web:1"), "0a057765623a31")
         try answer(
             NodeCalls.findImage, ImageLocation(digest: "d", isOfCluster: true, holders: [holder]),

@@ -77,16 +77,16 @@ import Testing
     }
 
     @Test mutating func managersKeepTheLastPushAndImagesThatServicesUse() throws {
-        #expect(world.tables.imagesToKeep.isEmpty)
+        #expect(ClusterNeeds(world.tables).managersCopies.isEmpty)
         try push("web", "1", old)
         try push("web", "2", new)
-        #expect(world.tables.imagesToKeep == ["web@\(new)"])
+        #expect(ClusterNeeds(world.tables).managersCopies == ["web@\(new)"])
         let service = try world.service { $0.task.container.image = "web:1@\(old)" }
         _ = try world.service("db") { $0.task.container.image = "registry:5000/db@\(old)" }
-        #expect(world.tables.imagesToKeep == ["web@\(old)", "web@\(new)"])
+        #expect(ClusterNeeds(world.tables).managersCopies == ["web@\(old)", "web@\(new)"])
         // The old image is kept for a rollback.
         try world.update(service) { $0.task.container.image = "web:2@\(new)" }
-        #expect(world.tables.imagesToKeep == ["web@\(old)", "web@\(new)"])
+        #expect(ClusterNeeds(world.tables).managersCopies == ["web@\(old)", "web@\(new)"])
     }
 
     @Test mutating func managersKeepTheImagesThatRevisionsMount() throws {
@@ -97,7 +97,37 @@ import Testing
             id: RevisionID(value: 1), subject: .stack("shop"), number: 1, since: Timestamp(nanoseconds: 0),
             services: [ServiceSpec(name: "shop_web", task: TaskSpec(container: container))])
         try world.apply([.create(.revision(revision))])
-        #expect(world.tables.imagesToKeep == ["shop/shipped.files@\(old)", "shop/shipped.files@\(new)"])
+        #expect(
+            ClusterNeeds(world.tables).managersCopies == ["shop/shipped.files@\(old)", "shop/shipped.files@\(new)"])
+    }
+
+    private mutating func remember(_ image: String) throws {
+        let revision = Revision(
+            id: RevisionID(value: 1), subject: .stack("shop"), number: 1, since: Timestamp(nanoseconds: 0),
+            services: [ServiceSpec(name: "shop_web", task: TaskSpec(container: ContainerSpec(image: image)))])
+        try world.apply([.create(.revision(revision))])
+    }
+
+    @Test(arguments: [true, false]) mutating func managersKeepTheImagesThatRevisionsRun(isPinned: Bool) throws {
+        try push("web", "1", old)
+        try push("web", "2", new)
+        try remember(isPinned ? "web:1@\(old)" : "web:1")
+        #expect(ClusterNeeds(world.tables).managersCopies == ["web@\(old)", "web@\(new)"])
+    }
+
+    @Test mutating func aTaskKeepsItsImageAfterAllSpecsHaveLeftIt() throws {
+        try run("web:1", on: nodes[1])
+        let service = try #require(world.tables.services.sorted.first)
+        for image in ["web:2", "web:3"] { try world.update(service) { $0.task.container.image = image } }
+        #expect(ClusterNeeds(world.tables).images.contains("web:1"))
+    }
+
+    @Test mutating func aFullRegistryForgetsNoNameThatAServiceRuns() throws {
+        for tag in ["run", "remembered", "unused", "last"] { try push("web", tag, old) }
+        try run("web:run", on: nodes[1])
+        try remember("web:remembered@\(old)")
+        let other = ClusterImage(repository: "db", tag: "1", digest: new, platform: Platform())
+        #expect(ClusterNeeds(world.tables).spareNames(besides: other).map(\.tag) == ["unused", "remembered"])
     }
 
     @Test mutating func signaturesAreKeptWithTheirImage() throws {
@@ -105,7 +135,8 @@ import Testing
         try push("web", "1", new)
         try push("web", "sha256-" + String(repeating: "2", count: 64) + ".sig", signature)
         try push("signatures", "sha256-" + String(repeating: "2", count: 64), signature)
-        #expect(world.tables.imagesToKeep == ["signatures@\(signature)", "web@\(new)", "web@\(signature)"])
+        #expect(
+            ClusterNeeds(world.tables).managersCopies == ["signatures@\(signature)", "web@\(new)", "web@\(signature)"])
     }
 
     @Test(arguments: [

@@ -173,13 +173,9 @@ public struct ImageOwnership {
 
     /// The caller's oldest name that may make room for a new one in the full list of the cluster's images; nil if the
     /// caller has no more than its share. Else one deployer's pushes would displace the names of all others.
-    public func spareName(besides new: ClusterImage, share: Int, isUsed: (String) -> Bool) -> ClusterImage? {
+    public func spareName(among spares: [ClusterImage], share: Int) -> ClusterImage? {
         let own = (tables.cluster?.images ?? []).filter { ownStack(of: $0.repository) != nil }
-        guard own.count >= share else { return nil }
-        return own.first { image in
-            let newest = (own + [new]).last { $0.repository == image.repository }
-            return image != newest || !isUsed(image.repository)
-        }
+        return own.count >= share ? spares.first(where: own.contains) : nil
     }
 
     /// Whether a policy of the caller's stacks names images at the registry.

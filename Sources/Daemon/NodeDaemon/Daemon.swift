@@ -74,7 +74,8 @@ public actor Daemon {
         let managersSocket = try RunFolder.socket(at: settings.containersSocket, mode: 0o600)
         try await resume()
         // Must come after `resume()`, when the tasks that run here are known.
-        await machine.limitImages()
+        let collector = DiskCollector(images: machine.images, builds: machine.builds, settings: settings, log: log)
+        try await machine.images.begin(.init(collector: collector) { [self] in await imageNeeds(of: $0) })
         var api = EngineAPI(
             cluster: ClusterAdapter(daemon: self), images: machine.images, volumes: machine.volumes, node: machine,
             containers: machine.allContainers, files: machine.containerFiles, networks: machine.networks,
@@ -120,6 +121,8 @@ public actor Daemon {
                 group.addTask { try await buildKit.run() }
                 group.addTask { [self] in await followAddress() }
                 group.addTask { [api] in try await api.curves.run() }
+                group.addTask { try await collector.run() }
+                if settings.collects { group.addTask { [api] in try await api.collectPayloads() } }
                 group.addTask { [api] in try await api.checkRepositories() }
                 group.addTask { [self, api] in try await followSources(api) }
                 if let metrics = settings.metrics {

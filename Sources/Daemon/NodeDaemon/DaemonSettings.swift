@@ -33,6 +33,8 @@ public struct DaemonSettings: Sendable {
     private(set) var logs = LogDefaults()
     /// Disk space limit for images; nil means unlimited.
     public var imageLimitBytes: Int64?
+    /// Whether unneeded images, build cache, secrets and configs are removed without a prune.
+    public var collects = true
     /// Whether to store pulled layers as file system images, if the kernel supports them.
     public var makesLayerImages = false
     /// The IPv6 subnet of the predefined network `bridge`; nil means IPv4 only.

@@ -45,6 +45,8 @@ struct Swarmd: AsyncParsableCommand {
             "Disk space for images, such as 20GB; unused ones are removed above it, the longest unused first (default: no limit)"
     )
     var imageLimit: ByteCount?
+    @Flag(help: "Keep unneeded images and build cache when the disk fills up, and keep replaced secrets and configs")
+    var noCollector = false
     @Flag(help: "Store pulled layers as file system images (EROFS) instead of folders, which makes pulls faster")
     var layerImages = false
     @Flag(help: "Also give containers in the network bridge an IPv6 address") var ipv6 = false
@@ -142,6 +144,7 @@ struct Swarmd: AsyncParsableCommand {
             if let usersAddress { try settings.setUsersAddress(usersAddress) }
             try settings.setLogs(driver: logDriver, options: logOpt)
             settings.imageLimitBytes = imageLimit?.bytes
+            settings.collects = !noCollector
             settings.webhooks = try webhookAddress.map { address throws(Failure) in try WebhookListener(address) }
             settings.makesLayerImages = layerImages
             if ipv6 {

@@ -47,7 +47,7 @@ enum ImageStoreLimits {
     /// written concurrently.
     static let diskWriters = 16
 
-    /// A new image is about to be used, so the size limit does not evict it for this long.
+    /// A new image is about to be used, so the collector and the size limit leave it for this long.
     static let evictionGracePeriod = Duration.seconds(600)
 
     static let concurrentLayersPerPull = 3

@@ -50,6 +50,7 @@ extension LocalImages {
             config: manifest.config, layers: manifest.layers, diffIDs: config.diffIDs,
             storedAtNanoseconds: Clock.wallTime.nanoseconds)
         image.innerIndexes = innerIndexes.map(\.digest)
+        image.source = target.origin == nil ? .registry : .peer
         let arrival = try await beginArrival(of: image, reference, target: top.digest)
         defer { if let arrival { endArrival(arrival) } }
         try await blocking { [blobs] in

@@ -123,7 +123,9 @@ extension LocalImages {
         -> ImageSummary
     {
         try await settle(for: image)
-        let image = try await enter(image)
+        var made = image
+        made.source = image.source ?? .person
+        let image = try await enter(made)
         for name in names {
             index.set(name, target: target ?? image.manifest.digest, manifest: image.manifest.digest)
         }
@@ -136,6 +138,7 @@ extension LocalImages {
         var entered = try await blocking { [blobs, layers] in try Self.describe(image, blobs, layers) }
         let known = index.images[image.manifest.digest]
         entered.usedAtNanoseconds = known?.usedAtNanoseconds
+        if let known { entered.source = ImageSource.merged(known.source, image.source) }
         // Keep known inner indexes, because the image's existing names may refer to other indexes.
         let innerIndexes = Set((image.innerIndexes ?? []) + (known?.innerIndexes ?? []))
         entered.innerIndexes = innerIndexes.isEmpty ? nil : innerIndexes.sorted()

@@ -12,11 +12,12 @@ public struct StoredLayer: Codable, Hashable, Sendable {
 
 /// Individual layers, which builds create and images are assembled from.
 extension LocalImages {
-    /// The layers of an image, lowest first.
+    /// The layers of an image, lowest first. Counts as a use of it.
     ///
     /// - Parameter image: the digest of its configuration or manifest.
     public func layers(of image: ContentDigest) throws -> [StoredLayer] {
         guard let found = index.image(id: image) else { throw Failure(.notFound, "No such image: \(image)") }
+        index.noteUse(of: found.manifest.digest, at: Clock.wallTime)
         return zip(found.layers, found.diffIDs).map { StoredLayer(blob: $0, diffID: $1) }
     }
 
@@ -71,7 +72,7 @@ extension LocalImages {
     ///
     /// - Parameter config: without layers; these are filled in.
     public func addImage(
-        _ config: ImageConfig, of layers: [StoredLayer], names: [ImageReference]
+        _ config: ImageConfig, of layers: [StoredLayer], names: [ImageReference], source: ImageSource = .person
     ) async throws -> ImageSummary {
         guard layers.count <= ImageStoreLimits.maximumLayersPerImage else {
             throw Failure(
@@ -85,6 +86,7 @@ extension LocalImages {
                 var image = try await compose(
                     config.encoded(), layers: layers.map(\.blob.asOCILayer), diffIDs: config.diffIDs)
                 image.isOnlyHere = index.isAtRegistry(image.manifest.digest) ? nil : true
+                image.source = source
                 // Add names by digest, because services are pinned to digests even if no registry has the image.
                 let pinned = names.map { $0.pinned(to: image.manifest.digest) }
                 return try await record(image, names: names + pinned)
@@ -105,11 +107,12 @@ extension LocalImages {
     /// Removes unreferenced blobs and layers.
     public func removeUnneeded() async throws { try await collectGarbage() }
 
-    /// Runs `body` with garbage collection blocked, so that it can use content that belongs to no image.
+    /// Runs `body` with garbage collection blocked, so that it can use content that belongs to no image. Runs it once
+    /// more if it fills the disk and the collector then makes room.
     public func withoutGarbageCollection<Value: Sendable>(_ body: @Sendable () async throws -> Value) async throws
         -> Value
     {
-        try await storing(body)
+        try await storingWithRoom(body)
     }
 
     /// The blobs and layers that images need, and those kept for pushes and the build cache.

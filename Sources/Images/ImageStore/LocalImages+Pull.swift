@@ -93,7 +93,7 @@ extension LocalImages {
             defer { pulls[key] = nil }
             let begun = Clock.now
             do {
-                let image = try await storing { try await fetch(key, hub) }
+                let image = try await storingWithRoom { try await fetch(key, hub) }
                 pullTimes.note(Clock.now - begun)
                 return image
             } catch {

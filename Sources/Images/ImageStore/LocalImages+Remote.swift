@@ -115,9 +115,9 @@ extension LocalImages {
         } catch { throw Self.failure("push", reference, error) }
     }
 
-    /// The image that ``addImage(_:of:names:)`` would create, if it already exists under all of the names.
+    /// The image that ``addImage(_:of:names:source:)`` would create, if it already exists under all of the names.
     public func existing(
-        _ config: ImageConfig, of layers: [StoredLayer], names: [ImageReference]
+        _ config: ImageConfig, of layers: [StoredLayer], names: [ImageReference], source: ImageSource
     ) async throws -> ImageSummary? {
         var config = config
         config.diffIDs = layers.map(\.diffID)
@@ -131,6 +131,8 @@ extension LocalImages {
             names.allSatisfy({ index.references[$0.pinned(to: manifest).key]?.manifest == manifest })
         else { return nil }
         index.noteUse(of: manifest, at: Clock.wallTime)
+        index.note(source, of: manifest)
+        if index.images[manifest]?.source != image.source { try await save() }
         return try await summary(of: image)
     }
 }

@@ -38,6 +38,7 @@ extension LocalImages {
         let target = (try? ImageReference(parsing: image)).flatMap { index.references[$0.key]?.target }
         let before = index.references[reference.key]
         index.set(reference, target: target ?? stored.manifest.digest, manifest: stored.manifest.digest)
+        index.note(.person, of: stored.manifest.digest)
         do { try await Self.naming("keep the name \(reference.familiar)") { try await save() } } catch {
             // Roll back the change that could not be saved.
             if let before { index.set(reference, before) } else { index.remove(reference) }
@@ -45,8 +46,11 @@ extension LocalImages {
         }
     }
 
-    /// Saves the index after a removal, then frees the space of the removed images.
-    private func persistRemoval() async throws {
+    /// Saves the index after a removal, then frees the space of the removed images. Finishes even if the caller is
+    /// cancelled.
+    func persistRemoval() async throws { try await Task { try await saveAndCollect() }.value }
+
+    private func saveAndCollect() async throws {
         do { try await save() } catch let error where FileError.isDiskFull(error) {
             // If the disk is too full for the index, delete first. That is safe: opening the store drops images with
             // missing files.
@@ -138,17 +142,5 @@ extension LocalImages {
     func forget(_ image: StoredImage) {
         index.removeImage(manifest: image.manifest.digest)
         lastUse[image.manifest.digest] = nil
-    }
-
-    /// Removes untagged images that no container uses, then all unreferenced content.
-    @discardableResult
-    public func prune(inUse: Set<ContentDigest>) async throws -> ImageRemoval {
-        var removal = ImageRemoval()
-        for image in index.dangling(inUse: inUse) {
-            forget(image)
-            removal.deleted.append(image.config.digest)
-        }
-        try await persistRemoval()
-        return removal
     }
 }

@@ -67,22 +67,25 @@ public actor LocalImages {
     private var saveWaiters: [CheckedContinuation<Void, Never>] = []
     private var activity = Activity.storing(0)
     private var activityWaiters: [CheckedContinuation<Void, Never>] = []
-    private var isGarbagePending = false
+    /// Whether files wait for their deletion until nothing is being stored.
+    public private(set) var isGarbagePending = false
     /// Counts the image mounts for containers.
     var uses: UInt64 = 0
     /// The value of ``uses`` at each image's last mount, by manifest.
     var lastUse: [ContentDigest: UInt64] = [:]
-    var limit: ImageLimit?
+    var makeRoom: (@Sendable () async -> Void)?
     /// Other nodes, as a source of images in addition to registries.
     var peers: (any ImagePeers)?
     /// Content that clients of the cluster's registry have uploaded or checked for, and when. A manifest that needs it
     /// may follow.
     var awaited: [ContentDigest: Instant] = [:]
+    /// Kept manifests that the cluster does not refer to, and since when.
+    var unreferenced: [ContentDigest: Instant] = [:]
     /// Kept manifests with no image that this machine can run.
     var unusable: Set<ContentDigest> = []
     /// Digests of copies that this disk has no room for, each with the error.
     var diskFullCopies: [ContentDigest: String] = [:]
-    /// The disk usage of each unpacked tree, for ``limit``.
+    /// The disk usage of each unpacked tree.
     var treeBytes: [ContentDigest: Int64] = [:]
     var fileCounting: Task<Void, Never>?
 
@@ -209,7 +212,12 @@ public actor LocalImages {
     /// All images, newest first, as Docker lists them. Images without a creation time come last.
     public func list() async throws -> [ImageSummary] {
         var result: [ImageSummary] = []
-        for image in index.sorted { result.append(try await summary(of: image)) }
+        for image in index.sorted {
+            do { result.append(try await summary(of: image)) } catch {
+                // An image may be removed while the others are read.
+                if index.images[image.manifest.digest] != nil { throw error }
+            }
+        }
         return result.sorted { ($0.created ?? .zero, $0.stored) > ($1.created ?? .zero, $1.stored) }
     }
 
@@ -302,15 +310,18 @@ public actor LocalImages {
         do { result = .success(try await body()) } catch { result = .failure(error) }
         if case .storing(let count) = activity { activity = .storing(count - 1) }
         // A partial download would keep the disk full, without belonging to any visible image.
-        if case .failure(let error) = result, FileError.isDiskFull(error) { isGarbagePending = true }
-        if isGarbagePending { try? await collectGarbage() }
-        if case .success = result, case .storing(0) = activity { await enforceLimit() }
+        let isFull = if case .failure(let error) = result { FileError.isDiskFull(error) } else { false }
+        // The task finishes even if the caller is cancelled.
+        if isFull || isGarbagePending { try? await Task { try await collectGarbage() }.value }
+        if isFull { await makeRoom?() }
         return try result.get()
     }
 
     /// Removes unreferenced content. While content is being stored, this is deferred until the last such operation
     /// ends.
     func collectGarbage() async throws {
+        // A collection under way does not know of the caller's removal.
+        while case .collecting = activity { await withCheckedContinuation { activityWaiters.append($0) } }
         guard case .storing(0) = activity else {
             isGarbagePending = true
             return

@@ -13,7 +13,7 @@ struct StoredImage: Codable, Hashable, Sendable {
     var storedAtNanoseconds: Int64
     /// The unpacked trees, lowest first; nil if all are the layers' own (``LayerStore/place(_:)``).
     var trees: [ContentDigest]?
-    /// When a container was last created from the image.
+    /// When a container or build was last made from the image, or a service first had it.
     var usedAtNanoseconds: Int64?
     /// The image was built here and is in no registry, although it has names by digest.
     var isOnlyHere: Bool?
@@ -23,7 +23,12 @@ struct StoredImage: Codable, Hashable, Sendable {
     var isPushedToCluster: Bool?
     /// The nested indexes between a name's index and the image. Other nodes fetch them from this node.
     var innerIndexes: [ContentDigest]?
+    /// Releases before 0.6.0 do not know this field, and omit it.
+    var source: ImageSource?
 
+    var lastUseNanoseconds: Int64 { max(storedAtNanoseconds, usedAtNanoseconds ?? 0) }
+    /// Whether it was used since it was last stored.
+    var hasServed: Bool { lastUseNanoseconds > storedAtNanoseconds }
     var size: Int64 { layers.reduce(config.size) { $0 + $1.size } }
 
     /// The layers to mount, topmost first and without duplicates, because overlayfs rejects a repeated directory.
@@ -53,6 +58,8 @@ struct ReferenceIndex: Hashable, Sendable {
 
     private(set) var images: [ContentDigest: StoredImage] = [:]
     private(set) var references: [ImageReference: Entry] = [:]
+    /// The keys of ``references``, by manifest.
+    private var names: [ContentDigest: Set<ImageReference>] = [:]
     /// The manifests kept for the cluster's registry.
     private(set) var manifests: [ContentDigest: KeptManifest] = [:]
 
@@ -62,6 +69,11 @@ struct ReferenceIndex: Hashable, Sendable {
     /// harmless.
     mutating func noteUse(of manifest: ContentDigest, at time: Timestamp) {
         images[manifest]?.usedAtNanoseconds = time.nanoseconds
+    }
+
+    mutating func note(_ source: ImageSource, of manifest: ContentDigest) {
+        let known = images[manifest]?.source
+        images[manifest]?.source = ImageSource.merged(known, source)
     }
 
     mutating func noteFileBytes(_ sizes: LayerSizes) {
@@ -99,7 +111,10 @@ struct ReferenceIndex: Hashable, Sendable {
     }
 
     mutating func set(_ reference: ImageReference, _ entry: Entry) {
-        if images[entry.manifest] != nil { references[reference.key] = entry }
+        guard images[entry.manifest] != nil else { return }
+        remove(reference)
+        references[reference.key] = entry
+        names[entry.manifest, default: []].insert(reference.key)
     }
 
     /// Gives an image the name that it was pulled by.
@@ -117,15 +132,19 @@ struct ReferenceIndex: Hashable, Sendable {
         }
     }
 
-    mutating func remove(_ reference: ImageReference) { references[reference.key] = nil }
+    mutating func remove(_ reference: ImageReference) {
+        guard let manifest = references.removeValue(forKey: reference.key)?.manifest else { return }
+        names[manifest]?.remove(reference.key)
+        if names[manifest]?.isEmpty == true { names[manifest] = nil }
+    }
 
     mutating func removeImage(manifest: ContentDigest) {
         images[manifest] = nil
-        references = references.filter { $0.value.manifest != manifest }
+        for name in names.removeValue(forKey: manifest) ?? [] { references[name] = nil }
     }
 
     func references(to manifest: ContentDigest) -> [ImageReference] {
-        references.filter { $0.value.manifest == manifest }.keys.sorted()
+        names[manifest]?.sorted() ?? []
     }
 
     func image(_ reference: ImageReference) -> StoredImage? {
@@ -158,15 +177,6 @@ struct ReferenceIndex: Hashable, Sendable {
     }
 
     var sorted: [StoredImage] { images.values.sorted { $0.manifest.digest < $1.manifest.digest } }
-
-    /// Images without a tag that no container uses; `name@digest` alone does not keep an image, as in Docker.
-    func dangling(inUse: Set<ContentDigest>) -> [StoredImage] {
-        let named = Set(references.filter { $0.key.digest == nil }.values.map(\.manifest))
-        return sorted.filter { image in
-            !named.contains(image.manifest.digest) && !inUse.contains(image.config.digest)
-                && !inUse.contains(image.manifest.digest)
-        }
-    }
 
     /// All blobs and layers that an image, a name or a kept manifest needs.
     var needed: (blobs: Set<ContentDigest>, layers: Set<ContentDigest>) {
@@ -232,6 +242,7 @@ extension ReferenceIndex {
         for (name, entry) in references {
             if name != name.key { return "the name \(name) would be looked for as \(name.key)" }
             if images[entry.manifest] == nil { return "the name \(name) is that of \(entry.manifest), which is gone" }
+            if names[entry.manifest]?.contains(name) != true { return "\(entry.manifest) lacks its name \(name)" }
         }
         for (digest, kept) in manifests where kept.manifest.digest != digest || kept.repositories.isEmpty {
             return "manifest \(kept.manifest.digest), found as \(digest), is in \(kept.repositories.count) repositories"

@@ -391,10 +391,11 @@ extension Build {
             let names = try request.options.names.map { try ImageReference(parsing: $0) }
             let images = builder.images
             let made: ImageSummary
-            if let existing = try await images.existing(image.config, of: image.layers, names: names) {
+            let source: ImageSource = request.isForDeployment ? .deployment : .person
+            if let existing = try await images.existing(image.config, of: image.layers, names: names, source: source) {
                 made = existing
             } else {
-                made = try await images.addImage(image.config, of: image.layers, names: names)
+                made = try await images.addImage(image.config, of: image.layers, names: names, source: source)
             }
             progress.say("writing image \(made.id)", step)
             for name in names { progress.say("naming to \(name)", step) }

@@ -12,6 +12,8 @@ public struct BuildRequest: Sendable {
     /// Removes the Dockerfile and `.dockerignore` from the context if `.dockerignore` lists them. Older Docker clients
     /// always send these two for the builder, and filter all other files themselves.
     public var leavesOutOwnFiles = false
+    /// `stack deploy` builds the image, so the collector may take it once no revision needs it.
+    public var isForDeployment = false
     public var confinement: BuildConfinement?
 
     public init(options: BuildOptions) { self.options = options }

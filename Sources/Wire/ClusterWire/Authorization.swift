@@ -32,6 +32,7 @@ public enum AuthorizationTable {
         "swarm.v1.Control/FindNetwork": [.worker, .demoted, .manager],
         "swarm.v1.Control/Attach": [.worker, .demoted, .manager],
         "swarm.v1.Control/FindImage": [.worker, .demoted, .manager],
+        "swarm.v1.Control/NeededImages": [.worker, .demoted, .manager],
         "swarm.v1.Control/NamedVolumes": [.worker, .demoted, .manager],
         "swarm.v1.Control/Leases": [.worker, .demoted, .manager],
         "swarm.v1.Control/ActiveManagers": [.manager],

@@ -39,6 +39,9 @@ public enum NodeCalls {
         "Control", "Attach", .unary)
     /// Takes an image reference as users write it: `web:1`, `registry:5000/web@sha256:…`.
     public static let findImage = NodeCall<ValueMessage<String>, ImageLocation>("Control", "FindImage", .unary)
+    /// Answers with one byte for each digest or name of the caller's images, which tells whether the cluster needs it.
+    public static let neededImages = NodeCall<ListMessage<String>, ValueMessage<[UInt8]>>(
+        "Control", "NeededImages", .unary)
     /// Answers with those of the calling node's volumes that a service names, which `volume prune` must keep.
     public static let namedVolumes = NodeCall<EmptyMessage, ListMessage<String>>("Control", "NamedVolumes", .unary)
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)

@@ -155,9 +155,13 @@ extension EngineAPI {
                     if let name = HostlessImageName(image) { used.insert(name.repository) }
                 }
             }
-            if !caller.isAdministrator, present == nil, stored.images.count >= EngineLimits.clusterImages {
-                let spare = imageOwnership(in: tables).spareName(
-                    besides: image, share: EngineLimits.clusterImagesOfDeployer, isUsed: used.contains)
+            if present == nil, stored.images.count >= EngineLimits.clusterImages {
+                let spares = ClusterNeeds(tables).spareNames(besides: image)
+                var spare = spares.first
+                if !caller.isAdministrator {
+                    let share = EngineLimits.clusterImagesOfDeployer
+                    spare = imageOwnership(in: tables).spareName(among: spares, share: share) ?? spare
+                }
                 stored.images.removeAll { $0 == spare }
             }
             guard stored.keep(image, limit: EngineLimits.clusterImages, isUsed: used.contains) else {

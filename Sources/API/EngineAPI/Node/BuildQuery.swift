@@ -35,6 +35,7 @@ extension BuildOrder {
         options.cacheTargets = try places(query, "cacheto", isTarget: true)
         var order = BuildOrder(options: options)
         order.remote = query["remote"]
+        order.isForDeployment = query.flag("deployment")
         order.host = try limits(query)
         order.host.NetworkMode = ownNetwork
         order.accounts = try accounts(exchange)

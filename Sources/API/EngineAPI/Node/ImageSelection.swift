@@ -97,7 +97,7 @@ extension EngineAPI {
                 + image.tags.sorted().joined(separator: ", "))
     }
 
-    /// Removes untagged images or, with `dangling=false`, all images that no container uses.
+    /// Removes untagged images or, with `dangling=false`, all images. Those that a container or the cluster needs stay.
     func imagePrune(_ exchange: Exchange) async throws -> Response {
         let filters = try Filters(exchange.query, allowed: ["dangling", "until", "label", "label!"])
         // `boolean` throws for an invalid value, which must not be read as "remove all".
@@ -107,24 +107,22 @@ extension EngineAPI {
         let all = try await images.list()
         // Check for tags by id: several images may share one configuration, and so one id, and removal is by id.
         let named = Set(all.filter { !$0.tags.isEmpty }.map(\.id))
-        for image in all where withNames || !named.contains(image.id) {
-            guard filters.allowsLabels("label", image.labels), filters.lacksLabels("label!", image.labels),
-                until.map({ image.created < $0 }) ?? true
-            else { continue }
-            do {
-                let removals = try await images.remove(image.id, platform: nil, force: false)
-                answer.ImagesDeleted += removals.map { Docker.ImageDeleted($0) }
-            } catch let failure as Failure where failure.code == .conflict || failure.code == .notFound {
-                // A container uses the image, or another request has removed it.
+        let candidates = all.filter { image in
+            guard withNames || !named.contains(image.id), until.map({ image.created < $0 }) ?? true else {
+                return false
             }
+            return filters.allowsLabels("label", image.labels) && filters.lacksLabels("label!", image.labels)
         }
+        answer.ImagesDeleted = try await images.prune(candidates, all: withNames).map { Docker.ImageDeleted($0) }
         // Layers that other images share were not freed. Layers in the build cache are counted when the cache is
         // pruned.
         let cached = try await images.layersOfCache()
         let left = LayerUse(try await images.list(), except: cached).totalBytes
         answer.SpaceReclaimed = max(0, LayerUse(all, except: cached).totalBytes - left)
         // Filters cannot select registry content that is not a local image, so prune it only without filters.
-        if filters["label"].isEmpty, filters["label!"].isEmpty, until == nil { try await registry.prune() }
+        if filters["label"].isEmpty, filters["label!"].isEmpty, until == nil {
+            try await registry.prune(all: withNames)
+        }
         await images.notePrune(reclaimedBytes: answer.SpaceReclaimed)
         return try Reply.json(answer)
     }

@@ -105,6 +105,8 @@ public struct BuildOrder: Sendable {
     public var remote: String?
     /// The body has a line with a ``Docker/BuildPreface`` before the archive.
     public var hasPreface = false
+    /// `stack deploy` builds the image, so the collector may take it once no revision needs it.
+    public var isForDeployment = false
     /// If set, supplies the credentials instead of `accounts` and the preface.
     public var client: (any BuildClient)?
     /// Set for a deployer.

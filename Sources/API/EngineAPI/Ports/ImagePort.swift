@@ -39,6 +39,10 @@ public protocol ImagePort: Sendable {
     /// Saves one image under the given names, which apply only in the archive.
     func save(_ image: String, as names: [String]) async throws -> ArchiveBody
     func remove(_ name: String, platform: APIImagePlatform?, force: Bool) async throws -> [APIImageRemoval]
+    /// Removes the candidates that neither a container nor the cluster needs.
+    ///
+    /// - Parameter all: also those that have a name, here or in the cluster's registry.
+    func prune(_ candidates: [ImageRecord], all: Bool) async throws -> [APIImageRemoval]
     /// Emits the event for a prune of unused images.
     func notePrune(reclaimedBytes: Int64) async
     func tag(_ name: String, as reference: String) async throws

@@ -29,7 +29,9 @@ public protocol RegistryPort: Sendable {
     func share(_ name: String, digest: String, within time: Duration) async throws -> Bool
     /// Removes content that the managers need not keep. The freed space is not reported, because no size shown to users
     /// includes this compressed content.
-    func prune() async throws
+    ///
+    /// - Parameter all: also earlier pushes that still have a name.
+    func prune(all: Bool) async throws
 }
 
 /// Writes an uploaded blob to disk in chunks. An unfinished blob is deleted when the receiver is released.

@@ -39,6 +39,8 @@ struct BuildJob {
     var readInput: [UInt8] = []
     /// Confines the folders and files that the build reads.
     var checkout: Checkout?
+    /// `stack deploy` builds the image, so the collector may take it once no revision needs it.
+    var isForDeployment = false
 
     /// Builds the image on the daemon's node.
     ///
@@ -94,6 +96,7 @@ struct BuildJob {
         add("platform", options.platform)
         add("networkmode", options.network == .standard ? nil : options.network.rawValue)
         add("nocache", options.ignoresCache ? "1" : nil)
+        add("deployment", isForDeployment ? "1" : nil)
         add("pull", options.pulls ? "1" : nil)
         add("dockerfile", options.dockerfile == "Dockerfile" ? nil : options.dockerfile)
         let (sources, targets) = (options.cacheSources.map(\.text), options.cacheTargets.map(\.text))

@@ -123,6 +123,7 @@ extension BuildJob {
         let isFolder = build.context.hasPrefix("/")
         self.init(context: isFolder ? .folder(build.context) : .remote(build.context))
         text = build.text
+        isForDeployment = true
         if let file = build.dockerfile {
             if isFolder { dockerfile = UnixPath.joined(build.context, file) } else { options.dockerfile = file }
         }

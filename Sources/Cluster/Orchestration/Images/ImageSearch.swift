@@ -59,33 +59,3 @@ public struct ImageSearch: Hashable, Sendable {
 extension ContainerSpec {
     fileprivate func uses(_ digest: String) -> Bool { imageNames.contains { $0.hasSuffix("@" + digest) } }
 }
-
-extension ClusterTables {
-    /// The images that managers keep copies of, as sorted `REPOSITORY@DIGEST`. For each repository pushed to the
-    /// cluster: the last push, all signatures and similar artifacts, and the images in services' current and previous
-    /// specs. Also the images that revisions mount: a stack's shipped files cannot be pulled or built again.
-    public var imagesToKeep: [String] {
-        guard let images = cluster?.images, !images.isEmpty else { return [] }
-        var kept: [String: Set<String>] = [:]
-        for image in images.filter(\.isReferrerTag) + images.filter({ !$0.isReferrerTag }) {
-            // The last entry wins, so an artifact counts as the last push only in a repository without images.
-            kept[image.repository] = [image.digest]
-        }
-        for image in images where image.isReferrerTag { kept[image.repository]?.insert(image.digest) }
-        services.forEachUnordered { service in
-            for spec in [service.spec, service.previousSpec].compactMap(\.self) {
-                for image in spec.task.container.imageNames {
-                    guard let name = HostlessImageName(image), let digest = name.digest else { continue }
-                    kept[name.repository]?.insert(digest)
-                }
-            }
-        }
-        revisions.forEachUnordered { revision in
-            for image in revision.services.flatMap({ $0.task.container.imageNames.dropFirst() }) {
-                guard let name = HostlessImageName(image), let digest = name.digest else { continue }
-                kept[name.repository]?.insert(digest)
-            }
-        }
-        return kept.flatMap { repository, digests in digests.map { "\(repository)@\($0)" } }.sorted()
-    }
-}

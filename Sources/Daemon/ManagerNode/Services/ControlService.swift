@@ -3,11 +3,12 @@ import ClusterModel
 import ClusterState
 import ClusterWire
 import GRPCCore
+import ImageStore
 import ManagerCore
 import Orchestration
 import Primitives
 
-/// Handles nodes' requests to leave, to attach plain containers, to locate images and to prune volumes, and managers'
+/// Handles nodes' requests to leave, to attach plain containers, to locate images and to prune, and managers'
 /// queries for the reachable managers.
 struct ControlService: RegistrableRPCService {
     let slot: ManagerSlot
@@ -22,6 +23,10 @@ struct ControlService: RegistrableRPCService {
         }
         router.answer(NodeCalls.findImage) { name, caller in
             try await slot.require().findImage(name.value, for: try caller.member())
+        }
+        router.answer(NodeCalls.neededImages) { keys, caller in
+            let tables = try await slot.require().freshTables()
+            return ValueMessage(ImageNeed.of(keys.elements, on: try caller.member(), in: tables).map(\.rawValue))
         }
         router.answer(NodeCalls.namedVolumes) { _, caller in
             ListMessage(try await namedVolumes(of: try caller.member()))

@@ -38,6 +38,7 @@ final class ImageAdapter: ImagePort {
     private let tasks: RunningTasks
     private let events: EventHub
     let cluster = ClusterImages()
+    let cleaning = Mutex<Cleaning?>(nil)
 
     init(tasks: RunningTasks, events: EventHub) {
         self.tasks = tasks

@@ -1,7 +1,6 @@
 import DockerSchema
 import EngineAPI
 import ImageStore
-import Logging
 import Primitives
 import Synchronization
 
@@ -130,17 +129,4 @@ private final class Beginning: Sendable {
 
 extension APIImagePlatform {
     var forStore: ImageStore.ImagePlatform { .init(architecture: architecture, os: os, variant: variant) }
-}
-
-extension ImageAdapter {
-    func limit(to bytes: Int64, _ log: Logger) async {
-        do {
-            try await store().setLimit(bytes: bytes, users: users) { [self] image in
-                log.info(
-                    "image \(image.short) was removed: it was unused, and images took more than the limit of \(bytes) bytes"
-                )
-                publish("delete", of: image.description, as: image.description, labels: [:])
-            }
-        } catch { log.error("images have no limit: \(error)") }
-    }
 }

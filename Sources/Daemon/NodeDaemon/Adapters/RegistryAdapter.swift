@@ -1,6 +1,10 @@
+import ClusterModel
+import ClusterState
 import EngineAPI
 import ImageStore
+import ManagerNode
 import NIOCore
+import Orchestration
 import Primitives
 import WorkerNode
 
@@ -20,6 +24,7 @@ struct RegistryAdapter: RegistryPort {
 
     func beginBlob() async throws -> any BlobReceiver {
         let store = try images.store()
+        await images.makeRoom()
         return Receiver(store: store, blob: try await store.beginBlob())
     }
 
@@ -66,9 +71,16 @@ struct RegistryAdapter: RegistryPort {
         return isCopied
     }
 
-    func prune() async throws {
-        guard images.cluster.isKeptKnown else { return }
-        try await images.store().keepManifests(below: Set(await images.users().keys), atOnce: true)
+    func prune(all: Bool) async throws {
+        var roots = Set(await images.users().keys)
+        if let tables = images.cluster.runtime?.manager?.tables, let cluster = tables.cluster {
+            roots.formUnion(ClusterNeeds(tables).managersCopies.compactMap { try? ImageReference(parsing: $0).digest })
+            if !all { roots.formUnion(cluster.images.compactMap { ContentDigest($0.digest) }) }
+        } else if images.cluster.runtime?.membership.raftID != 0 {
+            // Only a worker knows without the cluster's state that it keeps nothing.
+            return
+        }
+        try await images.store().keepManifests(below: roots, atOnce: true)
     }
 
     private static func digest(_ text: String) throws -> ContentDigest {
@@ -83,7 +95,7 @@ private struct Receiver: BlobReceiver {
     let store: LocalImages
     let blob: IncomingBlob
 
-    func append(_ bytes: ByteBuffer) async throws { try await blob.append(bytes) }
+    func append(_ bytes: ByteBuffer) async throws { try await store.append(bytes, to: blob) }
 
     func finish(expecting digest: String) async throws {
         guard let digest = ContentDigest(digest) else { throw Failure(.dataLoss, "\"\(digest)\" is no sha256 digest") }

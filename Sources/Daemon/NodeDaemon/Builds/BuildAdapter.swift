@@ -39,8 +39,17 @@ final class BuildAdapter: BuildPort {
         let builder = try builder()
         var request = BuildRequest(options: order.options)
         request.confinement = order.confinement
+        request.isForDeployment = order.isForDeployment
         let preface = UploadPreface()
-        var source = try await builder.receive(order.hasPreface ? PrefacedBody(body: body, preface: preface) : body)
+        await maker.images.makeRoom()
+        var source: BuildSource
+        do {
+            source = try await builder.receive(order.hasPreface ? PrefacedBody(body: body, preface: preface) : body)
+        } catch let failure as Failure where failure.code == .resourceExhausted {
+            // The client's next attempt finds room.
+            await maker.images.makeRoom(isFull: true)
+            throw failure
+        }
         var given = GivenCredentials()
         given.accounts = BuildAdapter.accounts(order.accounts)
         var hasNames = false

@@ -3,6 +3,9 @@ enum ClusterImageLimits {
     /// Timeouts for locating an image: per manager, and overall. A pull from a registry waits for this lookup.
     static let answerTime = Duration.seconds(2)
     static let findTime = Duration.seconds(5)
+    /// Timeout for one manager to tell which images the cluster needs, and the most digests and names in one question.
+    static let needsTimeout = Duration.seconds(5)
+    static let keysPerQuestion = 2_000
     /// Timeout for reading one blob chunk from another node.
     static let readTime = Duration.seconds(300)
     /// How often a manager checks for newly pushed images, and how often it recomputes which images it must keep.

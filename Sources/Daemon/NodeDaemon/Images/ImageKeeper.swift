@@ -41,9 +41,10 @@ struct ImageKeeper {
             // A starting manager has no state yet.
             let isKnown = manager == nil || manager?.roster.cluster != nil
             if isKnown, present != pushed || Clock.now >= nextLook {
-                let names = present.isEmpty ? [] : manager?.tables.imagesToKeep ?? []
-                kept = names.compactMap { try? ImageReference(parsing: $0) }
+                let needs = present.isEmpty ? nil : manager.map { ClusterNeeds($0.tables) }
+                kept = (needs?.managersCopies ?? []).compactMap { try? ImageReference(parsing: $0) }
                 images.keep(Set(kept.compactMap(\.digest)))
+                await store.noteDeployed((needs?.deployedImages ?? []).compactMap { try? ImageReference(parsing: $0) })
                 let named = Set(present.compactMap { ContentDigest($0.digest) })
                 do { try await store.keepManifests(below: named.union(images.kept), atOnce: false) } catch {
                     log.warning("what was taken out of the cluster's registry is still here: \(error)")
@@ -60,7 +61,10 @@ struct ImageKeeper {
                     resting[image] = nil
                 } catch {
                     if Task.isCancelled { return }
-                    log.warning("this manager has no copy of \(image.familiar) yet: \(error)")
+                    // The image of an old revision may be gone for good.
+                    log.log(
+                        level: resting[image] == nil ? .warning : .debug,
+                        "this manager has no copy of \(image.familiar) yet: \(error)")
                     resting[image] = Clock.now + ClusterImageLimits.retry
                 }
             }

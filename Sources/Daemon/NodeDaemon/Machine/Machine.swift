@@ -111,12 +111,6 @@ final class Machine: NodePort {
         try await plain.restore()
     }
 
-    /// Starts enforcing the disk limit for images, if one is configured.
-    func limitImages() async {
-        guard let bytes = settings.imageLimitBytes else { return }
-        await images.limit(to: bytes, log)
-    }
-
     /// Configures networking for a node that is not in a cluster.
     func standAlone() async {
         await networks.cluster.enter(.alone)

@@ -89,6 +89,7 @@ extension LocalImages {
             var target = RegistryClient.Target(pinned, nil)
             target.origin = PeerOrigin(peers, image.holders, own: blobs)
             let pulled = try await performPull(pinned, platform, from: target, hub)
+            if image.isOfCluster { index.note(.cluster, of: pulled.manifest) }
             if reference.digest != nil { return pulled }
         }
         guard let stored = index.image(pinned) else { throw Failure(.notFound, "it was removed at once") }

@@ -23,7 +23,7 @@ extension LocalImages {
             throw Failure(.notFound, "cannot copy \(image.familiar): the managers do not know it")
         }
         do {
-            try await storing {
+            try await storingWithRoom {
                 // A single image is left to the pull below, which unpacks it during the download.
                 if !isWhole(digest), try await !isImage(found, named: image, peers) {
                     try await copyContent(found, of: image, from: peers)

@@ -1,4 +1,5 @@
 import LinuxSystem
+public import NIOCore
 import NIOPosix
 import Primitives
 
@@ -9,6 +10,14 @@ extension LocalImages {
     public nonisolated func beginBlob() async throws -> IncomingBlob {
         try await Self.naming("store a blob") {
             IncomingBlob(try await NIOThreadPool.singleton.runIfActive { [blobs] in try blobs.writer() })
+        }
+    }
+
+    /// If the disk is full, makes room for the client's next attempt.
+    public nonisolated func append(_ bytes: ByteBuffer, to blob: IncomingBlob) async throws {
+        do { try await blob.append(bytes) } catch let error where FileError.isDiskFull(error) {
+            await makeRoom?()
+            throw error
         }
     }
 
@@ -121,8 +130,12 @@ extension LocalImages {
         let now = Clock.now
         let reached = index.manifests(below: roots)
         var gone = Set(awaited.filter { now - $0.value > ImageStoreLimits.pushGracePeriod }.keys)
+        let known = unreferenced
+        unreferenced = [:]
         for digest in index.manifests.keys where !reached.contains(digest) && awaited[digest] == nil {
-            if atOnce { gone.insert(digest) } else { awaited[digest] = now }
+            let since = known[digest] ?? now
+            unreferenced[digest] = since
+            if atOnce || now - since > ImageStoreLimits.pushGracePeriod { gone.insert(digest) }
         }
         guard !gone.isEmpty else { return 0 }
         let before = needed.blobs
@@ -131,8 +144,7 @@ extension LocalImages {
         unusable.formIntersection(index.manifests.keys)
         let unneeded = before.subtracting(needed.blobs)
         let bytes = unneeded.reduce(0) { $0 + (blobs.size($1) ?? 0) }
-        try await save()
-        if !unneeded.isEmpty { try await collectGarbage() }
+        if unneeded.isEmpty { try await save() } else { try await persistRemoval() }
         return bytes
     }
 }
