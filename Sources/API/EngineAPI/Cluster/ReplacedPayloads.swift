@@ -12,7 +12,7 @@ extension EngineAPI {
 
     /// Removes replaced secrets and configs whenever this node leads, until it is cancelled.
     public func collectPayloads() async throws {
-        let api = acting(as: Caller(author: Author(name: "collector"), rights: .administrator, origin: "local"))
+        let api = acting(as: Caller(author: Author(name: "swarmd"), rights: .administrator, origin: "local"))
         while true {
             try await Task.sleep(for: Self.collectionInterval)
             guard let reading = metrics?.cluster(), reading.isLeader,
