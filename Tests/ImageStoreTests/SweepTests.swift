@@ -59,6 +59,7 @@ import Testing
     @Test func theLimitAndPrunesSpareWhatMayBeTheLastCopy() {
         #expect(taken(by: .limit(bytes: 0), Self.unneeded) == [nil, .deployment, .registry, .cluster])
         #expect(taken(by: .limit(bytes: 0), .unanswered).isEmpty)
+        #expect(taken(by: Self.prune, .unconfirmed(["key": .unneeded])) == [nil, .person, .registry])
         #expect(taken(by: Self.prune, .unanswered) == [nil, .person, .registry])
         #expect(taken(by: Self.prune, .unanswered) { $0.isInClusterRegistry = true }.isEmpty)
         #expect(taken(by: Self.prune, .confirmed(["key": .listed])) == Self.sources)

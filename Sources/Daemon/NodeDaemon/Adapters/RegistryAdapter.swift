@@ -72,13 +72,14 @@ struct RegistryAdapter: RegistryPort {
     }
 
     func prune(all: Bool) async throws {
+        guard images.cluster.isKeptKnown, let runtime = images.cluster.runtime else { return }
         var roots = Set(await images.users().keys)
-        if let tables = images.cluster.runtime?.manager?.tables, let cluster = tables.cluster {
+        if runtime.membership.raftID != 0 {
+            guard let manager = runtime.manager, manager.leaderAddress != nil,
+                let tables = try? await manager.freshTables(), let cluster = tables.cluster
+            else { return }
             roots.formUnion(ClusterNeeds(tables).managersCopies.compactMap { try? ImageReference(parsing: $0).digest })
             if !all { roots.formUnion(cluster.images.compactMap { ContentDigest($0.digest) }) }
-        } else if images.cluster.runtime?.membership.raftID != 0 {
-            // Only a worker knows without the cluster's state that it keeps nothing.
-            return
         }
         try await images.store().keepManifests(below: roots, atOnce: true)
     }

@@ -88,13 +88,14 @@ public enum ImageSweep: Hashable, Sendable {
         let isConfirmed = if case .confirmed = needs { true } else { false }
         let isUnneeded = isConfirmed && need == .unneeded && !image.isAwaited
         let isLeftover = isOfCluster && isUnneeded && (isIdle || image.hasServed)
-        let mayBeLastCopy = needs == .unanswered && (isOfCluster || image.isInClusterRegistry || image.source == .peer)
+        let isInDoubt = if case .unconfirmed = needs { true } else { needs == .unanswered }
+        let mayBeLastCopy = isInDoubt && (isOfCluster || image.isInClusterRegistry || image.source == .peer)
         switch self {
         case .collect, .collectAll:
             guard image.source == .registry, image.isAtRegistry else { return isLeftover }
             return (isUnneeded || needs == .noCluster) && (isIdle || (self == .collectAll && image.hasServed))
         case .limit:
-            let isElsewhere = image.isAtRegistry && image.source != .peer && needs != .unanswered
+            let isElsewhere = image.isAtRegistry && image.source != .peer && !isInDoubt
             return isIdle && (isLeftover || isElsewhere)
         case .prune(let ids, let all):
             return ids.contains(image.id) && !mayBeLastCopy && (all || (!image.hasTag && need != .listed))
