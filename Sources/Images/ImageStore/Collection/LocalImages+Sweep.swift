@@ -98,6 +98,10 @@ extension LocalImages {
 
     // MARK: Room
 
+    /// How long a retry waits for the other pulls and builds, which hold up the deletion of files.
+    private static let deletionTimeout = Duration.seconds(10)
+    private static let deletionPollInterval = Duration.milliseconds(100)
+
     /// Sets what is called when storing has failed for lack of room.
     public func whenFull(_ body: @escaping @Sendable () async -> Void) { makeRoom = body }
 
@@ -105,6 +109,10 @@ extension LocalImages {
     func storingWithRoom<Value: Sendable>(_ body: () async throws -> Value) async throws -> Value {
         let before = try? DiskRoom(at: folder)
         do { return try await storing(body) } catch let error where FileError.isDiskFull(error) {
+            let deadline = Clock.now + Self.deletionTimeout
+            while isGarbagePending, Clock.now < deadline { try await Task.sleep(for: Self.deletionPollInterval) }
+            // Waits for a deletion that has begun.
+            try? await collectGarbage()
             guard let before, let after = try? DiskRoom(at: folder), after.usableBytes > before.usableBytes else {
                 throw error
             }

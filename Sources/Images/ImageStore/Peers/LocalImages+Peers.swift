@@ -21,6 +21,7 @@ extension LocalImages {
                 return try await take(known, as: reference, platform, from: peers, hub)
             } catch {
                 try Task.checkCancellation()
+                if FileError.isDiskFull(error) { throw error }
                 refusal = error
             }
         }
@@ -37,7 +38,7 @@ extension LocalImages {
                 return try await take(found, as: reference, platform, from: peers, hub)
             } catch let other {
                 try Task.checkCancellation()
-                throw Self.joined(error, other, reference)
+                throw FileError.isDiskFull(other) ? other : Self.joined(error, other, reference)
             }
         }
     }
