@@ -85,6 +85,9 @@ private struct ProblemScene {
         #expect(scene.list(at: 35) == first)
         #expect(first.first?.Since == ProblemScene.time(1).rfc3339)
         #expect(scene.kinds(at: 62) == "")
+        // A drain replaces the task that has recovered.
+        scene.next(.preparing, at: 100)
+        #expect(scene.kinds(at: 102) == "")
     }
 
     @Test(arguments: [(5, "crash-loop"), (3600, "")])

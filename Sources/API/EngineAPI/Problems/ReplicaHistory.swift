@@ -22,9 +22,13 @@ struct ReplicaHistory {
     /// The last task before the current one that a node was given.
     var predecessor: ClusterTask? { tasks.last { $0.id != current.id && $0.status.state >= .assigned } }
 
-    /// The ended tasks of the current version, newest first. An update or a job's next run begins a new history.
+    /// The tasks of the current version that have ended or are being replaced, newest first. An update or a job's next
+    /// run begins a new history.
     var ended: [ClusterTask] {
-        tasks.reversed().filter { $0.serviceVersion == current.serviceVersion && $0.status.state.isTerminal }
+        tasks.reversed().filter { task in
+            task.serviceVersion == current.serviceVersion
+                && (task.status.state.isTerminal || task.status.state == .running && task.id != current.id)
+        }
     }
 
     /// The latest consecutive failures, newest first, back to the end of a task that had run for long.
