@@ -1,0 +1,169 @@
+"""A network process or proxy that hangs is replaced, and a slow one is not."""
+
+import os
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+from harness import IMAGE, LabCase, eventually, releases, slow
+from harness.lab import PYTHON, processes
+
+# Longer than swarmd takes to find a hang.
+OBSERVED_SECONDS = 35
+# Stops one thread with PTRACE_SEIZE and PTRACE_INTERRUPT, and waits (__WALL) until it is killed.
+STOP_THREAD = """
+import ctypes, os, sys
+thread = int(sys.argv[1])
+for request in (0x4206, 0x4207):
+    assert ctypes.CDLL(None).ptrace(request, thread, None, None) == 0
+while os.WIFSTOPPED(os.waitpid(thread, 0x40000000)[1]):
+    pass
+"""
+
+
+def parent(pid: int) -> int:
+    return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+
+
+class HangCase(LabCase):
+    """A web server on n1, behind every node's proxy. Each test has a node to itself."""
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.lab.on(
+            "n1", "service", "create", "--name=web", "--no-resolve-image", "--constraint=node.hostname==n1",
+            "--label=swarm.http=web.test", "--label=swarm.http.port=80", IMAGE, "httpd", "-f", "-h", "/www",
+        )
+
+    def serves(self, node: str) -> None:
+        command = ("curl", "-sm3", "--noproxy", "*", "-HHost: web.test", self.bed.address(node))
+        self.becomes(lambda: self.execute(*command).text, "hello")
+
+    def pids(self, node: str, program: str) -> list[int]:
+        """A node's processes of one program, the parent first."""
+        daemon = self.lab.daemon(node)
+        try:
+            own = [pid for pid in processes(program, daemon) if f"/{node}/" in Path(f"/proc/{pid}/cgroup").read_text()]
+            return sorted(own, key=lambda pid: parent(pid) in own)
+        except OSError as error:
+            self.fail(f"a process has just ended: {error}")
+
+    def pair(self, node: str, program: str) -> list[int]:
+        """The keeper and the carrier, or the master and its only worker, once they serve."""
+
+        def find() -> list[int]:
+            found = self.pids(node, program)
+            self.assertEqual(len(found), 2)
+            return found
+
+        self.serves(node)
+        return eventually(find)
+
+    def hangs(self, node: str) -> int:
+        return Path(self.lab.folder, node, "swarmd.log").read_text().count("is started again: it hangs")
+
+    def is_replaced(self, node: str, program: str, pids: list[int]) -> None:
+        self.becomes(lambda: set(pids) & set(self.pids(node, program)), set())
+        self.serves(node)
+        self.becomes(lambda: self.hangs(node), 1)
+
+    def stop(self, node: str, program: str, *indexes: int) -> None:
+        pair = self.pair(node, program)
+        for index in indexes:
+            os.kill(pair[index], signal.SIGSTOP)
+        self.is_replaced(node, program, pair)
+
+
+class Hangs(HangCase):
+    workers, budget_seconds, at_once = 1, 50, 2
+
+    def test_stopped_carrier_is_replaced(self) -> None:
+        # Waiting until n2 serves would take as long as the other test, which stops the entry node's proxy.
+        self.becomes(lambda: len(self.pids("n2", "swarm-network")), 2)
+        pair = self.pids("n2", "swarm-network")
+        os.kill(pair[1], signal.SIGSTOP)
+        self.is_replaced("n2", "swarm-network", pair)
+
+    def test_stopped_proxy_worker_is_replaced(self) -> None:
+        self.stop("n1", "haproxy", 1)
+
+
+@slow
+class MoreHangs(HangCase):
+    workers, budget_seconds, at_once = 4, 80, 4
+
+    def stop_thread(self, node: str, name: str) -> None:
+        pair = self.pair(node, "swarm-network")
+        threads = [path for path in Path(f"/proc/{pair[1]}/task").iterdir() if path.name != str(pair[1])]
+        thread = next(path.name for path in threads if (path / "comm").read_text().strip() == name)
+        self.spawn([PYTHON, "-c", STOP_THREAD, thread], stderr=subprocess.STDOUT, stdout=None)
+        self.is_replaced(node, "swarm-network", pair)
+
+    def test_keeper_and_carrier(self) -> None:
+        self.stop("n2", "swarm-network", 0, 1)
+
+    def test_proxy_master_and_its_keeper(self) -> None:
+        os.kill(parent(self.pair("n3", "haproxy")[0]), signal.SIGSTOP)
+        self.stop("n3", "haproxy", 0)
+
+    def test_resolver_thread(self) -> None:
+        self.stop_thread("n4", "names")
+
+    def test_data_path_thread(self) -> None:
+        self.stop_thread("n5", "swarm-network")
+
+
+@slow
+class NoHangs(HangCase):
+    workers, budget_seconds, at_once = 3, 150, 3
+
+    def programs_of(self, node: str) -> list[int]:
+        return self.pair(node, "swarm-network") + self.pair(node, "haproxy")
+
+    def test_paused_machine_whose_daemon_resumes_first(self) -> None:
+        before = self.programs_of("n2")
+        daemon = self.lab.daemon("n2")
+        # The pause begins and ends with an unanswered probe.
+        for pids, number, seconds in (
+            (before, signal.SIGSTOP, 5),
+            ([daemon], signal.SIGSTOP, OBSERVED_SECONDS),
+            ([daemon], signal.SIGCONT, 3),
+            (before, signal.SIGCONT, 0),
+        ):
+            for pid in pids:
+                os.kill(pid, number)
+            time.sleep(seconds)
+        self.assertEqual((self.programs_of("n2")[:3], self.hangs("n2")), (before[:3], 0))
+
+    def test_processes_that_get_no_cpu(self) -> None:
+        before = self.programs_of("n3")
+        groups = dict(line.split(":")[1:] for line in Path(f"/proc/{before[0]}/cgroup").read_text().splitlines())
+        legacy = next((name for name in groups if "cpu" in name.split(",")), "")
+        group = Path(f"/sys/fs/cgroup/{legacy}{groups[legacy]}")
+        if legacy:
+            (group / "cpu.cfs_period_us").write_text("1000000")
+        quota, least, most = ("cpu.cfs_quota_us", "1000", "-1") if legacy else ("cpu.max", "1000 1000000", "max")
+        (group / quota).write_text(least)
+        # These use up the group's millisecond per second.
+        rivals = [self.spawn(["sh", "-c", f"echo 0 >{group}/cgroup.procs && while :; do :; done"]) for _ in range(8)]
+        time.sleep(OBSERVED_SECONDS)
+        ends = [rival.poll() for rival in rivals]
+        for rival in rivals:
+            rival.kill()
+        (group / quota).write_text(most)
+        self.assertEqual(set(ends), {None})
+        self.assertEqual((self.programs_of("n3")[:3], self.hangs("n3")), (before[:3], 0))
+
+    def test_proxy_of_the_last_release(self) -> None:
+        release = releases.find("") or self.skipTest(f"there is no release in {releases.RELEASED}")
+        keeper = parent(self.pair("n4", "haproxy")[0])
+        self.kill("n4")
+        os.killpg(keeper, signal.SIGKILL)
+        self.bed.control("start", f"--swarmd={release}/swarmd", "n4")
+        master = self.pair("n4", "haproxy")[0]
+        self.kill("n4")
+        self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n4")
+        time.sleep(OBSERVED_SECONDS)
+        self.assertEqual((self.pair("n4", "haproxy")[0], self.hangs("n4")), (master, 0))
