@@ -92,7 +92,7 @@ class Hangs(HangCase):
 
 @slow
 class MoreHangs(HangCase):
-    workers, budget_seconds, at_once = 4, 80, 4
+    workers, budget_seconds, at_once = 5, 80, 5
 
     def stop_thread(self, node: str, name: str) -> None:
         pair = self.pair(node, "swarm-network")
@@ -107,6 +107,13 @@ class MoreHangs(HangCase):
     def test_proxy_master_and_its_keeper(self) -> None:
         os.kill(parent(self.pair("n3", "haproxy")[0]), signal.SIGSTOP)
         self.stop("n3", "haproxy", 0)
+
+    def test_proxy_worker_that_a_starting_daemon_would_reload(self) -> None:
+        pair = self.pair("n6", "haproxy")
+        self.kill("n6")
+        os.kill(pair[1], signal.SIGSTOP)
+        self.start("n6")
+        self.is_replaced("n6", "haproxy", pair)
 
     def test_resolver_thread(self) -> None:
         self.stop_thread("n4", "names")

@@ -212,9 +212,11 @@ final class ProxyControl: Sendable {
     private func load(_ name: String, _ haproxy: String) throws {
         if !process.isStarted {
             try process.start(haproxy, namespace: try File.open(namespaceFile, O_RDONLY))
-        } else if process.runningName != name {
+        } else {
+            // A reload would hide a hung worker from the watchdog, and it would keep its connections forever.
+            process.waitWhileSilent()
             // If the proxy does not answer, its keeper is restarting it.
-            try? process.reload()
+            if process.runningName != name { try? process.reload() }
         }
         guard process.wait(until: { process.runningName == name || process.complaint != nil }),
             process.runningName == name

@@ -73,6 +73,8 @@ enum ProxyLimits {
     /// The time for the proxy to answer a command, and to start or reload.
     static let commandSeconds = 5
     static let startSeconds = 20
+    /// How long a reload waits for a worker that does not answer. ``HangDetector`` needs less to find a hang.
+    static let silentWorkerSeconds = 60
     /// The longest time for which the node's other network updates wait for the proxy.
     static let followSeconds = 3
     static let startPollMilliseconds: UInt32 = 20

@@ -80,6 +80,19 @@ struct ProxyProcess: Sendable {
         }
     }
 
+    /// Waits while commands time out, for at most ``ProxyLimits/silentWorkerSeconds``.
+    func waitWhileSilent() {
+        let deadline = Clock.now + .seconds(ProxyLimits.silentWorkerSeconds)
+        while Clock.now < deadline {
+            do throws(Errno) {
+                try ask(["show info"])
+                return
+            } catch {
+                if error != .tryAgain { return }
+            }
+        }
+    }
+
     /// Starts a new worker. The old one finishes its requests.
     func reload() throws(Errno) {
         clearLog()
