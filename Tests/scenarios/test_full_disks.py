@@ -1,0 +1,238 @@
+"""Nodes whose disks run out of space or inodes."""
+
+import base64
+import os
+import tarfile
+from pathlib import Path
+
+from harness import IMAGE, LabCase, slow
+from harness.commands import Fault
+
+STATE = "/var/lib/swarm"
+FILLER = f"{STATE}/filler"
+INODES = 4000
+FILL = {
+    "space": f"cat /dev/zero >>{FILLER}/zeros",
+    "inodes": f"seq -f {FILLER}/%g {2 * INODES} | xargs touch 2>/dev/null",
+}
+CONFIG_BYTES = 900_000
+CONFIGS_IN_SEGMENT = 9
+# More than the current segment, the spare one and the reserve hold.
+TOO_MANY_CONFIGS = 5 * CONFIGS_IN_SEGMENT
+
+
+class SmallDiskCase(LabCase):
+    """Every node has a small disk, and a task that must outlast each test."""
+
+    @classmethod
+    def mount(cls, node: str) -> str:
+        return f"mount -t tmpfs -o size=300m,nr_inodes={INODES},mode=700 tmpfs {STATE}"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        for node in cls.nodes:
+            cls.bed.control("kill", node)
+            copy = f"cp -a --sparse=never {cls.lab.folder}/{node}/lib/. {STATE}"
+            cls.bed.on(node, "sh", "-c", f"{cls.mount(node)} && {copy} && mkdir {FILLER}")
+            cls.bed.control("start", node)
+        cls.bed.wait_for_nodes()
+        create = ("service", "create", "--name", "steady", "--mode", "global", "--no-resolve-image")
+        cls.lab.on("n1", *create, IMAGE, "sleep", "9999")
+
+    def setUp(self) -> None:
+        self.acknowledged: list[str] = []
+        self.before = {node: self.running(node) for node in self.nodes}
+        for node in self.nodes:
+            self.addCleanup(self.free, node)
+
+    def tearDown(self) -> None:
+        self.assertEqual({node: self.running(node) for node in self.nodes}, self.before)
+
+    def running(self, node: str) -> list[str]:
+        return [container["Id"] for container in self.bed.get("/containers/json", node)]
+
+    def state(self, node: str = "n1") -> str:
+        return self.bed.get("/info", node)["Swarm"]["LocalNodeState"]
+
+    def warns(self, node: str = "n1") -> bool:
+        return "this node's disk is full" in self.swarmctl("info", node=node).output
+
+    def fill(self, node: str = "n1", resource: str = "space") -> None:
+        self.on(node, "sh", "-c", f"! {FILL[resource]}")
+
+    def free(self, node: str = "n1") -> None:
+        self.on(node, "find", FILLER, "-type", "f", "-delete")
+
+    def store(self, node: str = "n1") -> None:
+        name = f"c{os.urandom(8).hex()}"
+        data = base64.b64encode(os.urandom(CONFIG_BYTES)).decode()
+        self.bed.call("POST", "/configs/create", {"Name": name, "Data": data}, node)
+        self.acknowledged.append(name)
+
+    def exhaust(self, node: str = "n1", through: str = "n1") -> None:
+        """Writes until the node's log has no room. Only that node may refuse a write."""
+        for _ in range(TOO_MANY_CONFIGS):
+            try:
+                self.store(through)
+            except Fault as refusal:
+                self.assertEqual(through, node, refusal)
+                self.assertIn("the disk is full", str(refusal))
+                break
+            if self.state(node) == "error":
+                break
+        self.becomes(lambda: "is suspended" in self.swarmctl("node", "ls", node=node, must_succeed=False).stderr, True)
+
+    def expect_resumed(self, node: str = "n1") -> None:
+        self.becomes(lambda: self.state(node), "active")
+        self.store(node)
+        names = self.swarmctl("config", "ls", "--format", "{{.Name}}", node=node).text.split()
+        self.assertLessEqual(set(self.acknowledged), set(names))
+        self.swarmctl("config", "rm", *names, node=node)
+        self.acknowledged = []
+        self.bed.wait_for_nodes()
+        self.becomes(lambda: self.on(node, "test", "-e", f"{STATE}/raft/reserve").status, 0)
+
+    def add_image(self, *name: str, node: str = "n1", size: int = 15 << 20) -> str:
+        (self.folder / "blob").write_bytes(os.urandom(size))
+        with tarfile.open(self.folder / "image.tar", "w") as archive:
+            archive.add(self.folder / "blob", "blob")
+        return self.swarmctl("image", "import", "image.tar", *name, node=node).text
+
+
+class FullSoleManager(SmallDiskCase):
+    def test_it_warns_uses_its_reserve_and_resumes_after_a_prune(self) -> None:
+        unused = self.add_image()
+        self.assertFalse(self.warns())
+        self.fill()
+        self.becomes(self.warns, True)
+        self.exhaust()
+        self.assertGreaterEqual(len(self.acknowledged), 2 * CONFIGS_IN_SEGMENT)
+        self.assertIn(unused, self.swarmctl("system", "prune", "-f").stdout)
+        self.expect_resumed()
+        self.free()
+        self.becomes(self.warns, False)
+
+    def test_it_resumes_once_there_are_inodes(self) -> None:
+        self.swarmctl("run", "--name", self.name, IMAGE, "true")
+        self.fill(resource="inodes")
+        self.exhaust()
+        self.swarmctl("rm", self.name)
+        self.free()
+        self.expect_resumed()
+
+    def test_it_starts_without_room_and_a_prune_spares_the_clusters_images(self) -> None:
+        pushed = self.add_image("kept:1", size=1000)
+        self.swarmctl("push", "kept:1")
+        unused = self.add_image()
+        self.kill("n1")
+        # With holes where it is unwritten, the log has no room after its last block.
+        make_sparse = "for f in log-*; do cp --sparse=always $f copy; mv copy $f; done"
+        self.on("n1", "sh", "-ec", f"cd {STATE}/raft; rm -f reserve *.tmp; {make_sparse}; sync -f .")
+        self.fill()
+        # The next large entry is torn, and the recovery lacks the room to overwrite the rest of its segment.
+        self.on("n1", "truncate", "-s", f"-{CONFIG_BYTES // 2}", f"{FILLER}/zeros")
+        self.start("n1")
+        self.exhaust()
+        self.kill("n1")
+        self.fill()
+        self.start("n1")
+        self.becomes(self.state, "error")
+        self.swarmctl("system", "df")
+        self.assertIn(unused, self.docker("system", "prune", "-af").stdout)
+        self.expect_resumed()
+        self.swarmctl("pull", "kept:1")
+        self.assertEqual(self.bed.get("/images/kept:1/json")["Id"], pushed)
+
+
+@slow
+class FullSoleManagerOnExt4(FullSoleManager):
+    budget_seconds = 200
+
+    @classmethod
+    def mount(cls, node: str) -> str:
+        disk = cls.bed.work / f"{node}.ext4"
+        return f"mkfs.ext4 -q -b 4096 -N {INODES} {disk} 300M && mount -o loop {disk} {STATE}"
+
+
+@slow
+class FullNodesOfACluster(SmallDiskCase):
+    managers, workers = 3, 1
+    budget_seconds = 300
+
+    def roles(self) -> list[str]:
+        """The managers, the leader first."""
+        leader = self.lab.leader()
+        return sorted(self.nodes[:3], key=lambda node: node != leader)
+
+    def test_a_worker_starts_warns_and_prunes(self) -> None:
+        unused = self.add_image(node="n4")
+        self.swarmctl("run", IMAGE, "true", node="n4")
+        self.kill("n4")
+        for resource in FILL:
+            self.fill("n4", resource)
+        self.start("n4")
+        self.becomes(lambda: self.warns("n4"), True)
+        self.assertIn(unused, self.swarmctl("system", "prune", "-f", node="n4").stdout)
+        self.assertEqual(len(self.bed.get("/containers/json", "n4", all="1")), 1)
+
+    def test_the_others_go_on_without_a_leader_or_follower_which_then_catches_up(self) -> None:
+        for rank in (0, 1):
+            roles = self.roles()
+            full, other = roles[rank], roles[2]
+            self.fill(full)
+            self.exhaust(full, through=other)
+            self.store(other)
+            self.free(full)
+            self.expect_resumed(full)
+
+    def test_a_full_manager_prunes_after_the_majority_is_suspended(self) -> None:
+        leader, first, last = self.roles()
+        unused = self.add_image(node=last)
+        for node in (first, leader):
+            self.fill(node)
+            self.exhaust(node, through=leader)
+        self.fill(last)
+        self.becomes(lambda: self.warns(last), True)
+        self.assertIn(unused, self.docker("system", "prune", "-f", node=last).stdout)
+        for node in (first, leader, last):
+            self.free(node)
+        for node in (first, leader):
+            self.expect_resumed(node)
+
+    def test_a_suspended_manager_is_demoted_and_promoted(self) -> None:
+        leader, full, _ = self.roles()
+        self.fill(full)
+        self.exhaust(full, through=leader)
+        self.swarmctl("node", "demote", full, node=leader)
+        self.free(full)
+        self.becomes(lambda: self.on(full, "test", "!", "-e", f"{STATE}/raft").status, 0)
+        self.swarmctl("node", "promote", full, node=leader)
+        self.becomes(lambda: self.swarmctl("node", "ls", node=full).text.count("Reachable"), 2)
+        self.expect_resumed(full)
+
+    def test_a_log_that_is_deleted_for_room_is_not_begun_again(self) -> None:
+        leader, full, _ = self.roles()
+        self.fill(full)
+        self.exhaust(full, through=leader)
+        self.on(full, "rm", "-r", f"{STATE}/raft")
+        self.becomes(lambda: "raft is gone" in self.swarmctl("info", node=full).output, True)
+        self.free(full)
+        self.swarmctl("join", "--renew", self.swarmctl("token", "manager", "-q", node=leader).text, node=full)
+        self.expect_resumed(full)
+
+
+@slow
+class FullDuringASnapshot(SmallDiskCase):
+    budget_seconds = 300
+
+    def test_the_log_goes_on_without_the_snapshot(self) -> None:
+        # A snapshot is due after 256 MiB of entries, and needs as much again.
+        self.on("n1", "mount", "-o", "remount,size=330m", STATE)
+        for _ in range((256 << 20) // CONFIG_BYTES + 1):
+            self.store()
+        log = Path(self.lab.folder, "n1/swarmd.log")
+        self.becomes(lambda: ".aside.tmp: No space left" in log.read_text(), True)
+        for _ in range(2 * CONFIGS_IN_SEGMENT):
+            self.store()
+        self.assertEqual(self.state(), "active")
