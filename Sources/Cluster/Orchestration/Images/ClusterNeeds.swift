@@ -27,6 +27,11 @@ public struct ClusterNeeds: Sendable {
         }
         tables.revisions.forEachUnordered { revision in
             for spec in revision.services { add(spec, tables) }
+            // A stack's oldest revision may go when a deployment begins, and a service's only with its update.
+            guard case .service = revision.subject else { return }
+            for spec in revision.services where !spec.mode.isJob {
+                deployedImages.formUnion(spec.task.container.imageNames)
+            }
         }
         // After many paused updates, a task can be older than all revisions.
         tables.tasks.forEachUnordered { task in
