@@ -135,7 +135,9 @@ extension LocalImages {
         for digest in index.manifests.keys where !reached.contains(digest) && awaited[digest] == nil {
             let since = known[digest] ?? now
             unreferenced[digest] = since
-            if atOnce || now - since > ImageStoreLimits.pushGracePeriod { gone.insert(digest) }
+            // A grace period that has begun also binds a prune: the manifest may belong to a push under way.
+            let isDue = known[digest] == nil ? atOnce : now - since > ImageStoreLimits.pushGracePeriod
+            if isDue { gone.insert(digest) }
         }
         guard !gone.isEmpty else { return 0 }
         let before = needed.blobs
