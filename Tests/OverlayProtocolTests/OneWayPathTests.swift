@@ -4,11 +4,12 @@ import Testing
 
 @testable import OverlayProtocol
 
-/// Two nodes that watch each other, on a path whose direction from A to B can be closed. A always sends data.
+/// Two nodes that watch each other, on a path whose direction from A to B can be closed.
 private struct WatchedPair {
     var pair: Pair
     var watches = [PeerWatch(), PeerWatch()]
     var reachesB = true
+    var sendsFromA = true
     var sendsFromB = true
     var passesHandshakes = true
     private(set) var probes = 0
@@ -41,7 +42,7 @@ private struct WatchedPair {
             for call in ofB { pair.b.call(call, now: pair.now) }
             carry(pair.a.onTick(now: pair.now, wall: pair.wall, using: &pair.random), atA: true)
             carry(pair.b.onTick(now: pair.now, wall: pair.wall, using: &pair.random), atA: false)
-            send(frame([1]), fromA: true)
+            if sendsFromA { send(frame([1]), fromA: true) }
             if sendsFromB { send(frame(from: macB, to: macA, [2]), fromA: false) }
             verdicts.insert(watches[0].silentPeers.contains(nodeB))
         }
@@ -91,6 +92,31 @@ private struct WatchedPair {
         var world = try WatchedPair(ping)
         let verdicts = world.pass(.seconds(150))
         #expect(verdicts == [false] && world.probes == 0)
+    }
+
+    @Test func `Idle nodes probe about once a second, and both notice a closed path`() throws {
+        var world = try WatchedPair(.answered)
+        (world.sendsFromA, world.sendsFromB) = (false, false)
+        let idle = world.pass(.seconds(200))
+        #expect(idle == [false] && (150...400).contains(world.probes))
+        world.reachesB = false
+        world.pass(.seconds(4))
+        let closed = world.pass(.seconds(200))
+        #expect(closed == [true] && world.watches[1].silentPeers == [nodeA])
+        world.reachesB = true
+        world.pass(.seconds(11))
+        #expect(world.watches.allSatisfy { $0.silentPeers.isEmpty })
+    }
+
+    @Test(arguments: [1, 2, 9, 40])
+    func `Every node monitors at most eight others, and is monitored by as many`(count: Int) {
+        let nodes = (1...count).map { NodeID(value: .init($0)) }
+        let ingress = IngressAddresses(vni: vni, Dictionary(uniqueKeysWithValues: nodes.map { ($0, hostA) }))
+        let chosen = nodes.map { ingress.monitoredPeers(of: $0, among: nodes + [NodeID(value: 99)]) }
+        for (node, peers) in zip(nodes, chosen) {
+            #expect(peers.count == min(8, count - 1) && !peers.contains(node))
+            #expect(chosen.count { $0.contains(node) } == peers.count)
+        }
     }
 
     @Test func `The reply to a ping is a round trip`() throws {

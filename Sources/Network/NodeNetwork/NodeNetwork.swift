@@ -38,7 +38,8 @@ public actor NodeNetwork {
         /// Lost nodes of the view that do not respond to this node either.
         var silentNodes: Set<NodeID> = []
         /// Nodes that do not respond to the network process, whether or not they are lost.
-        var unreachableNodes: Set<NodeID> = []
+        var unreachableSince: [NodeID: Instant] = [:]
+        var unreachableNodes: Set<NodeID> { Set(unreachableSince.keys) }
         /// The ingress addresses of tasks on removed nodes; see ``NetworkView/abandonedAddresses(after:_:seenFrom:)``.
         var abandonedAddresses: Set<IPv4Address> = []
         /// Whether the view came from the managers instead of the file. Only then are unlisted links treated as

@@ -1,4 +1,5 @@
 import ClusterModel
+import LinuxSystem
 import Primitives
 
 /// Routes around unreachable nodes. The network process detects within a second that a node does not respond. The
@@ -9,7 +10,8 @@ extension NodeNetwork {
         guard let nodes = threads?.process.unreachableNodes, let former = part?.unreachableNodes, nodes != former else {
             return
         }
-        part?.unreachableNodes = nodes
+        let beginnings = nodes.map { ($0, part?.unreachableSince[$0] ?? Clock.now) }
+        part?.unreachableSince = Dictionary(uniqueKeysWithValues: beginnings)
         // A lost node may return to the overlay before the managers hear from it.
         if let silent = part?.silentNodes, !silent.isDisjoint(with: former.subtracting(nodes)) {
             part?.silentNodes = silent.subtracting(former.subtracting(nodes))

@@ -91,6 +91,10 @@ public enum OverlayLimits {
     static let lateAnswerTime: Duration = .seconds(3)
     /// Minimum interval between a peer's answer and the next probe, however much traffic is unanswered.
     static let callSpacing: Duration = .milliseconds(400)
+    /// The number of peers that a node probes even without traffic.
+    static let monitoredPeers = 8
+    /// A monitored peer is probed when it has not been heard for this long.
+    static let idleTime: Duration = .seconds(1)
     static let silentCallSpacing: Duration = .seconds(1)
     static let greatestSilentCallSpacing: Duration = .seconds(10)
     /// Probe rate limit across all peers. A probe costs each side on the order of ten microseconds.

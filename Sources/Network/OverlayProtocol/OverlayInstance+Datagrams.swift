@@ -50,7 +50,7 @@ extension OverlayInstance {
             counters.drop(reason)
             return .nothing
         }
-        if isProbeReply(frame, vni: vxlan.vni, from: peer) { peers[peer].lastRoundTripAt = now }
+        if isProbeReply(frame, vni: vxlan.vni, from: peers[peer].node) { peers[peer].lastRoundTripAt = now }
         counters.framesOpened += 1
         counters.bytesOpened += UInt64(frame.count)
         return .frame(

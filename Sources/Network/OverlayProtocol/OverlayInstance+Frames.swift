@@ -41,6 +41,8 @@ extension OverlayInstance {
             enqueue(Array(frame), vni: vni, checksum: checksum, peer: peer, now: now)
             return nil
         }
+        let plain = UnsafeRawBufferPointer(start: base + OverlayLimits.frontBytes, count: frameLength)
+        let isReply = isProbeReply(plain, vni: vni, from: identity.node)
         header.write(to: datagram, at: OverlayLimits.headerBytes)
         let exact = UnsafeMutableRawBufferPointer(start: base, count: length)
         let kind: DatagramHeader.Kind = checksum == .pending ? .uncheckedFrame : .frame
@@ -51,8 +53,10 @@ extension OverlayInstance {
         counters.framesSealed += 1
         counters.bytesSealed += UInt64(frameLength)
         peers[peer].hasSentData = true
-        peers[peer].lastSentAt = now
         peers[peer].owesKeepaliveSince = nil
+        // If the reply to a probe awaited an answer, two nodes would probe each other for ever.
+        if isReply { return length }
+        peers[peer].lastSentAt = now
         if peers[peer].unansweredSince == nil { peers[peer].unansweredSince = now }
         return length
     }

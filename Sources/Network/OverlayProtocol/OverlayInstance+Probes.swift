@@ -22,11 +22,11 @@ extension OverlayInstance {
         return (EchoRequest.frame(from: own, to: other), nodeAddresses.vni)
     }
 
-    /// Whether an admitted frame is the echo reply of the peer's kernel. Called for every frame, so the length is first.
+    /// Whether a frame is the echo reply of a node's kernel. Called for every frame, so the length is first.
     @inline(__always)
-    func isProbeReply(_ frame: UnsafeRawBufferPointer, vni: UInt32, from peer: Int) -> Bool {
+    func isProbeReply(_ frame: UnsafeRawBufferPointer, vni: UInt32, from node: NodeID) -> Bool {
         guard frame.count == EchoRequest.frameBytes, let nodeAddresses, vni == nodeAddresses.vni,
-            let address = nodeAddresses.addresses[peers[peer].node]
+            let address = nodeAddresses.addresses[node]
         else { return false }
         return EchoRequest.isReply(frame, from: address)
     }

@@ -117,6 +117,8 @@ public struct OverlayInstance: Sendable {
         plan = ForwardingPlan(tables, localNode: identity.node, peerIndex: indexByNode)
         counters.endpointsRefused = plan.refusedEndpoints
         nodeAddresses = tables.nodeAddresses
+        let monitored = nodeAddresses?.monitoredPeers(of: identity.node, among: peers.map(\.node)) ?? []
+        for index in peers.indices { peers[index].isMonitored = monitored.contains(peers[index].node) }
     }
 
     /// Where the datagrams for a peer go.
@@ -147,6 +149,9 @@ public struct OverlayInstance: Sendable {
                 node: peer.node, endpoint: peer.endpoint, sessionSince: peer.sessions.current?.createdAt,
                 suite: peer.sessions.current?.suite, queuedFrames: peer.queue.entries.count)
             status.heardAt = peer.lastReceivedAt
+            status.isMonitored = peer.isMonitored && track == 0
+            // The handshake will be a probe.
+            if case .due = peer.handshake { status.isMonitored = false }
             (status.initiatedAt, status.roundTripAt) = (peer.lastInitiationAt, peer.lastRoundTripAt)
             (status.sentAt, status.unansweredSince) = (peer.lastSentAt, peer.unansweredSince)
             if case .awaiting(let pending) = peer.handshake, peer.sessions.current == nil {
@@ -175,6 +180,8 @@ public struct OverlayPeerStatus: Hashable, Sendable {
     /// When the first datagram after the last received one was sent. Without a session, the time of the first handshake
     /// attempt.
     public var unansweredSince: Instant?
+    /// Whether the peer is probed even without traffic.
+    public var isMonitored = false
 }
 
 extension OverlayInstance {

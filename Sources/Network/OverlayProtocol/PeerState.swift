@@ -26,6 +26,7 @@ struct PeerState: Sendable {
     /// When data was received, if nothing has been sent since.
     var owesKeepaliveSince: Instant?
     var hasSentData = false
+    var isMonitored = false
     var queue = FrameQueue()
 
     init(_ peer: PeerEntry) {

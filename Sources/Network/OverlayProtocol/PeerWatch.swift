@@ -19,11 +19,13 @@ public struct PeerCall: Hashable, Sendable {
 ///
 /// A peer that sends but cannot receive gets no replies, and so starts handshakes that it never completes. From the
 /// first of them, its data does not count as an answer. Healthy two-way traffic therefore needs no probes.
+///
+/// A few monitored peers are also probed when idle. That probe counts as data, so one lost packet makes no peer silent.
 public struct PeerWatch: Sendable {
     private enum State {
         case called(at: Instant, deadline: Instant)
         /// The peer is not probed again before this time.
-        case answered(until: Instant)
+        case resting(until: Instant)
         case silent(since: Instant, calledAt: Instant)
     }
 
@@ -34,6 +36,7 @@ public struct PeerWatch: Sendable {
         var initiatedAt = Instant(nanoseconds: 0)
         var roundTripAt = Instant(nanoseconds: 0)
         var unansweredSince = Instant.distantFuture
+        var isMonitored = false
 
         mutating func add(_ status: OverlayPeerStatus) {
             heardAt = max(heardAt, status.heardAt ?? heardAt)
@@ -41,6 +44,7 @@ public struct PeerWatch: Sendable {
             initiatedAt = max(initiatedAt, status.initiatedAt ?? initiatedAt)
             roundTripAt = max(roundTripAt, status.roundTripAt ?? roundTripAt)
             unansweredSince = min(unansweredSince, status.unansweredSince ?? unansweredSince)
+            isMonitored = isMonitored || status.isMonitored
         }
 
         var hasOpenHandshake: Bool { initiatedAt > roundTripAt }
@@ -92,18 +96,18 @@ public struct PeerWatch: Sendable {
         for (node, signs) in order.filter({ !silent.contains($0.key) }) + order.filter({ silent.contains($0.key) }) {
             if let call = step(node, signs, hasPaused: hasPaused, now: now) { calls.append(call) }
             if case .called = states[node] { isWaiting = true }
-            if states[node] == nil, signs.quietSince != nil { isWaiting = true }
+            if !silent.contains(node), signs.quietSince != nil { isWaiting = true }
         }
         return calls
     }
 
-    /// The timestamps of peers that may owe an answer or are being watched. Usually there are none.
+    /// The timestamps of peers that may owe an answer or are being watched. Usually there are few.
     private func signs(of peers: [OverlayPeerStatus]) -> [NodeID: Signs] {
         var found: [NodeID: Signs] = [:]
         for peer in peers {
             var signs = Signs()
             signs.add(peer)
-            if peer.unansweredSince != nil || signs.hasOpenHandshake || states[peer.node] != nil {
+            if peer.isMonitored || peer.unansweredSince != nil || signs.hasOpenHandshake || states[peer.node] != nil {
                 found[peer.node] = Signs()
             }
         }
@@ -114,16 +118,21 @@ public struct PeerWatch: Sendable {
 
     private mutating func step(_ node: NodeID, _ signs: Signs, hasPaused: Bool, now: Instant) -> PeerCall? {
         switch states[node] {
+        case nil where signs.quietSince == nil:
+            guard signs.isMonitored, now >= signs.answeredAt + OverlayLimits.idleTime, budget.take(at: now)
+            else { return nil }
+            states[node] = .resting(until: now + OverlayLimits.unansweredTime)
+            return PeerCall(node, needsKeys: false)
         case nil:
             guard let since = signs.quietSince, now >= since + OverlayLimits.unansweredTime, budget.take(at: now)
             else { return nil }
             states[node] = .called(at: now, deadline: now + (slow[node]?.answerTime ?? OverlayLimits.answerTime))
             return PeerCall(node, needsKeys: false)
-        case .answered(let end):
+        case .resting(let end):
             if now >= end { states[node] = nil }
         case .called(let start, let deadline):
             if signs.answeredAt > start {
-                states[node] = .answered(until: now + OverlayLimits.callSpacing)
+                states[node] = .resting(until: now + OverlayLimits.callSpacing)
                 if signs.answeredAt > start + OverlayLimits.answerTime {
                     slow[node]?.end = now + OverlayLimits.slowTime
                 }
