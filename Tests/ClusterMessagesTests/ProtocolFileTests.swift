@@ -61,6 +61,7 @@ import Testing
         Checked("ServiceEndpoint", ServiceEndpoint.self), Checked("OverlayPeer", OverlayPeer.self),
         Checked("AgentMessage", AgentMessage.self), Checked("Registration", Registration.self),
         Checked("AgentHeartbeat", AgentHeartbeat.self), Checked("TaskUsage", TaskUsage.self),
+        Checked("NodeCondition", NodeCondition.self),
         Checked("TaskReport", TaskReport.self), Checked("ManagerMessage", ManagerMessage.self),
         Checked("SessionEnd", SessionEnd.self), Checked("AdmissionRequest", AdmissionRequest.self),
         Checked("RenewalRequest", RenewalRequest.self), Checked("AdmissionAnswer", AdmissionAnswer.self),

@@ -207,7 +207,7 @@ import Testing
         try answer(
             NodeCalls.session, IfKnown(ManagerMessage.end(SessionEnd(message: "", isParted: true))),
             "12022001")
-        try answer(NodeCalls.session, IfKnown(ManagerMessage.heartbeatAnswer), "1a00")
+        try answer(NodeCalls.session, IfKnown(ManagerMessage.heartbeatAnswer(time: .zero)), "1a00")
     }
 
     @Test func control() throws {

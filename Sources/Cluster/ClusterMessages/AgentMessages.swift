@@ -54,11 +54,14 @@ public struct AgentHeartbeat: StructMessage {
     public var frontDoor: DoorStatus?
     /// Only from entry nodes, while some service is measured.
     public var traffic: DoorTraffic?
+    /// All conditions of the node; nil if unchanged since the last report of this session, or not measured yet.
+    public var conditions: [NodeCondition]?
 
     public init(
         usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, removedVolumes: [VolumeIdentity] = [],
-        frontDoor: DoorStatus? = nil, traffic: DoorTraffic? = nil
+        frontDoor: DoorStatus? = nil, traffic: DoorTraffic? = nil, conditions: [NodeCondition]? = nil
     ) {
+        self.conditions = conditions
         self.traffic = traffic
         self.usage = usage
         self.frontDoor = frontDoor
@@ -75,6 +78,9 @@ public struct AgentHeartbeat: StructMessage {
         volumes = list?.elements
         try coder.field(3, "front_door", &frontDoor)
         try coder.field(4, "traffic", &traffic)
+        var faults = conditions.map { ListMessage($0) }
+        try coder.field(5, "conditions", &faults)
+        conditions = faults?.elements
         try coder.list(60, "removed_volumes", &removedVolumes)
     }
 }
@@ -166,18 +172,27 @@ public struct SessionEnd: StructMessage, Hashable {
     }
 }
 
+private struct LeaderTime: StructMessage {
+    var time: Timestamp
+
+    static let blank = LeaderTime(time: .zero)
+
+    mutating func fields(_ coder: inout MessageCoder) throws(MessageError) { try coder.field(1, "time", &time) }
+}
+
 /// A message from a manager to an agent.
 public indirect enum ManagerMessage: ChoiceMessage {
     case assignments(AssignmentMessage)
     case end(SessionEnd)
-    /// Sent for each heartbeat. An agent that receives none tries another manager.
-    case heartbeatAnswer
+    /// Sent for each heartbeat. An agent that receives none tries another manager. `time` is the leader's clock,
+    /// or zero from a leader older than 0.6.0.
+    case heartbeatAnswer(time: Timestamp)
 
     public func writeCase(to coder: inout MessageCoder) {
         switch self {
         case .assignments(let message): coder.write(1, message)
         case .end(let end): coder.write(2, end)
-        case .heartbeatAnswer: coder.write(3, EmptyMessage())
+        case .heartbeatAnswer(let time): coder.write(3, LeaderTime(time: time))
         }
     }
 
@@ -186,8 +201,8 @@ public indirect enum ManagerMessage: ChoiceMessage {
         case 1: return .assignments(try coder.next("assignments"))
         case 2: return .end(try coder.next("end"))
         case 3:
-            let _: EmptyMessage = try coder.next("heartbeat_answer")
-            return .heartbeatAnswer
+            let answer: LeaderTime = try coder.next("heartbeat_answer")
+            return .heartbeatAnswer(time: answer.time)
         default: return nil
         }
     }

@@ -124,6 +124,8 @@ public struct NodeDescription: Hashable, Sendable {
     /// When this description was restored from a backup of the cluster; nil once the node has reported again.
     public var restoredAt: Timestamp?
     public var frontDoor = DoorStatus.off
+    /// Sorted and unique by kind. Only heartbeats change them, so they outlast a restart of the daemon.
+    public var conditions: [NodeCondition] = []
 
     public init(
         hostname: String, os: String = "linux", architecture: String = "x86_64", resources: Resources,
@@ -167,6 +169,8 @@ extension NodeDescription: StructMessage {
         var door = frontDoor == .off ? nil : frontDoor
         try coder.field(23, "front_door", &door)
         try coder.list(24, "removed_volumes", &removedVolumes)
+        try coder.list(25, "conditions", &conditions)
+        coder.uses(.nodeCondition, if: !conditions.isEmpty)
         try coder.field(60, "restored_at", &restoredAt)
         coder.uses(.volumeIdentity, if: restoredAt != nil)
         frontDoor = door ?? .off

@@ -65,6 +65,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case access
     /// A stack's repository and key.
     case stackSource
+    case nodeCondition
     /// The counts of a ``VolumeCopy``.
     case refreshCount
 
@@ -82,7 +83,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
-        case .refreshCount: EngineVersion(0, 6, 0)
+        case .nodeCondition, .refreshCount: EngineVersion(0, 6, 0)
         }
     }
 
@@ -134,6 +135,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .agentPort: "a node that others call at another port than the usual one"
         case .conflictCheck: "a check for conflicts when a change is applied"
         case .nodeSlot: "a global service whose slots are named after their nodes"
+        case .nodeCondition: "a condition of a node"
         case .nodeVolume: "the volumes of a node"
         case .stableName: "a service with two virtual IPs in a network"
         case .volumeTransfer: "a move or standby copy of a volume"

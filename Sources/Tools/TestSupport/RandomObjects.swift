@@ -133,6 +133,11 @@ public struct RandomObjects: Sendable {
                 }
             })
         description.frontDoor = DoorStatus(isServing: flag(), fault: text())
+        description.conditions = list {
+            NodeCondition(
+                kind: NodeCondition.Kind(name: $0.text()), since: $0.timestamp(), measured: $0.text(),
+                silentPeers: $0.list { $0.id() })
+        }
         description.removedVolumes = list { $0.volumeIdentity() }
         description.restoredAt = maybe { $0.timestamp() }
         return description

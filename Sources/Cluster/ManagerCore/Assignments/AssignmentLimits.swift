@@ -1,6 +1,9 @@
 public enum AssignmentLimits {
     /// Heartbeats missed before a node is down.
     public static let missedHeartbeats = 3
+    /// Conditions stored for one node; this leaves room for the kinds of newer versions.
+    public static let conditionsPerNode = 16
+    public static let silentPeersPerCondition = 16
     /// The most nodes that are marked down in an ``expiryWindow``. So many overdue nodes count as an outage, and so many
     /// registrations in a window as a leader that is catching up.
     static let manyNodes = 20

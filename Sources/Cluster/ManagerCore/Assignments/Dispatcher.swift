@@ -217,6 +217,20 @@ public struct Dispatcher: Sendable {
         describe(node, tables) { $0.frontDoor = status }
     }
 
+    /// Records a node's conditions. Each keeps the time at which its kind was first reported.
+    mutating func onConditions(
+        _ conditions: [NodeCondition], of node: NodeID, tables: ClusterTables, wallClock: Timestamp
+    ) -> [Directive] {
+        describe(node, tables) { description in
+            let known = description.conditions
+            description.conditions = conditions.map { reported in
+                var condition = reported
+                condition.since = known.first { $0.kind == reported.kind }?.since ?? wallClock
+                return condition
+            }
+        }
+    }
+
     private mutating func describe(
         _ node: NodeID, _ tables: ClusterTables, _ change: (inout NodeDescription) -> Void
     ) -> [Directive] {

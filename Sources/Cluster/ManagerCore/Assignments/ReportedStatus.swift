@@ -37,19 +37,30 @@ extension TaskStatus {
     }
 }
 
+extension [NodeCondition] {
+    /// The conditions sorted, unique by kind, and cut to what fits in the log.
+    var bounded: [NodeCondition] {
+        var kinds: Set<NodeCondition.Kind> = []
+        return prefix(AssignmentLimits.conditionsPerNode).map {
+            NodeCondition(
+                kind: NodeCondition.Kind(name: $0.kind.name.cut(to: AssignmentLimits.causeBytes)),
+                measured: $0.measured.cut(to: AssignmentLimits.statusTextBytes),
+                silentPeers: $0.silentPeers.prefix(AssignmentLimits.silentPeersPerCondition).sorted())
+        }
+        .filter { kinds.insert($0.kind).inserted }.sorted { $0.kind < $1.kind }
+    }
+}
+
 extension [Change] {
     /// The reports without the fields of the newest version that they use.
     var forOlderNodes: [Change] {
-        var wasCounted = false
-        let uncounted = map { change -> Change in
-            guard case .observeNode(let id, let status, var description) = change, let volumes = description?.volumes,
-                volumes.contains(where: \.isCounted)
-            else { return change }
-            wasCounted = true
-            description?.volumes = volumes.map(\.uncounted)
+        let older = map { change -> Change in
+            guard case .observeNode(let id, let status, var description?) = change else { return change }
+            description.volumes = description.volumes?.map { $0.isCounted ? $0.uncounted : $0 }
+            description.conditions = []
             return .observeNode(id, status, description)
         }
-        return wasCounted ? uncounted : map(\.forOlderNodes)
+        return older != self ? older : map(\.forOlderNodes)
     }
 }
 

@@ -85,6 +85,9 @@ public struct LeaderDuties: Sendable {
             directives += follow(
                 dispatcher.onVolumes(volumes.present, removed: volumes.removed, of: node, tables: tables))
         }
+        for (node, conditions) in withheld.takeConditions(tables) {
+            directives += follow(dispatcher.onConditions(conditions, of: node, tables: tables, wallClock: wallClock))
+        }
         let (mtu, usage) = (underlays.mtu(tables, now: now), exchange(&self.usage, with: [:]))
         withSchedule { schedule in
             schedule.give(mtu: mtu)
@@ -214,6 +217,15 @@ public struct LeaderDuties: Sendable {
     public mutating func onDoorStatus(_ id: SessionID, _ status: DoorStatus, _ tables: ClusterTables) -> [Directive] {
         guard let node = dispatcher.node(of: id) else { return [] }
         return follow(dispatcher.onDoorStatus(withheld.readable(status, tables), of: node, tables: tables))
+    }
+
+    /// Records all conditions that a node has. Nothing is written if they are the stored ones.
+    public mutating func onConditions(
+        _ id: SessionID, _ conditions: [NodeCondition], _ tables: ClusterTables, wallClock: Timestamp
+    ) -> [Directive] {
+        guard let node = dispatcher.node(of: id) else { return [] }
+        let readable = withheld.readable(conditions: conditions.bounded, of: node, tables)
+        return follow(dispatcher.onConditions(readable, of: node, tables: tables, wallClock: wallClock))
     }
 
     /// Records that the node now routes clients according to all messages up to `sequence`.

@@ -15,6 +15,7 @@ struct WithheldFacts {
     private var portSessions: Set<SessionID> = []
     /// The last report of each node that is not stored in full, by the feature that it waits for.
     private var volumes: [StoredFeature: [NodeID: Volumes]] = [:]
+    private var conditions: [NodeID: [NodeCondition]] = [:]
 
     struct Volumes: Equatable {
         var present: [NodeVolume]
@@ -34,6 +35,9 @@ struct WithheldFacts {
         let stored = report.flatMap { readable($0, of: node, tables) }
         (description.volumes, description.removedVolumes) = (stored?.present, stored?.removed ?? [])
         description.frontDoor = readable(description.frontDoor, tables)
+        // A daemon that has just started has not measured yet, so only heartbeats change the conditions.
+        description.conditions = tables.nodes[node]?.description?.conditions ?? []
+        conditions[node] = nil
         guard !description.resources.generic.isEmpty || description.agentPort != nil,
             StoredFeature.refusal(of: WithheldFacts.features, in: tables) != nil
         else { return description }
@@ -75,6 +79,20 @@ struct WithheldFacts {
         var reports = reports
         for index in reports.indices { reports[index].status.container?.listeningPorts = [] }
         return reports
+    }
+
+    mutating func readable(
+        conditions reported: [NodeCondition], of node: NodeID, _ tables: ClusterTables
+    ) -> [NodeCondition] {
+        let isWithheld = !reported.isEmpty && StoredFeature.refusal(of: [.nodeCondition], in: tables) != nil
+        conditions[node] = isWithheld ? reported : nil
+        return isWithheld ? [] : reported
+    }
+
+    /// The withheld conditions, once they can be stored.
+    mutating func takeConditions(_ tables: ClusterTables) -> [(key: NodeID, value: [NodeCondition])] {
+        guard !conditions.isEmpty, StoredFeature.refusal(of: [.nodeCondition], in: tables) == nil else { return [] }
+        return exchange(&conditions, with: [:]).sorted { $0.key < $1.key }
     }
 
     mutating func onDisconnect(_ session: SessionID) { portSessions.remove(session) }

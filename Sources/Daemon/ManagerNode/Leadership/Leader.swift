@@ -185,6 +185,10 @@ actor Leader {
 
     func doorStatus(_ id: SessionID, _ status: DoorStatus) { perform(duties.onDoorStatus(id, status, replica.tables)) }
 
+    func conditions(_ id: SessionID, _ conditions: [NodeCondition]) {
+        perform(replica.look { duties.onConditions(id, conditions, $0, wallClock: Clock.wallTime) })
+    }
+
     func traffic(_ id: SessionID, _ report: DoorTraffic) {
         traffic.append((id, report))
         mailbox.knock()

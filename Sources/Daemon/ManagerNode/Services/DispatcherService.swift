@@ -2,6 +2,7 @@ import ClusterMessages
 import ClusterModel
 import ClusterWire
 import GRPCCore
+import LinuxSystem
 import ManagerCore
 import Primitives
 
@@ -127,6 +128,7 @@ private final class AgentSession: Sendable {
             if let volumes = heartbeat.volumes { await leader.volumes(id, volumes, removed: heartbeat.removedVolumes) }
             if let status = heartbeat.frontDoor { await leader.doorStatus(id, status) }
             if let traffic = heartbeat.traffic { await leader.traffic(id, traffic) }
+            if let conditions = heartbeat.conditions { await leader.conditions(id, conditions) }
             // A full buffer drops this answer. That is harmless: the queued messages also show that the leader is
             // alive.
             toAgent.yield(.heartbeatAnswer)
@@ -147,7 +149,7 @@ extension AgentMessage {
 
 extension IfKnown<ManagerMessage> {
     fileprivate static func assignments(_ message: AssignmentMessage) -> Self { Self(.assignments(message)) }
-    fileprivate static var heartbeatAnswer: Self { Self(.heartbeatAnswer) }
+    fileprivate static var heartbeatAnswer: Self { Self(.heartbeatAnswer(time: Clock.wallTime)) }
     fileprivate static func end(_ end: SessionEnd) -> Self { Self(.end(end)) }
 
     /// Rejects a manager whose state has a different lineage.

@@ -1,0 +1,66 @@
+public import Primitives
+
+/// A fault that a node has measured on itself, although it still sends heartbeats.
+public struct NodeCondition: Hashable, Sendable {
+    /// A name instead of an enum, so that managers store and show the kinds of newer nodes too.
+    public struct Kind: Hashable, Comparable, Sendable, CustomStringConvertible {
+        public var name: String
+
+        public init(name: String) { self.name = name }
+
+        /// The disk of the data folder is almost full.
+        public static let disk = Kind(name: "disk")
+        /// That disk has almost no free inodes.
+        public static let inodes = Kind(name: "inodes")
+        /// That disk takes no writes: it is read-only, reports errors, or hangs.
+        public static let readOnly = Kind(name: "read-only")
+        public static let memory = Kind(name: "memory")
+        /// None of the probed peers answers through the overlay.
+        public static let overlay = Kind(name: "overlay")
+        /// The network process hangs, or has just been replaced for that reason.
+        public static let networkProcess = Kind(name: "network-process")
+        /// The front door's proxy hangs, or has just been replaced for that reason.
+        public static let proxy = Kind(name: "proxy")
+        /// The node's clock differs from the leader's.
+        public static let clock = Kind(name: "clock")
+
+        public static let known: [Kind] = [disk, inodes, readOnly, memory, overlay, networkProcess, proxy, clock]
+
+        public var description: String { name }
+
+        public static func < (a: Kind, b: Kind) -> Bool { a.name.utf8.lexicographicallyPrecedes(b.name.utf8) }
+    }
+
+    public var kind: Kind
+    /// When a leader first heard of it, by the leader's clock. Agents leave it zero.
+    public var since: Timestamp
+    /// What the node measured when the condition began. It is for people, and decides nothing.
+    public var measured: String
+    /// For ``Kind/overlay``: the peers that do not answer, sorted.
+    public var silentPeers: [NodeID]
+
+    public init(kind: Kind, since: Timestamp = .zero, measured: String = "", silentPeers: [NodeID] = []) {
+        self.kind = kind
+        self.since = since
+        self.measured = measured
+        self.silentPeers = silentPeers
+    }
+}
+
+extension NodeCondition: StructMessage {
+    public static let blank = NodeCondition(kind: Kind(name: ""))
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "kind", &kind.name)
+        try coder.field(2, "since", &since)
+        try coder.field(3, "measured", &measured)
+        try coder.list(4, "silent_peers", &silentPeers)
+    }
+}
+
+extension Node {
+    /// Sorted and unique by kind. Empty unless the node is ready, because its last report may be outdated.
+    public var conditions: [NodeCondition] { status.state == .ready ? description?.conditions ?? [] : [] }
+
+    public func has(_ kind: NodeCondition.Kind) -> Bool { conditions.contains { $0.kind == kind } }
+}
