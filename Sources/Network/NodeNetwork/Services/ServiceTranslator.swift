@@ -209,8 +209,6 @@ final class ServiceTranslator: Sendable {
 
     private func sweepAll(_ thread: NamespaceThread) {
         while true {
-            // Give connections that were just opened to a removed task time to be answered.
-            usleep(NetworkLimits.sweepDelayMicroseconds)
             let due = state.withLock { state in
                 let due = state.containers.filter { $0.value.unswept != nil }
                 for task in due.keys { state.containers[task]?.unswept = nil }
@@ -218,6 +216,8 @@ final class ServiceTranslator: Sendable {
                 return due
             }
             if due.isEmpty { return }
+            // Give connections that were just opened to a removed task time to be answered.
+            usleep(NetworkLimits.sweepDelayMicroseconds)
             for (task, container) in due.sorted(by: { $0.key < $1.key }) {
                 var failure: String?
                 do {
