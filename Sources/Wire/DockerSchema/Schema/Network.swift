@@ -128,6 +128,8 @@ extension Docker {
 
     public struct NetworksPruned: Codable, Hashable, Sendable {
         public var NetworksDeleted: [String]?
+        /// An extension of Docker's API.
+        public var Warnings: [String]?
         public init(NetworksDeleted: [String]?) { self.NetworksDeleted = NetworksDeleted }
     }
 
