@@ -41,7 +41,7 @@ struct UsageText {
         if let usage { json.add(memoryOf: usage) }
         json.add("},\"name\":", "/" + name)
         if let usage, !usage.interfaces.isEmpty { json.add(usage.interfaces) }
-        json.add(",\"num_procs\":0,\"pids_stats\":{")
+        json.add(",\"num_procs\":0,\"os_type\":\"linux\",\"pids_stats\":{")
         if let usage {
             json.add("\"current\":", usage.processes)
             if usage.processLimit > 0 { json.add(",\"limit\":", usage.processLimit) }

@@ -48,7 +48,7 @@ struct KnownField: Sendable {
         case list([String: KnownField], keys: [[String]])
     }
 
-    /// The minor version of Docker's API that added it; nil if Docker does not have it.
+    /// The minor version of Docker's API that added it; nil if no version shows that a client knows it.
     var api: Int? = Docker.oldestAPIVersion.minor
     /// The minor version of the first `swarmctl` that knows it.
     var release: UInt32 = 1
@@ -114,11 +114,12 @@ extension KnownField {
     private static let amounts = group(
         "NanoCPUs MemoryBytes", ["Pids": added(api: 41), "GenericResources": added(api: 24, release: 2)])
 
+    /// API 1.52 has the fields for swap, but Docker's Python SDK adopts the server's version without knowing them.
     private static let resources = group(
         "",
         [
-            "Limits": amounts, "Reservations": amounts, "SwapBytes": added(api: 52, release: 2),
-            "MemorySwappiness": added(api: 52, release: 3),
+            "Limits": amounts, "Reservations": amounts, "SwapBytes": added(api: nil, release: 2),
+            "MemorySwappiness": added(api: nil, release: 3),
         ])
 
     private static let container = group(

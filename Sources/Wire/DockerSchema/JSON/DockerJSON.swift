@@ -105,6 +105,11 @@ public struct RequestBody<Value: Codable & Sendable>: Sendable {
     /// The body as the client wrote it.
     var json: JSONValue { JSONValue(text) }
 
+    /// Reads the body again as another type, for a field that `Value` does not declare.
+    public func reread<Other: Decodable>(as type: Other.Type) throws(Failure) -> Other {
+        try DockerJSON.explained { try JSONReader.read(type, from: text) }
+    }
+
     /// The paths of unsupported fields as the client spelled them:
     /// `TaskTemplate.ContainerSpec.Privileges.SELinuxContext`.
     public func unsupported() throws(Failure) -> [String] {

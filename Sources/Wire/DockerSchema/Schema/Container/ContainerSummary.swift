@@ -21,6 +21,8 @@ extension Docker {
         public var State: String
         /// Human-readable: `Up 3 minutes (healthy)`.
         public var Status: String
+        /// Set since API 1.52.
+        public var Health: SummaryHealth?
         public var HostConfig: SummaryHostConfig
         public var NetworkSettings: SummaryNetworks
         public var Mounts: [MountPoint]
@@ -42,6 +44,17 @@ extension Docker {
             HostConfig = SummaryHostConfig()
             NetworkSettings = SummaryNetworks()
             Mounts = []
+        }
+    }
+
+    public struct SummaryHealth: Codable, Hashable, Sendable {
+        /// `none` unless the container runs and has a health check.
+        public var Status: String?
+        public var FailingStreak: Int?
+
+        public init(_ health: Health?) {
+            Status = health?.Status ?? "none"
+            FailingStreak = health?.FailingStreak ?? 0
         }
     }
 
