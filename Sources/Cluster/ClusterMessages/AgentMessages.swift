@@ -54,6 +54,8 @@ public struct AgentHeartbeat: StructMessage {
     public var frontDoor: DoorStatus?
     /// Only from entry nodes, while some service is measured.
     public var traffic: DoorTraffic?
+    /// Nil if unchanged since the last report of this session.
+    public var routes: NodeRoutes?
     /// All conditions of the node; nil if unchanged since the last report of this session, or not measured yet.
     public var conditions: [NodeCondition]?
 
@@ -82,6 +84,7 @@ public struct AgentHeartbeat: StructMessage {
         try coder.field(5, "conditions", &faults)
         conditions = faults?.elements
         try coder.list(60, "removed_volumes", &removedVolumes)
+        try coder.field(61, "routes", &routes)
     }
 }
 

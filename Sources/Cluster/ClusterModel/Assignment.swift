@@ -150,6 +150,8 @@ public struct AssignmentMessage: Hashable, Sendable {
     public var kept: [ViewDigest]
     /// Nil if the leader is too old to send them: the node keeps those that it has.
     public var protections: Protections?
+    /// The private subnets that any node has a route to; nil if unchanged in this session, which begins with none.
+    public var routes: NodeRoutes?
 
     public init(
         kind: Kind, sequence: UInt64, isLast: Bool = true, updates: [AssignmentItem], removals: [AssignmentKey] = [],
@@ -207,6 +209,7 @@ extension AssignmentMessage: StructMessage {
         try coder.ids(13, "removed_nodes", &removedNodes)
         try coder.list(14, "kept", &kept)
         try coder.field(15, "protections", &protections)
+        try coder.field(20, "routes", &routes)
     }
 }
 

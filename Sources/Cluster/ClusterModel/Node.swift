@@ -123,6 +123,8 @@ public struct NodeDescription: Hashable, Sendable {
     public var removedVolumes: [VolumeIdentity] = []
     /// When this description was restored from a backup of the cluster; nil once the node has reported again.
     public var restoredAt: Timestamp?
+    /// Nil if the node has not reported them, or the leader has not stored them.
+    public var routes: NodeRoutes?
     public var frontDoor = DoorStatus.off
     /// Sorted and unique by kind. Only heartbeats change them, so they outlast a restart of the daemon.
     public var conditions: [NodeCondition] = []
@@ -173,6 +175,8 @@ extension NodeDescription: StructMessage {
         coder.uses(.nodeCondition, if: !conditions.isEmpty)
         try coder.field(60, "restored_at", &restoredAt)
         coder.uses(.volumeIdentity, if: restoredAt != nil)
+        try coder.field(61, "routes", &routes)
+        coder.uses(.nodeRoutes, if: routes != nil)
         frontDoor = door ?? .off
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.agentPort, if: agentPort != nil)

@@ -68,6 +68,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case nodeCondition
     /// The counts of a ``VolumeCopy``.
     case refreshCount
+    case nodeRoutes
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -83,7 +84,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
-        case .nodeCondition, .refreshCount: EngineVersion(0, 6, 0)
+        case .nodeCondition, .refreshCount, .nodeRoutes: EngineVersion(0, 6, 0)
         }
     }
 
@@ -149,6 +150,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .access: "a user or a confined stack"
         case .stackSource: "a stack's repository or key"
         case .refreshCount: "the count of a copy's refreshes"
+        case .nodeRoutes: "the routes of a node"
         case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"
         }

@@ -113,6 +113,15 @@ public struct RandomObjects: Sendable {
             outcome: maybe { $0.flag() ? .given($0.address()) : .refused("!" + $0.text()) } ?? .waiting)
     }
 
+    private mutating func nodeRoutes() -> NodeRoutes {
+        var routes = NodeRoutes(list { $0.subnet() })
+        routes.isSummary = flag()
+        routes.localOverlaps = list {
+            NodeRoutes.LocalOverlap(network: $0.text(), subnet: $0.subnet(), route: $0.subnet())
+        }
+        return routes
+    }
+
     public mutating func nodeDescription() -> NodeDescription {
         var description = NodeDescription(
             hostname: text(), os: text(), architecture: text(), resources: resources(), engineVersion: text(),
@@ -140,6 +149,7 @@ public struct RandomObjects: Sendable {
         }
         description.removedVolumes = list { $0.volumeIdentity() }
         description.restoredAt = maybe { $0.timestamp() }
+        description.routes = maybe { $0.nodeRoutes() }
         return description
     }
 
@@ -287,6 +297,7 @@ extension RandomObjects {
             role: maybe { $0.wantedRole() }, trustDigest: bytes(count: flag() ? 32 : 0),
             wantsAnswer: flag())
         message.protections = maybe { Protections(isolatesIngress: $0.flag(), usesAppArmor: $0.flag()) }
+        message.routes = maybe { $0.nodeRoutes() }
         return message
     }
 

@@ -38,6 +38,8 @@ extension Docker {
         public var EncryptionConfig: EncryptionConfig?
         /// Not in Docker's API.
         public var Protections: Protections?
+        /// Not in Docker's API, and only in updates: pools to append to `DefaultAddrPool`.
+        public var AddAddrPools: [String]?
         public init() {}
     }
 
