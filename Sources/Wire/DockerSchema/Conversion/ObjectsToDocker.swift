@@ -52,6 +52,12 @@ extension Docker.NodeStatus {
         Message = node.status.message.nonEmpty
         Addr = node.status.address.nonEmpty
         Since = node.status.state == .down && node.status.since != .zero ? node.status.since.rfc3339 : nil
+        Conditions =
+            node.conditions.map { condition in
+                Docker.ReportedCondition(
+                    Kind: condition.kind.name, Since: condition.since.rfc3339, Measured: condition.measured,
+                    SilentPeers: condition.silentPeers.map(\.description).nonEmpty)
+            }.nonEmpty
         statedCause = node.status.knownCause
         guard node.status.state != .ready, let end = node.description?.certificate?.expiresAt, end != .zero, end < now
         else { return }

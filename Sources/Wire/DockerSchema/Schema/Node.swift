@@ -121,6 +121,16 @@ extension Docker {
         /// When the node went down; nil in other states. Not in Docker.
         public var Since: String?
         public var Cause: StatusCause?
+        /// Nil if the node has none, or is not ready. Not in Docker.
+        public var Conditions: [ReportedCondition]?
+    }
+
+    public struct ReportedCondition: Codable, Hashable, Sendable {
+        public var Kind: String
+        public var Since: String
+        public var Measured: String
+        /// Node IDs, for the kind `overlay`.
+        public var SilentPeers: [String]?
     }
 
     public struct ManagerStatus: Codable, Hashable, Sendable {
