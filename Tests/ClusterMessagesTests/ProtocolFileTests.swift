@@ -92,6 +92,8 @@ import Testing
         Checked("RequestCounts", RequestCounts.self), Checked("ViewDigest", ViewDigest.self),
         Checked("UserKey", UserKey.self), Checked("OneTimeSecret", OneTimeSecret.self),
         Checked("UserAuthority", UserAuthority.self),
+        Checked("Notifications", Notifications.self), Checked("Incident", Incident.self),
+        Checked("NotificationReceiver", NotificationReceiver.self),
         Checked("User", User.self), Checked("StackRecord", StackRecord.self), Checked("Author", Author.self),
         Checked("StackPolicyEntry", StackPolicy.Entry.self),
         Checked("StackPolicy", StackPolicy.self), Checked("StackSource", StackSource.self),
@@ -172,6 +174,7 @@ import Testing
         try check("UpdateFailureAction", UpdateFailureAction.self)
         try check("UpdateState", UpdateState.self)
         try check("RebalanceState", Rebalance.State.self)
+        try check("NotificationFormat", NotificationFormat.self)
         try check("EndpointMode", EndpointMode.self)
         try check("PortProtocol", PortProtocol.self)
         try check("PublishMode", PublishMode.self)

@@ -32,6 +32,7 @@ public struct Cluster: Hashable, Sendable {
     public var frontDoor = FrontDoor()
     /// Nil until the first invitation.
     public var userAuthority: UserAuthority?
+    public var notifications = Notifications()
 
     public init(
         id: ClusterID, meta: Meta = Meta(), spec: ClusterSpec = ClusterSpec(), authority: Authority = Authority(),
@@ -89,6 +90,10 @@ extension Cluster: StructMessage {
         frontDoor = door ?? .blank
         try coder.list(130, "leases", &leases)
         try coder.field(150, "user_authority", &userAuthority)
+        var notified = notifications == .blank ? nil : notifications
+        try coder.field(160, "notifications", &notified)
+        notifications = notified ?? .blank
+        coder.uses(.notification, if: notified != nil)
         coder.uses(.standbyLease, if: !leases.isEmpty)
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.registryLogin, if: !logins.isEmpty)

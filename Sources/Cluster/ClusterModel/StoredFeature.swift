@@ -65,6 +65,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case access
     /// A stack's repository and key.
     case stackSource
+    case notification
     case nodeCondition
     /// The counts of a ``VolumeCopy``.
     case refreshCount
@@ -84,7 +85,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
-        case .nodeCondition, .refreshCount, .nodeRoutes: EngineVersion(0, 6, 0)
+        case .nodeCondition, .notification, .refreshCount, .nodeRoutes: EngineVersion(0, 6, 0)
         }
     }
 
@@ -147,6 +148,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .volumeIdentity: "the identity of a volume"
         case .standbyLease: "a lease from the node of a standby copy"
         case .volumeProtection: "the state of a volume's protection"
+        case .notification: "a receiver of notifications"
         case .access: "a user or a confined stack"
         case .stackSource: "a stack's repository or key"
         case .refreshCount: "the count of a copy's refreshes"
