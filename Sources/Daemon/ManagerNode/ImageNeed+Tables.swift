@@ -8,6 +8,7 @@ extension ImageNeed {
     public static func of(_ keys: [String], on node: NodeID, in tables: ClusterTables) -> [ImageNeed] {
         let needs = ClusterNeeds(tables)
         let names = needs.images.union(tables.nodes[node]?.manager == nil ? [] : needs.managersCopies)
+        // Tasks find their images with the same parser, so a name that it refuses means no stored image.
         let needed = Set(names.compactMap { try? ImageReference(parsing: $0).needKey })
         let listed = Set((tables.cluster?.images ?? []).map(\.digest))
         return keys.map { needed.contains($0) ? .needed : listed.contains($0) ? .listed : .unneeded }

@@ -53,6 +53,7 @@ public final class Manager: Sendable {
     let rolePauses = Mutex(0)
     /// The commit index at startup. Until it is applied, the state may be months old.
     let committedAtStart = Mutex(LogIndex.max)
+    private let lastEntryAtStart = Mutex(LogIndex.max)
 
     var replica: Replica { raft.replica }
 
@@ -91,6 +92,7 @@ public final class Manager: Sendable {
         committedAtStart.withLock { $0 = max(restored.hardState.commit, restored.applied) }
         // Entries in the log at startup are past events. The stored commit index may lag, so all of them count as past.
         let past = max(restored.entries.last?.index ?? 0, restored.applied)
+        lastEntryAtStart.withLock { $0 = past }
         history.begin(behind: past)
         _ = replica.observe { [history, figures = raft.figures, log] changes, view in
             if view.index > past {
@@ -250,6 +252,16 @@ public final class Manager: Sendable {
     public var tables: ClusterTables { replica.tables }
     /// Like ``tables``, but only the cluster and its nodes.
     public var roster: Roster { replica.view.roster }
+
+    /// The state of a sole manager that has ended. It has every acknowledged write, and nobody can change it until the
+    /// log is opened again. Nil if there are other managers, or if this one ended before it had replayed its log.
+    public var finalTables: ClusterTables? {
+        guard raft.hasEnded else { return nil }
+        let tables = replica.tables
+        let isReplayed = tables.index >= lastEntryAtStart.withLock { $0 }
+        let managers = tables.nodes.sorted.count { $0.manager != nil }
+        return isReplayed && managers == 1 && membership.voters.sorted() == [settings.raftID] ? tables : nil
+    }
 
     /// The state with everything that was committed before the call.
     public func freshTables() async throws -> ClusterTables {

@@ -122,7 +122,9 @@ public actor Daemon {
                 group.addTask { [self] in await followAddress() }
                 group.addTask { [api] in try await api.curves.run() }
                 group.addTask { try await collector.run() }
-                if settings.collects { group.addTask { [api] in try await api.collectPayloads() } }
+                if settings.collects {
+                    group.addTask { [api, log] in try await api.collectPayloads { log.warning("\($0)") } }
+                }
                 group.addTask { [api] in try await api.checkRepositories() }
                 group.addTask { [self, api] in try await followSources(api) }
                 if let metrics = settings.metrics {

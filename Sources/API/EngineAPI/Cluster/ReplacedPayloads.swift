@@ -11,15 +11,21 @@ extension EngineAPI {
     private static let payloadsPerCollection = 100
 
     /// Removes replaced secrets and configs whenever this node leads, until it is cancelled.
-    public func collectPayloads() async throws {
+    ///
+    /// - Parameter warn: gets the reason why a pass has failed. The next pass tries again.
+    public func collectPayloads(warn: @Sendable (String) -> Void) async throws {
         let api = acting(as: Caller(author: Author(name: "swarmd"), rights: .administrator, origin: "local"))
         while true {
             try await Task.sleep(for: Self.collectionInterval)
             guard let reading = metrics?.cluster(), reading.isLeader,
                 !Self.removalsOfReplaced(in: reading.tables).isEmpty
             else { continue }
-            // Without a majority, they stay for the next pass.
-            _ = try? await api.write { Array(Self.removalsOfReplaced(in: $0).prefix(Self.payloadsPerCollection)) }
+            do {
+                _ = try await api.write { Array(Self.removalsOfReplaced(in: $0).prefix(Self.payloadsPerCollection)) }
+            } catch {
+                try Task.checkCancellation()
+                warn("replaced secrets and configs are not removed yet: \(error)")
+            }
         }
     }
 

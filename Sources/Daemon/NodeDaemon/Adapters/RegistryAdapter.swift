@@ -72,12 +72,15 @@ struct RegistryAdapter: RegistryPort {
     }
 
     func prune(all: Bool) async throws {
-        guard images.cluster.isKeptKnown, let runtime = images.cluster.runtime else { return }
+        guard let runtime = images.cluster.runtime else { return }
+        var current = runtime.keeper.suspendedTables
+        guard images.cluster.isKeptKnown || current != nil else { return }
         var roots = Set(await images.users().keys)
         if runtime.membership.raftID != 0 {
-            guard let manager = runtime.manager, manager.leaderAddress != nil,
-                let tables = try? await manager.freshTables(), let cluster = tables.cluster
-            else { return }
+            if let manager = runtime.manager, manager.leaderAddress != nil {
+                current = try? await manager.freshTables()
+            }
+            guard let tables = current, let cluster = tables.cluster else { return }
             roots.formUnion(ClusterNeeds(tables).managersCopies.compactMap { try? ImageReference(parsing: $0).digest })
             if !all { roots.formUnion(cluster.images.compactMap { ContentDigest($0.digest) }) }
         }

@@ -13,6 +13,9 @@ extension Daemon {
         if case .outside = state { return .noCluster }
         guard let runtime else { return .unanswered }
         func paired(_ needs: [ImageNeed]) -> [String: ImageNeed] { Dictionary(zip(keys, needs)) { max($0, $1) } }
+        if let tables = runtime.keeper.suspendedTables {
+            return .confirmed(paired(ImageNeed.of(keys, on: runtime.id, in: tables)))
+        }
         if runtime.manager.map({ $0.leaderAddress != nil }) ?? true {
             do { return .confirmed(paired(try await runtime.askForNeeds(of: keys))) } catch {
                 if (error as? Failure)?.code == .unimplemented, runtime.membership.raftID == 0 { return .unsupported }

@@ -47,6 +47,7 @@ actor MembershipKeeper {
     var standing: Standing {
         get { held.withLock { $0 } }
         set {
+            if newValue.suspension == nil { finalTables.withLock { $0 = nil } }
             held.withLock { $0 = newValue }
             slot.set(newValue.manager?.manager)
         }
@@ -64,6 +65,7 @@ actor MembershipKeeper {
     private var nextRootLook = Clock.now
     nonisolated let disk: DiskWatch
     private var nextDiskCheck = Clock.now
+    private nonisolated let finalTables = Mutex<ClusterTables?>(nil)
     /// Signals that there may be work. Pending wake-ups are coalesced.
     private let wakeUps: AsyncStream<Void>
     private let waker: AsyncStream<Void>.Continuation
@@ -244,6 +246,8 @@ actor MembershipKeeper {
         guard let manager = standing.beginSuspension(reason) else { return }
         log.error("this manager is suspended: \(reason)")
         guard (try? await end(manager)) != nil else { return }
+        let tables = manager.manager.finalTables
+        finalTables.withLock { $0 = tables }
         standing.onSuspended()
         // A reserve that is left has not helped the log, and must not pass for room.
         parts.folder.logReserve.release()
@@ -286,6 +290,9 @@ actor MembershipKeeper {
 
     /// The reason why the manager waits for room on the disk, or nil.
     nonisolated var suspension: Failure? { held.withLock { $0.suspension } }
+
+    /// The cluster's state while its only manager is suspended. See ``Manager/finalTables``.
+    nonisolated var suspendedTables: ClusterTables? { finalTables.withLock { $0 } }
 
     /// The reason why a stopped manager may still be writing to its log, or nil.
     nonisolated var hanging: Failure? {
