@@ -157,6 +157,14 @@ test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd an
 test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under load, with broken ones and killed leaders.
 	@Tests/scripts/shop.sh $(RELEASE) Tests/follow/shop.py
 
+.PHONY: year-deps
+year-deps: test-deps ## Install what `make test-year` needs.
+	@Tests/scripts/install.sh "to move the daemons' clocks" libfaketime
+
+.PHONY: test-year
+test-year: year-deps build ## Take three managers through a year in YEAR_MINUTES (20), and fail if anything keeps growing.
+	@Tests/year/run.py $(RELEASE)
+
 .PHONY: test-teams
 test-teams: test-deps build ## Let two teams deploy the shop side by side, and count the exceptions that real compose files need.
 	@Tests/scripts/inside.sh Tests/teams/teams.py $(RELEASE) real_files_pass_after_stack_allow

@@ -58,6 +58,7 @@ def all_pieces(root: Path) -> list[Piece]:
     return [
         *tests(),
         Piece("promise", f"Tests/scenarios/run.py {PROGRAMS} --promise --lanes=3", 1200),
+        Piece("year", f"Tests/year/run.py {PROGRAMS}", 1300, ("year-deps",)),
         Piece("mutants", f"{SCRIPTS}/mutants.py", 1800),
         *matrix(root, "matrix", "--all --shrink", 900),
         *matrix(root, "release", "--seed 2 --release", 1100),

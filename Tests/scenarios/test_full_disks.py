@@ -146,6 +146,25 @@ class FullSoleManager(SmallDiskCase):
 
 
 @slow
+class SoleManagerFullOfImages(SmallDiskCase):
+    def test_a_prune_takes_the_clusters_unneeded_images_and_spares_the_history(self) -> None:
+        sizes = {"app:1": 15 << 20, "app:2": 1000, "app:3": 1000, "app:4": 1000}
+        images = [self.add_image(name, size=size) for name, size in sizes.items()]
+        for name in sizes:
+            self.swarmctl("push", name)
+        unpushed = self.add_image("local:1", size=1000)
+        self.swarmctl("service", "create", "--detach", "--replicas=0", "--name=app", "app:2", "true")
+        self.swarmctl("service", "update", "--detach", "--image=app:3", "app")
+        self.swarmctl("service", "update", "--detach", "--no-resolve-image", "--image=local:1", "app")
+        self.fill()
+        self.exhaust()
+        self.swarmctl("system", "prune", "--all", "--force")
+        left = {image["Id"] for image in self.bed.get("/images/json")}
+        self.assertEqual([image in left for image in [*images, unpushed]], [False, True, True, True, True])
+        self.expect_resumed()
+
+
+@slow
 class FullSoleManagerOnExt4(FullSoleManager):
     budget_seconds = 200
 
