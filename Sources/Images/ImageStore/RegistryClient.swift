@@ -173,8 +173,15 @@ final class RegistryClient: Sendable {
         let key = TokenKey(
             base: base, repository: target.repository, credentials: target.credentials, actions: request.actions,
             source: request.source)
+        var request = request
+        // A mirror of several registries would otherwise answer with Docker Hub's image of the same name (distribution
+        // spec, "Registry Proxying"). Requests to mirrors have no other query.
+        if target.mirror != nil, target.registry != "docker.io" {
+            request.location += "?ns=" + percentEncoded(target.registry)
+        }
         var response = try await execute(request, base: base, authorization: cachedAuthorization(key))
-        if response.status.code == 401,
+        // A challenge names the server that gets the password, so that of a registry's storage does not count.
+        if response.status.code == 401, RegistryTransport.isAnswer(response, from: base),
             let challenge = AuthenticationChallenge.parse(response.headers["www-authenticate"])
         {
             let body = await errorBody(response)
@@ -290,7 +297,7 @@ final class RegistryClient: Sendable {
             }
             let scope = scope ?? key.scope
             let (token, lifetime) = try await token(realm, service: service, scope: scope, key.credentials)
-            let seconds = max(0, lifetime - ImageStoreLimits.tokenRenewalMarginSeconds)
+            let seconds = max(0, lifetime.saturatingSubtract(ImageStoreLimits.tokenRenewalMarginSeconds))
             let header = "Bearer " + token
             keep(header, for: key, until: .now + .seconds(seconds))
             return header

@@ -4,7 +4,7 @@ public import Primitives
 public struct RegistryMirror: Hashable, Sendable {
     /// The registry as images name it.
     public let registry: String
-    /// What precedes `/v2/`.
+    /// The mirror's URL up to `/v2/`, without a trailing slash.
     public let url: String
 
     /// Reads `URL` for Docker Hub, as in Docker's `registry-mirrors`, or `REGISTRY=URL`.

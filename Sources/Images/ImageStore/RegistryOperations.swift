@@ -306,12 +306,26 @@ extension RegistryClient {
 
     /// Stores the manifest under a tag or its digest. Call it last, because registries check that its blobs exist.
     func putManifest(_ bytes: [UInt8], mediaType: String, name: String, to target: Target) async throws {
-        try await retrying(at: target) {
+        let status = try await retrying(at: target) {
             var request = RegistryRequest(method: .PUT, location: "/v2/\(target.repository)/manifests/\(name)")
             request.actions = "pull,push"
             request.headers = [("Content-Type", mediaType)]
             request.content = .bytes(bytes)
-            _ = await errorBody(try await send(request, to: target, accepting: Self.successes))
+            let response = try await send(request, to: target, accepting: Self.successes)
+            _ = await errorBody(response)
+            return response.status.code
+        }
+        if status == 201 || status == 202 { return }
+        // A proxy's login page answers 200 too, and an image that counts as pushed may be removed from this node.
+        let stored = try await retrying(at: target) {
+            let body = try await askForManifest(.GET, name, of: target).body
+            return [UInt8](try await body.collect(upTo: ImageStoreLimits.maximumManifestBytes).readableBytesView)
+        }
+        guard stored == bytes else {
+            throw RegistryError(
+                code: .failedPrecondition,
+                description: "it answered with HTTP status \(status), but has not stored the manifest",
+                isTransient: false, advice: "check whether a proxy or a login page answers in its place")
         }
     }
 }

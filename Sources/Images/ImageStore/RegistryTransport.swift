@@ -104,6 +104,11 @@ final class RegistryTransport: Sendable {
         return next
     }
 
+    /// Whether the response, after all redirects, has come from the origin of this URL.
+    static func isAnswer(_ response: HTTPClientResponse, from url: String) -> Bool {
+        response.history.last.map { origin(of: $0.request.url) } == origin(of: url)
+    }
+
     /// `HOST:PORT`, without the `USER:PASSWORD@` that may precede it.
     private static func authority(of url: String) -> String {
         let whole = url.drop { $0 != ":" }.dropFirst(3).prefix { !"/?#".contains($0) }
