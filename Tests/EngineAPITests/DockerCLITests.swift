@@ -143,7 +143,7 @@ struct DockerCLITests {
             #expect(info.stdout.contains("Swarm: active"), "\(info.stdout) \(info.stderr)")
             #expect(info.stdout.contains("Is Manager: true"))
             let version = try await CommandLineTool.docker.run(["version", "-f", "{{.Server.APIVersion}}"], on: engine)
-            #expect(version.stdout == "1.51\n", "\(version.stderr)")
+            #expect(version.stdout == "1.56\n", "\(version.stderr)")
         }
     }
 

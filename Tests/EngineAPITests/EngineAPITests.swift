@@ -15,7 +15,7 @@ import Testing
             for method in ["GET", "HEAD"] {
                 let answer = try await client.send(method, "/_ping")
                 #expect(answer.status == 200)
-                #expect(answer.headers.first(name: "Api-Version") == "1.51")
+                #expect(answer.headers.first(name: "Api-Version") == "1.56")
                 #expect(answer.headers.first(name: "Docker-Experimental") == "false")
                 #expect(answer.headers.first(name: "Ostype") == "linux")
                 #expect(answer.headers.first(name: "Swarm") == "active/manager")
@@ -55,7 +55,7 @@ import Testing
             #expect(try await client.get("/v1.47/nodes").status == 200)
             let tooNew = try await client.get("/v1.99/nodes")
             #expect(tooNew.status == 400)
-            #expect(tooNew.message == "client version 1.99 is too new. Maximum supported API version is 1.51")
+            #expect(tooNew.message == "client version 1.99 is too new. Maximum supported API version is 1.56")
             let unknown = try await client.get("/nonsense")
             #expect(unknown.status == 404)
             #expect(unknown.message == "page not found")

@@ -45,7 +45,7 @@ extension AppTests {
 
         @Test func itSeesTheEngineAndTheNodes() throws {
             let lab = try AppTests.lab()
-            #expect(try docker("version", "--format", "{{.Server.APIVersion}} {{.Server.Os}}") == "1.51 linux\n")
+            #expect(try docker("version", "--format", "{{.Server.APIVersion}} {{.Server.Os}}") == "1.56 linux\n")
             let info = try docker("info")
             for line in ["Swarm: active", "Is Manager: true", "Nodes: 3", "Managers: 1"] {
                 #expect(info.contains(line))

@@ -362,7 +362,7 @@ import Testing
         try await FakeEngine.serve { engine in
             let info = try await swarmctl("info", on: engine).stdout
             #expect(info.contains("Swarm: active") && info.contains("\nLabels: rack=7, zone=eu\n"), "\(info)")
-            #expect(try await swarmctl("version", "-f", "{{.Server.ApiVersion}}", on: engine).stdout == "1.51\n")
+            #expect(try await swarmctl("version", "-f", "{{.Server.ApiVersion}}", on: engine).stdout == "1.56\n")
             let help = try await swarmctl("service", "create", "--help", on: engine)
             #expect(help.status == 0 && help.stdout.contains("EXAMPLES"))
             let completion = try await swarmctl("--generate-completion-script", "bash", on: engine)

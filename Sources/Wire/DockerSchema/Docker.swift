@@ -1,11 +1,11 @@
-/// Docker's JSON, as the Engine API 1.24 to 1.51 defines it.
+/// Docker's JSON, as the Engine API 1.24 to 1.56 defines it.
 ///
 /// The fields have Docker's own names, so each struct is its schema, and nil fields are omitted. Unsupported fields are
 /// not declared, so a request that sets one gets a warning (``RequestBody``).
 public enum Docker {
     /// The newest supported API version.
-    public static let apiVersion = APIVersion(major: 1, minor: 51)
-    /// The release of Docker that introduced ``apiVersion``. Docker's clients get it as the server's version, because
+    public static let apiVersion = APIVersion(major: 1, minor: 56)
+    /// A release of Docker whose fields all answers keep. Docker's clients get it as the server's version, because
     /// some refuse low numbers. It has no suffix: cAdvisor refuses a text with a second version in it.
     public static let engineVersion = "28.3.0"
     /// The newest version that every release of this project supports, because a cluster's nodes are not all upgraded

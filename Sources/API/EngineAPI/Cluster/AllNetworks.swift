@@ -37,8 +37,13 @@ extension ClusterModel.Network: ObjectKind {
     static func inspect(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let network = try await find(name, exchange, by: api)
         let tables = api.caller.isAdministrator ? nil : try await api.clusterTables()
-        if let shown = api.shown(network, in: tables) { return try Reply.json(shown, defaults: defaults) }
-        throw api.refuse(.outline, of: network.Labels[ClusterTask.stackLabel], "GET /networks/\(name)")
+        guard let shown = api.shown(network, in: tables) else {
+            throw api.refuse(.outline, of: network.Labels[ClusterTask.stackLabel], "GET /networks/\(name)")
+        }
+        guard !exchange.target.isOlder(thanMinor: 52), let status = try await api.addressStatus(of: network) else {
+            return try Reply.json(shown, defaults: defaults)
+        }
+        return try Reply.json(shown, defaults: defaults.completed(with: ["Status": status]))
     }
 
     private static func find(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Docker.Network {

@@ -38,20 +38,21 @@ extension EngineAPI {
             past += remembered.compactMap { filter.chosen(Docker.Event($0), labels: $0.attributes) }
         }
         let body = exchange.request.body
+        let framing = EventFraming(accepting: exchange.request.headers[values: .accept], for: exchange.target)
         return Response(
             // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
-            status: .ok, headers: [.contentType: "application/json", .connection: "close"],
+            status: .ok, headers: [.contentType: framing.rawValue, .connection: "close"],
             body: .streamed(watching: body) { [sources, past = past.orderedByTime] writer in
-                try await Self.write(past, then: sources, filter, to: &writer)
+                try await Self.write(past, then: sources, filter, framing, to: &writer)
             })
     }
 
     @concurrent
     private static func write(
-        _ past: [Docker.Event], then sources: [EventSource], _ filter: EventFilter,
+        _ past: [Docker.Event], then sources: [EventSource], _ filter: EventFilter, _ framing: EventFraming,
         to writer: inout any ResponseBodyWriter
     ) async throws {
-        for event in past { try await writer.write(ByteBuffer(bytes: try Reply.line(event))) }
+        for event in past { try await writer.write(framing.frame(ByteBuffer(bytes: try Reply.line(event)))) }
         let lines = Handover<ByteBuffer>()
         let work = Task {
             await withTaskGroup(of: Void.self) { group in
@@ -64,7 +65,7 @@ extension EngineAPI {
             Task { await lines.abandon() }
         }
         try await withTaskCancellationHandler {
-            while let line = await lines.next() { try await writer.write(line) }
+            while let line = await lines.next() { try await writer.write(framing.frame(line)) }
         } onCancel: {
             Task { await lines.abandon() }
         }

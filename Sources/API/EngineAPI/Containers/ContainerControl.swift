@@ -33,6 +33,15 @@ extension EngineAPI {
             var changes = body.value
             // Clients before API 1.40 send 0 for "unchanged"; since then it means "unlimited".
             if exchange.target.isOlder(thanMinor: 40) { changes.PidsLimit = nil }
+            // Before API 1.55 an update leaves the limits of devices alone, and clients may send empty lists.
+            if exchange.target.isOlder(thanMinor: 55) {
+                changes.BlkioWeightDevice = nil
+                (changes.BlkioDeviceReadBps, changes.BlkioDeviceWriteBps) = (nil, nil)
+                (changes.BlkioDeviceReadIOps, changes.BlkioDeviceWriteIOps) = (nil, nil)
+            }
+            guard (changes.BlkioWeightDevice ?? []).allSatisfy({ (10...1000).contains($0.Weight ?? 0) }) else {
+                throw Failure(.invalidArgument, "BlkioWeightDevice: the range of a weight is from 10 to 1000")
+            }
             let warnings = try body.warnings() + (try await containers.update(name, changes))
             return try Reply.json(Docker.ContainerUpdated(Warnings: warnings))
         case .wait: return try await containerWait(name, exchange)

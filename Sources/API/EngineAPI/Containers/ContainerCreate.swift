@@ -12,6 +12,11 @@ extension EngineAPI {
         definition.forget(whatIsNewFor: exchange.target)
         try definition.moveHardwareAddress()
         try definition.check()
+        if !exchange.target.isOlder(thanMinor: 56), try body.reread(as: UmaskRequest.self).hostConfig?.umask != nil {
+            throw Failure(
+                .invalidArgument,
+                "HostConfig.Umask is not supported: programs start with 0022, so call umask in the entrypoint")
+        }
         let unsupported = try body.unsupported()
         // Reject unsupported mount options instead of warning: ignoring one would mount something other than what was
         // requested.
@@ -55,6 +60,12 @@ extension EngineAPI {
                     + "match the specified platform (\(text))")
         }
     }
+}
+
+/// The umask of API 1.56. The list of unsupported fields would miss a umask of 0, because it skips empty values.
+private struct UmaskRequest: Decodable {
+    struct Settings: Decodable { var umask: Int64? }
+    var hostConfig: Settings?
 }
 
 extension APIImagePlatform {

@@ -29,8 +29,8 @@ struct ContainerFilter {
     private let hasName: (String) -> Bool
 
     private static let keys: Set = [
-        "ancestor", "before", "exited", "expose", "health", "id", "is-task", "isolation", "label", "name", "network",
-        "publish", "since", "status", "volume",
+        "ancestor", "annotation", "before", "exited", "expose", "health", "id", "is-task", "isolation", "label",
+        "name", "network", "publish", "since", "status", "volume",
     ]
 
     /// - Throws: ``Failure`` with code `invalidArgument`, naming the filter.
@@ -89,6 +89,9 @@ struct ContainerFilter {
     /// - Parameter index: the container's index in the list of all containers.
     func allows(_ container: ContainerDetails, at index: Int, _ limits: Limits) -> Bool {
         let state = container.state
+        guard filters.allowsLabels("annotation", container.definition.HostConfig?.Annotations ?? [:]) else {
+            return false
+        }
         return (includesEnded || state.isActive)
             && limits.older.map { index > $0 } ?? true && limits.newer.map { index < $0 } ?? true
             && limits.ancestors?.contains(container.imageID) ?? true

@@ -18,7 +18,7 @@ extension EngineAPI {
         let imageNames = try await namedImages(found)
         var summaries: [Docker.ContainerSummary] = []
         for container in found {
-            var summary = Docker.ContainerSummary(container, now: cluster.now())
+            var summary = Docker.ContainerSummary(container, now: cluster.now(), for: exchange.target)
             // Show the id if the name now refers to another image.
             if imageNames[summary.Image] != container.imageID, !container.imageID.isEmpty {
                 summary.Image = container.imageID
@@ -100,12 +100,15 @@ extension ImageStep {
 }
 
 extension Docker.ContainerSummary {
-    init(_ container: ContainerDetails, now: Timestamp) {
+    init(_ container: ContainerDetails, now: Timestamp, for client: RequestTarget) {
         self.init(
             Id: container.id, Names: ["/" + container.name], Image: container.definition.config.Image ?? "",
             ImageID: container.imageID, Command: container.commandLine,
             Created: container.created.nanoseconds / 1_000_000_000, State: container.state.phase.rawValue,
             Status: container.state.text(at: now), Labels: container.labels)
+        if !client.isOlder(thanMinor: 52) {
+            Health = Docker.SummaryHealth(container.state.isActive ? container.state.health : nil)
+        }
         HostConfig.NetworkMode = container.networkMode
         HostConfig.Annotations = container.definition.HostConfig?.Annotations
         NetworkSettings.Networks = container.networks

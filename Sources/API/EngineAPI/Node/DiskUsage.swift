@@ -13,7 +13,7 @@ extension EngineAPI {
         func wants(_ kind: String) -> Bool { kinds.isEmpty || kinds.contains(kind) }
         let all = try await containers.containers()
         var usage = Docker.DiskUsage()
-        if wants("container") { usage.Containers = await containerUsage(of: all) }
+        if wants("container") { usage.Containers = await containerUsage(of: all, for: exchange.target) }
         if wants("image") {
             let stored = try await images.list()
             let layers = LayerUse(stored)
@@ -29,13 +29,16 @@ extension EngineAPI {
         if wants("build-cache") {
             usage.BuildCache = try await builds.cacheRecords().map { Docker.BuildCacheRecord($0) }
         }
-        return try Reply.json(usage)
+        if exchange.target.isOlder(thanMinor: 52) { return try Reply.json(usage) }
+        return try Reply.json(usage, defaults: try usage.summaries(withItems: exchange.query.flag("verbose")))
     }
 
-    private func containerUsage(of all: [ContainerDetails]) async -> [Docker.ContainerSummary] {
+    private func containerUsage(of all: [ContainerDetails], for client: RequestTarget) async -> [Docker
+        .ContainerSummary]
+    {
         var summaries: [Docker.ContainerSummary] = []
         for container in all {
-            var summary = Docker.ContainerSummary(container, now: cluster.now())
+            var summary = Docker.ContainerSummary(container, now: cluster.now(), for: client)
             // A removed or damaged container must not fail the whole report.
             let sizes = try? await files.sizes(of: container.id)
             (summary.SizeRw, summary.SizeRootFs) = (sizes?.writtenBytes ?? 0, sizes?.totalBytes ?? 0)

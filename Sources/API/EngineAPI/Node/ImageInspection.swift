@@ -54,6 +54,17 @@ extension Docker.Descriptor {
     }
 }
 
+extension RequestTarget {
+    /// The platform to save or load. Since API 1.52 a request may name several, which the store cannot do.
+    func archivePlatform() throws(Failure) -> APIImagePlatform? {
+        guard isOlder(thanMinor: 52) || Set(query.all("platform")).count <= 1 else {
+            throw Failure(
+                .unimplemented, "saving or loading several platforms at once is not supported: name one at a time")
+        }
+        return try query.platform()
+    }
+}
+
 extension Query {
     /// Parses `platform`: either `linux/arm64`, or a JSON object as newer clients send it.
     func platform() throws(Failure) -> APIImagePlatform? { try self["platform"].map(Query.parse(platform:)) }

@@ -36,7 +36,9 @@ extension EngineAPI {
             return image.tags.isEmpty && image.digests.isEmpty ? nil : image
         }
         let layers = exchange.query.flag("shared-size") ? LayerUse(all) : nil
-        let manifests = exchange.query.flag("manifests") ? try await ManifestSummaries(self) : nil
+        // Identities would be part of the manifests. The store verifies no signatures, so it has none to show.
+        let wantsIdentity = exchange.query.flag("identity") && !exchange.target.isOlder(thanMinor: 54)
+        let manifests = exchange.query.flag("manifests") || wantsIdentity ? try await ManifestSummaries(self) : nil
         let users = exchange.target.isOlder(thanMinor: 51) ? nil : try await containerCounts()
         return try Reply.json(
             records.map { image in

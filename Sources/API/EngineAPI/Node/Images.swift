@@ -48,7 +48,7 @@ extension EngineAPI {
         switch route {
         case .create: return try await imageCreate(exchange)
         case .load:
-            let names = try await images.load(exchange.request.body, platform: try exchange.query.platform())
+            let names = try await images.load(exchange.request.body, platform: try exchange.target.archivePlatform())
             return try progressLines(
                 names.map {
                     Docker.Progress(stream: "Loaded image\($0.hasPrefix("sha256:") ? " ID" : ""): \($0)\n")
@@ -82,7 +82,8 @@ extension EngineAPI {
             let names = names.isEmpty ? exchange.query.all("names").filter { !$0.isEmpty } : names
             guard !names.isEmpty else { throw Failure(.invalidArgument, "names is missing") }
             for name in names { try await require(image: name, "GET /images/get") }
-            return Reply.archive(try await images.save(names, platform: try exchange.query.platform()), to: exchange)
+            let platform = try exchange.target.archivePlatform()
+            return Reply.archive(try await images.save(names, platform: platform), to: exchange)
         case .distribution(let name):
             return try Reply.json(Docker.Distribution(try await distribution(of: name, exchange)))
         case .manifest(let name):

@@ -73,6 +73,8 @@ enum Route: Sendable {
         switch path.first {
         case "images" where path == ["images", "search"]:
             Failure(.unimplemented, "searching registries is not supported: pull an image by its name")
+        case "images" where method == .get && path.count > 2 && path.last == "attestations":
+            Failure(.unimplemented, "attestations are not stored with images: read them from the image's registry")
         case "containers", "exec", "system", "commit", "plugins":
             Failure(
                 .unimplemented,

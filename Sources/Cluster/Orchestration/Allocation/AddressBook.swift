@@ -127,6 +127,8 @@ struct AddressBook {
         pools[network].map { ($0.free(in: $0.range), $0.range.count) }
     }
 
+    func used(in network: NetworkID) -> [UInt32] { pools[network]?.used ?? [] }
+
     func isInUse(_ network: NetworkID) -> Bool { inUse.contains(network) }
 
     mutating func take(from network: NetworkID) throws(Failure) -> IPv4Address {

@@ -165,8 +165,9 @@ extension PlainContainers {
         if let rule { try engine.check(rule, for: id) }
         try ProcessorList.check(nanoCPUs: changes.NanoCpus, available: Machine.cpus)
         var host = changed.definition.HostConfig ?? Docker.HostConfig()
+        let former = host
         host.takeLimits(changes)
-        changed.definition.HostConfig = host
+        changed.definition.HostConfig = running[id] == nil ? host : try host.liftingDeviceLimits(of: former)
         var limits = try CgroupLimits(try maker.task(changed).spec)
         // In `CgroupLimits` nil means unchanged, so -1 lifts the limit.
         if let pids = changes.PidsLimit, pids <= 0 { limits.pids = -1 }
@@ -239,5 +240,32 @@ extension Docker.HostConfig {
         set(\.BlkioWeight, 0)
         set(\.CpusetCpus, "")
         set(\.CpusetMems, "")
+        // An empty list removes the limits of its kind.
+        BlkioWeightDevice = changes.BlkioWeightDevice ?? BlkioWeightDevice
+        for field in Self.deviceRates { self[keyPath: field] = changes[keyPath: field] ?? self[keyPath: field] }
+    }
+
+    private static var deviceRates: [WritableKeyPath<Docker.HostConfig, [Docker.ThrottleDevice]?>] {
+        [\.BlkioDeviceReadBps, \.BlkioDeviceWriteBps, \.BlkioDeviceReadIOps, \.BlkioDeviceWriteIOps]
+    }
+
+    /// The limits to write to a cgroup that has those of `former`. The kernel keeps a device's rate until it gets 0.
+    fileprivate func liftingDeviceLimits(of former: Docker.HostConfig) throws(Failure) -> Docker.HostConfig {
+        let weighted = (BlkioWeightDevice ?? []).map(\.Path)
+        for device in former.BlkioWeightDevice ?? [] where !weighted.contains(device.Path) {
+            throw Failure(
+                .conflict,
+                "BlkioWeightDevice: the weight of \(device.Path ?? "") cannot be removed while the container runs: "
+                    + "stop it first, or set another weight")
+        }
+        var host = self
+        for field in Self.deviceRates {
+            let rates = self[keyPath: field] ?? []
+            var lifted = (former[keyPath: field] ?? []).filter { old in !rates.contains { $0.Path == old.Path } }
+            for index in lifted.indices { lifted[index].Rate = 0 }
+            // The new rates come last, because two paths may name the same device.
+            host[keyPath: field] = lifted + rates
+        }
+        return host
     }
 }
