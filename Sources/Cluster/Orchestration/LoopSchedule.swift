@@ -55,6 +55,16 @@ public struct LoopSchedule: Sendable {
         next = entries.count
     }
 
+    /// Sets the routes that automatic subnets avoid. While they are nil, such networks wait.
+    public mutating func give(routes: [IPv4Network]?) {
+        for index in entries.indices where entries[index].kind == .allocation {
+            guard var loop = entries[index].loop as? AllocationLoop, loop.routes != routes else { continue }
+            if loop.routes == nil { entries[index].pending = nil }
+            loop.routes = routes
+            entries[index].loop = loop
+        }
+    }
+
     /// Sets the MTU of new networks that do not specify one. While it is nil, they wait.
     public mutating func give(mtu: UInt16?) {
         for index in entries.indices where entries[index].kind == .allocation {

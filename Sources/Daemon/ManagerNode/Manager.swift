@@ -20,18 +20,22 @@ public final class Manager: Sendable {
         public var address: String
         /// Networks of this machine, which no overlay network may overlap.
         public var hostRoutes: [IPv4Network]
+        /// The destinations of this machine's routes, which automatic subnets avoid.
+        public var ownRoutes: [IPv4Network]
         /// The MTU inside the overlay, in bytes.
         public var overlayMTU: UInt16
         /// `HOST:PORT` of managers to contact at startup, in case the stored addresses are outdated.
         public var namedManagers: [String]
 
         public init(
-            raftID: RaftID, address: String, hostRoutes: [IPv4Network], overlayMTU: UInt16, namedManagers: [String] = []
+            raftID: RaftID, address: String, hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [],
+            overlayMTU: UInt16, namedManagers: [String] = []
         ) {
             self.namedManagers = namedManagers
             self.raftID = raftID
             self.address = address
             self.hostRoutes = hostRoutes
+            self.ownRoutes = ownRoutes
             self.overlayMTU = overlayMTU
         }
     }
@@ -177,7 +181,7 @@ public final class Manager: Sendable {
 
     private func lead() async {
         let leader = Leader(
-            replica: replica, hostRoutes: settings.hostRoutes, mtu: settings.overlayMTU,
+            replica: replica, hostRoutes: settings.hostRoutes, ownRoutes: settings.ownRoutes, mtu: settings.overlayMTU,
             seed: UInt64.random(in: .min ... .max), log: log,
             // A sole voter has no other leader to send its agents to.
             isStuck: { [raft] in raft.isStuck(at: Clock.now) && raft.replica.view.membership.voters.count > 1 }

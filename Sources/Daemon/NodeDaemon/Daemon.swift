@@ -200,6 +200,8 @@ public actor Daemon {
         let task = Task {
             let keeping = Task { await keeper.run() }
             defer { keeping.cancel() }
+            let routing = Task { await self.machine.networks.exchangeRoutes(through: runtime.worker) }
+            defer { routing.cancel() }
             do {
                 try await runtime.run()
                 throw Failure(.internal, "the services of this node have ended")

@@ -163,7 +163,8 @@ final class NodeRuntime: Sendable {
         let manager = Manager(
             settings: .init(
                 raftID: membership.raftID, address: membership.advertiseAddress,
-                hostRoutes: surroundings.hostRoutes, overlayMTU: surroundings.overlayMTU,
+                hostRoutes: surroundings.hostRoutes, ownRoutes: LocalNetworks.readRoutes(log) ?? [],
+                overlayMTU: surroundings.overlayMTU,
                 namedManagers: surroundings.namedManagers),
             credentials: credentials, connections: connections, peers: membership.peers, log: log)
         try manager.start(

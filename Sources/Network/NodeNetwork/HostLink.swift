@@ -1,3 +1,4 @@
+import ClusterModel
 import LinuxSystem
 public import Primitives
 
@@ -46,12 +47,13 @@ extension NodeNetwork {
     /// The address at which tasks in any network reach programs on the host.
     public static let hostAddress = NetworkLimits.hostAddress
 
-    /// The destinations of the host's routes, except for the default route and routes to its containers.
+    /// The destinations in the host's main table, where the routes of local networks go too, except for those and for
+    /// catch-all routes.
     public static func hostSubnets() throws(Failure) -> [IPv4Network] {
         do throws(Errno) {
             var netlink = try NetlinkSocket()
             let own = try netlink.link(named: NetworkLimits.hostLink)?.index
-            return try netlink.routes().filter { $0.link != own && $0.destination.prefixLength > 0 }.map(\.destination)
+            return try netlink.routes().filter { $0.link != own && !$0.destination.isCatchAllRoute }.map(\.destination)
         } catch { throw Failure(.unavailable, "reading this machine's routes", cause: error) }
     }
 }

@@ -61,9 +61,6 @@ enum NetworkLimits {
     static let uplinkMTU: UInt32 = 1_500
     /// The number of peers whose routes are checked for the underlay MTU. Usually all share one route.
     static let probedRoutes = 64
-    /// The prefix length of 172.16.0.0/12. A route this wide is a general gateway, and does not show that an address in
-    /// it is in use.
-    static let privateRangePrefix: UInt8 = 12
     static let table = "ip swarm"
     static let ipv6Table = "ip6 swarm"
     /// The host's forwarding table. It exists only while the host forwards for containers and nothing else.

@@ -55,11 +55,7 @@ public enum Underlay {
 
     /// The destinations of the host's routes, except for routes to its containers and those of /12 or wider.
     static func routes() -> [IPv4Network] {
-        guard var netlink = try? NetlinkSocket(), let links = try? netlink.links(), let routes = try? netlink.routes()
-        else { return [] }
-        let own = links.first { $0.name == NetworkLimits.hostLink }?.index
-        return routes.filter { $0.link != own && $0.destination.prefixLength > NetworkLimits.privateRangePrefix }
-            .map(\.destination)
+        ((try? RoutingTables.destinations()) ?? []).filter { !$0.isWideRoute }
     }
 
     /// Nil for 0 and for values above 65,535, such as the loopback's MTU. No route to another node has those.

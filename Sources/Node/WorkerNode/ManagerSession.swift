@@ -229,6 +229,10 @@ extension AgentMessage {
         case .door(let status): self = .heartbeat(AgentHeartbeat(frontDoor: status))
         case .traffic(let traffic): self = .heartbeat(AgentHeartbeat(traffic: traffic))
         case .answer(let sequence): self = .answer(sequence: sequence)
+        case .routes(let routes):
+            var heartbeat = AgentHeartbeat()
+            heartbeat.routes = routes
+            self = .heartbeat(heartbeat)
         case .farewell: self = .farewell
         case .statuses(let statuses): self = .statuses(statuses.map { TaskReport(task: $0.task, status: $0.status) })
         }

@@ -4,7 +4,7 @@ import DockerSchema
 import LaunchProtocol
 import LinuxSystem
 public import Logging
-import Primitives
+public import Primitives
 import Synchronization
 
 /// A node's agent: keeps its tasks in the state that the managers want, with or without a connection to them.
@@ -52,6 +52,9 @@ public actor Worker {
     public private(set) var managers: [String]
     private(set) var heartbeatPeriod = Duration.seconds(5)
     private var isolatesIngress = false
+    private var toldRoutes: NodeRoutes?
+    /// The private subnets that any node has a route to.
+    public private(set) var clusterRoutes: [IPv4Network] = []
     private let onManagers: @Sendable ([String]) -> Void
 
     /// A message to the managers.
@@ -62,6 +65,7 @@ public actor Worker {
         case heartbeat([TaskUsage], [NodeVolume]?, removed: [VolumeIdentity])
         case door(DoorStatus)
         case traffic(DoorTraffic)
+        case routes(NodeRoutes)
         /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
         case answer(UInt64)
         /// The machine is shutting down.
@@ -140,6 +144,7 @@ public actor Worker {
             of: AgentReport.self, bufferingPolicy: .bufferingOldest(WorkerLimits.outgoingMessages))
         session?.finish()
         session = continuation
+        toldRoutes = nil
         (unanswered, sessionCount, toldVolumes, toldDoor) = (nil, sessionCount + 1, volumes, door)
         toldRemovals = []
         perform(agent.onSession())
@@ -171,6 +176,11 @@ public actor Worker {
 
     private func measured(_ readings: [TaskID: TaskMeter.Reading]) { usage.onReadings(readings, now: Clock.now) }
 
+    /// Sends the machine's routes to the leader, unless this session has sent the same ones.
+    public func report(routes: NodeRoutes) {
+        if exchange(&toldRoutes, with: routes) != routes { report(.routes(routes)) }
+    }
+
     /// Replaces the managers' addresses; an empty list is ignored.
     public func follow(_ known: [String]) {
         guard !known.isEmpty, known != managers else { return }
@@ -182,6 +192,7 @@ public actor Worker {
     func take(_ message: AssignmentMessage) {
         heartbeatPeriod = message.heartbeatPeriod
         follow(message.managers)
+        if message.sequence == 1 || message.routes != nil { clusterRoutes = message.routes?.destinations ?? [] }
         if let protections = message.protections {
             isolatesIngress = protections.isolatesIngress
             runtime.setAppArmorDefault(protections.usesAppArmor)

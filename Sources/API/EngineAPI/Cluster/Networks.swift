@@ -78,7 +78,8 @@ extension EngineAPI {
                 }
             }
             if let facts {
-                try NetworkAllocator(tables, hostRoutes: facts.subnets).checkNodes(spec, host: facts.hostname)
+                try NetworkAllocator(tables, hostRoutes: facts.subnets, routes: facts.routes).checkNodes(
+                    spec, host: facts.hostname)
             }
             return [.create(.network(network))]
         }

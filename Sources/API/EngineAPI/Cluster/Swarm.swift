@@ -4,6 +4,7 @@ import ClusterState
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import Orchestration
 import Primitives
 
 enum SwarmRoute: SubjectRoute {
@@ -105,6 +106,9 @@ extension EngineAPI {
                 throw Failure(.invalidArgument, "SubnetSize: \(length) does not fit the pools, or is above 29")
             }
         }
+        guard docker.Spec?.AddAddrPools == nil else {
+            throw Failure(.invalidArgument, "Spec.AddAddrPools is only for updates: use DefaultAddrPool")
+        }
         request.spec.protections = .all
         if let spec = docker.Spec { try request.spec.merge(spec) }
         request.locksManagers =
@@ -186,6 +190,13 @@ extension EngineAPI {
             try Self.checkVersion(version, stored.meta, "the swarm")
             let before = stored.spec
             try stored.spec.merge(body.value)
+            for text in body.value.AddAddrPools ?? [] {
+                guard let pool = IPv4Network(text) else {
+                    throw Failure(
+                        .invalidArgument, "address pool \"\(text)\" is not an IPv4 network, such as 172.20.0.0/16")
+                }
+                try stored.add(pool: pool)
+            }
             let lock = stored.unlockKey
             if let locks = body.value.EncryptionConfig?.AutoLockManagers, locks != (lock != nil) {
                 stored.unlockKey = locks ? key ?? cluster.freshUnlockKey() : nil
@@ -199,7 +210,7 @@ extension EngineAPI {
                 throw Failure(
                     .invalidArgument, "CAConfig: to use your own root certificate, increase ForceRotate too")
             }
-            return stored.spec == before && stored.unlockKey == lock ? [] : [.update(.cluster(stored), bySpec: true)]
+            return stored == tables.cluster ? [] : [.update(.cluster(stored), bySpec: true)]
         }
         if exchange.query.flag("rotateWorkerToken") { try await cluster.rotateToken(of: .worker) }
         if exchange.query.flag("rotateManagerToken") { try await cluster.rotateToken(of: .manager) }

@@ -35,6 +35,8 @@ public struct NodeFacts: Hashable, Sendable {
     public var engineID = ""
     /// The subnets of the node's own interfaces, excluding those for its containers.
     public var subnets: [IPv4Network] = []
+    /// The private subnets that any node of its cluster has a route to.
+    public var routes: [IPv4Network] = []
     /// Limits that the kernel does not support, named like the options of `docker run`: `memory-swap`.
     public var missingLimits: Set<String> = []
     /// The AppArmor profile that containers get without asking; nil for none.

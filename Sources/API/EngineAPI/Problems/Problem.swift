@@ -9,6 +9,7 @@ struct Problem: Hashable, Sendable {
         case nodeDown, nodeCopied, nodeCertificateExpiring
         case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting
         case deploymentFailed, sourceUnreachable
+        case subnetOverlap
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
 
@@ -30,6 +31,7 @@ struct Problem: Hashable, Sendable {
             case .jobWaiting: "job-waiting"
             case .deploymentFailed: "deployment-failed"
             case .sourceUnreachable: "source-unreachable"
+            case .subnetOverlap: "subnet-overlap"
             case .certificateExpiring: "certificate-expiring"
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
@@ -43,6 +45,8 @@ struct Problem: Hashable, Sendable {
         case stack(String)
         case service(ServiceID)
         case volume(NodeID, String)
+        case network(NetworkID)
+        case localNetwork(NodeID, String)
         /// Several stacks may route paths of one host.
         case host(String, stack: String?)
 
@@ -54,6 +58,8 @@ struct Problem: Hashable, Sendable {
             case .stack(let name): ("stack", name)
             case .service(let id): ("service", id.description)
             case .volume(let node, let name): ("volume", "\(node)/\(name)")
+            case .network(let id): ("network", id.description)
+            case .localNetwork(let node, let name): ("network", "\(node)/\(name)")
             case .host(let name, let stack): ("host", stack.map { "\($0)/\(name)" } ?? name)
             }
         }

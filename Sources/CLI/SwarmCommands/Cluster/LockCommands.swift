@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Foundation
+import Primitives
 
 struct UnlockCommand: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -102,6 +103,7 @@ struct UpdateCommand: EngineCommand {
               swarmctl update --autolock true
               swarmctl update --isolate-ingress true --apparmor true
               swarmctl update --cert-expiry 720h --task-history-limit 10
+              swarmctl update --default-addr-pool-add 172.20.0.0/16
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -111,15 +113,17 @@ struct UpdateCommand: EngineCommand {
     @Option(help: "Number of ended tasks to keep per replica", transform: FlagValue.count) var taskHistoryLimit: UInt64?
     @Option(help: "Validity of node certificates, such as 2160h") var certExpiry: String?
     @Option(help: "Time between heartbeats of a node, such as 5s") var dispatcherHeartbeat: String?
+    @Option(help: ArgumentHelp("Add an address pool for the subnets of new networks; repeatable", valueName: "cidr"))
+    var defaultAddrPoolAdd: [String] = []
     @OptionGroup var protections: ProtectionOptions
 
     func validate() throws {
         if autolock == nil, taskHistoryLimit == nil, certExpiry == nil, dispatcherHeartbeat == nil,
-            protections.wanted == nil
+            protections.wanted == nil, defaultAddrPoolAdd.isEmpty
         {
             throw ValidationError(
                 "nothing to change: give --autolock, --task-history-limit, --cert-expiry, "
-                    + "--dispatcher-heartbeat, --isolate-ingress or --apparmor")
+                    + "--dispatcher-heartbeat, --default-addr-pool-add, --isolate-ingress or --apparmor")
         }
         try ClusterDurations.check(certExpiry: certExpiry, heartbeat: dispatcherHeartbeat)
     }
@@ -136,15 +140,26 @@ struct UpdateCommand: EngineCommand {
             spec.Dispatcher = Docker.DispatcherConfig(HeartbeatPeriod: try FlagValue.duration(dispatcherHeartbeat))
         }
         spec.Protections = protections.wanted
+        spec.AddAddrPools = defaultAddrPoolAdd.isEmpty ? nil : defaultAddrPoolAdd
         let wasLocked = swarm.Spec.EncryptionConfig?.AutoLockManagers == true
         if autolock == true, !wasLocked {
             try await UnlockKeyCommand.lock(engine, spec, version: swarm.Version.Index) {
                 Console.line("Swarm updated.")
             }
-            return try await protections.confirm(engine)
+            return try await confirm(engine)
         }
         try await engine.send("POST", ["swarm", "update"], [("version", String(swarm.Version.Index))], spec)
-        try await protections.confirm(engine)
+        try await confirm(engine)
         Console.line("Swarm updated.")
+    }
+
+    /// Older daemons ignore the settings that they do not know.
+    private func confirm(_ engine: EngineClient) async throws {
+        try await protections.confirm(engine)
+        if defaultAddrPoolAdd.isEmpty { return }
+        let pools = try await engine.get(["swarm"], as: Docker.Swarm.self).DefaultAddrPool
+        if let missing = defaultAddrPoolAdd.first(where: { !pools.contains(IPv4Network($0)?.description ?? $0) }) {
+            throw CommandFailure("the pool \(missing) was not added: upgrade this manager to 0.6.0 or later")
+        }
     }
 }

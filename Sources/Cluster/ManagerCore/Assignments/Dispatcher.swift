@@ -41,6 +41,7 @@ public struct Dispatcher: Sendable {
         /// The trust digest last sent to the agent.
         var trustDigest: [UInt8] = []
         var protections: Protections?
+        var routes = NodeRoutes()
         var marks = SessionMarks()
         /// Whether the agent acknowledges messages on request.
         var answers = false
@@ -78,6 +79,7 @@ public struct Dispatcher: Sendable {
     /// The front door's orders as last sent; nil until the first session.
     private var door: DoorOrders?
     private var isDoorStale = false
+    private var sharedRoutes = NodeRoutes()
 
     public init() {}
 
@@ -210,6 +212,17 @@ public struct Dispatcher: Sendable {
         _ volumes: [NodeVolume], removed: [VolumeIdentity] = [], of node: NodeID, tables: ClusterTables
     ) -> [Directive] {
         describe(node, tables) { ($0.volumes, $0.removedVolumes) = (volumes, removed) }
+    }
+
+    mutating func onRoutes(_ routes: NodeRoutes, of node: NodeID, tables: ClusterTables) -> [Directive] {
+        describe(node, tables) { $0.routes = routes }
+    }
+
+    /// Sets the routes that every node is told, and returns whether they have changed.
+    mutating func share(_ routes: NodeRoutes) -> Bool {
+        guard routes != sharedRoutes else { return false }
+        (sharedRoutes, allDirty) = (routes, true)
+        return true
     }
 
     /// Records the state of a node's front door.
@@ -576,6 +589,7 @@ extension Dispatcher {
             isAsked || !updates.isEmpty || !removals.isEmpty || !delta.removedNodes.isEmpty
                 || managers != session.managers || role != session.role || period != session.period
                 || trustDigest != session.trustDigest || protections != session.protections
+                || sharedRoutes != session.routes
         else { return [] }
         session.managers = managers
         session.role = role
@@ -614,6 +628,7 @@ extension Dispatcher {
                 heartbeatPeriod: session.period, role: session.role, trustDigest: session.trustDigest,
                 wantsAnswer: isAsked && isLast, kept: isLast ? kept : [])
             message.protections = session.protections
+            if exchange(&session.routes, with: sharedRoutes) != sharedRoutes { message.routes = sharedRoutes }
             return Directive.send(id, message)
         }
         if isAsked {

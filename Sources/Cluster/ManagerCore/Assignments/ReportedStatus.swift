@@ -58,6 +58,7 @@ extension [Change] {
             guard case .observeNode(let id, let status, var description?) = change else { return change }
             description.volumes = description.volumes?.map { $0.isCounted ? $0.uncounted : $0 }
             description.conditions = []
+            description.routes = nil
             return .observeNode(id, status, description)
         }
         return older != self ? older : map(\.forOlderNodes)

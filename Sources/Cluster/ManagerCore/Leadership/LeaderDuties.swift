@@ -34,17 +34,23 @@ public struct LeaderDuties: Sendable {
     /// The batch of reports whose proposal is in flight.
     private var underWay: [Change] = []
     private var underlays: UnderlaySurvey
+    private var routes: RouteSurvey
     private var withheld = WithheldFacts()
     /// Task resource usage that nodes have reported since the last pass.
     private var usage: [NodeID: [TaskUsage]] = [:]
     public private(set) var hasEnded = false
 
     /// - Parameters:
+    ///   - ownRoutes: the routes that this machine had when the manager started.
     ///   - mtu: the network MTU that this manager's underlay allows.
     ///   - zones: time zones for scheduled jobs.
-    public init(hostRoutes: [IPv4Network], mtu: UInt16, zones: @escaping TimeZones = { _ in .utc }) {
+    public init(
+        hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], mtu: UInt16,
+        zones: @escaping TimeZones = { _ in .utc }
+    ) {
         schedule = LoopSchedule(hostRoutes: hostRoutes, mtu: mtu, zones: zones)
         underlays = UnderlaySurvey(own: mtu)
+        routes = RouteSurvey(initial: ownRoutes)
     }
 
     /// - Parameter tables: the initial state; the caller must report every later change.
@@ -89,12 +95,24 @@ public struct LeaderDuties: Sendable {
             directives += follow(dispatcher.onConditions(conditions, of: node, tables: tables, wallClock: wallClock))
         }
         let (mtu, usage) = (underlays.mtu(tables, now: now), exchange(&self.usage, with: [:]))
+        directives += settleRoutes(tables)
+        // A registration has both the MTU and the routes, so a new leader waits for them together.
+        let routed = mtu == nil ? nil : routes.all
         withSchedule { schedule in
             schedule.give(mtu: mtu)
+            schedule.give(routes: routed)
             schedule.take(usage, at: wallClock)
             schedule.beginPass()
         }
         return directives
+    }
+
+    private mutating func settleRoutes(_ tables: ClusterTables) -> [Directive] {
+        var directives: [Directive] = []
+        for (node, report) in routes.settle(tables) {
+            directives += follow(dispatcher.onRoutes(report, of: node, tables: tables))
+        }
+        return dispatcher.share(routes.shared) ? directives + flushLater() : directives
     }
 
     /// - Parameter changes: the changes since the last call; nil if there were too many to track.
@@ -102,6 +120,7 @@ public struct LeaderDuties: Sendable {
         withSchedule { $0.onChanges(changes) }
         let changes = changes ?? [StateChange(before: nil, after: nil)]
         pause.note(changes)
+        routes.onChanges(changes)
         return follow(dispatcher.onChanges(changes, tables: tables)) + flushLater()
     }
 
@@ -176,11 +195,20 @@ public struct LeaderDuties: Sendable {
         description: NodeDescription,
         address: String, _ tables: ClusterTables, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
+        var description = description
+        let reported = description.routes
+        description.routes = RouteSurvey.storable(reported, in: tables)
         let asked = dispatcher.onRegister(
             id, node: node, marks: marks, answers: answers, held: held,
             description: withheld.readable(description, of: node, in: id, tables), address: address, tables: tables,
             now: now, wallClock: wallClock)
+        if let reported { onRoutes(id, reported) }
         return follow(news(in: asked, tables))
+    }
+
+    /// Records a node's routes, which count from the next pass on.
+    public mutating func onRoutes(_ id: SessionID, _ report: NodeRoutes) {
+        if let node = dispatcher.node(of: id) { routes.onReport(report, of: node) }
     }
 
     /// Records a node's underlay MTU in bytes; 0 if the node does not know it.

@@ -9,8 +9,10 @@ public import Primitives
 /// and transition from new to pending. It is also the only loop that deletes networks, so no task is attached to one at
 /// the same time. A failed allocation is reported in the task's status and retried when something is freed.
 public struct AllocationLoop: CachingLoop {
-    /// The nodes' existing routes; no subnet is allocated that overlaps them.
+    /// The subnets of this manager's interfaces; no subnet is allocated that overlaps them.
     public var hostRoutes: [IPv4Network]
+    /// The routes of all nodes. While they are nil, networks without an explicit subnet wait.
+    var routes: [IPv4Network]? = []
     /// The MTU of new networks, in bytes. While it is nil, networks without an explicit MTU wait.
     public var mtu: UInt16?
 
@@ -106,8 +108,8 @@ public struct AllocationLoop: CachingLoop {
         let missing = tables.networks.sorted.filter { $0.allocation == nil && !$0.isRemoved }
             .sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
         for var network in missing {
-            guard let mtu = network.spec.mtu ?? mtu else { continue }
-            var current = plan ?? NetworkAllocator(tables, hostRoutes: hostRoutes)
+            guard let mtu = network.spec.mtu ?? mtu, routes != nil || network.spec.subnet != nil else { continue }
+            var current = plan ?? NetworkAllocator(tables, hostRoutes: hostRoutes, routes: routes ?? [])
             do throws(Failure) {
                 network.allocation = try current.allocate(network.spec, mtu: mtu)
                 batch.add(.update(.network(network), bySpec: false))

@@ -4,9 +4,10 @@ public import Primitives
 
 /// Allocates VNIs and subnets to networks.
 public struct NetworkAllocator: Sendable {
-    private let pools: [IPv4Network]
+    private let pools: AddressPools
     private let prefixLength: UInt8
     private let hostRoutes: [IPv4Network]
+    private let routes: [IPv4Network]
     /// The nodes' addresses. Containers could not reach a node from a subnet that contains its address.
     private let nodes: [(name: String, address: IPv4Address)]
     private var networks: [(name: String, subnet: IPv4Network, isRemoved: Bool)] = []
@@ -14,9 +15,12 @@ public struct NetworkAllocator: Sendable {
     /// Subnets requested by unallocated networks. Automatically chosen subnets avoid them.
     private var asked: [IPv4Network] = []
 
-    /// - Parameter hostRoutes: the nodes' routes outside the cluster's networks. Default routes are ignored.
-    public init(_ tables: ClusterTables, hostRoutes: [IPv4Network]) {
-        pools = tables.cluster?.addressPools ?? []
+    /// - Parameters:
+    ///   - hostRoutes: the subnets of this manager's interfaces, which no overlay may overlap.
+    ///   - routes: the routes of all nodes, which automatic subnets avoid.
+    public init(_ tables: ClusterTables, hostRoutes: [IPv4Network], routes: [IPv4Network] = []) {
+        pools = AddressPools(of: tables.cluster)
+        self.routes = routes
         prefixLength = tables.cluster?.subnetPrefixLength ?? 24
         self.hostRoutes = hostRoutes.filter { $0.prefixLength > 0 }
         nodes = tables.nodes.sorted.flatMap { node in
@@ -45,8 +49,8 @@ public struct NetworkAllocator: Sendable {
             // A macvlan network's subnet is the nodes' LAN, so they do have a route to it.
             try check(asked, name: spec.name, besides: spec.isOverlay ? hostRoutes : [])
             subnet = asked
-        } else if spec.isIngress, let large = nextFree(min(prefixLength, OrchestrationLimits.ingressPrefixLength)) {
-            subnet = large
+        } else if spec.isIngress, let free = nextFree(min(prefixLength, OrchestrationLimits.ingressPrefixLength)) {
+            subnet = free
         } else {
             subnet = try next(spec.name)
         }
@@ -77,7 +81,7 @@ public struct NetworkAllocator: Sendable {
     public func checkNodes(_ spec: NetworkSpec, host: String) throws(Failure) {
         // A macvlan network's subnet is the nodes' LAN, so they do have a route to it.
         guard spec.isOverlay, let subnet = spec.subnet else { return }
-        let free = (nextFree(subnet.prefixLength) ?? nextFree(prefixLength)).map { ", such as \($0)" } ?? ""
+        let free = nextFree(subnet.prefixLength).map { ", such as \($0)" } ?? ""
         if let other = NetworkSpec.unusableSubnets.first(where: { $0.subnet.overlaps(subnet) }) {
             throw Failure(
                 .invalidArgument,
@@ -129,33 +133,26 @@ public struct NetworkAllocator: Sendable {
         }
     }
 
-    /// The first unused subnet of this size; nil if there is none.
-    private func nextFree(_ prefixLength: UInt8) -> IPv4Network? {
+    /// Whether the next automatic subnet would hide none of the nodes' routes.
+    public var canAvoidRoutes: Bool {
+        nextFree(prefixLength).map { pools.routes(hiddenBy: $0, isExplicit: false, among: routes).isEmpty } ?? false
+    }
+
+    /// An unused subnet of this size, or else of the cluster's usual size; nil if there is none.
+    private func nextFree(_ length: UInt8) -> IPv4Network? {
         let taken =
             networks.map(\.subnet) + asked + hostRoutes + NetworkSpec.nodeSubnets
             + nodes.compactMap { IPv4Network(address: $0.address, prefixLength: 32) }
-        for pool in pools where pool.prefixLength <= prefixLength && prefixLength <= 30 {
-            let size = UInt64(1) << (32 - UInt64(prefixLength))
-            let end = UInt64(pool.broadcast.value)
-            var start = UInt64(pool.address.value)
-            while start + size - 1 <= end {
-                let address = IPv4Address(value: UInt32(start))
-                guard let candidate = IPv4Network(address: address, prefixLength: prefixLength) else { break }
-                guard let obstacle = taken.first(where: { $0.overlaps(candidate) }) else { return candidate }
-                // Continue at the next aligned address after the overlapping range.
-                let behind = UInt64(obstacle.broadcast.value) + 1
-                start = max(start + size, (behind + size - 1) / size * size)
-            }
-        }
-        return nil
+        return pools.subnet(lengths: [length, prefixLength], besides: taken, routes: routes)
     }
 
     private func next(_ name: String) throws(Failure) -> IPv4Network {
         if let subnet = nextFree(prefixLength) { return subnet }
-        let names = pools.map(\.description).joined(separator: ", ")
+        let names = pools.pools.map(\.description).joined(separator: ", ")
         throw Failure(
             .resourceExhausted,
             "network \"\(name)\": no /\(prefixLength) is left in the address pools (\(names)) that overlaps no network "
-                + "and no route of the nodes: remove networks or give a subnet")
+                + "and no route of the nodes: remove networks or give a subnet, or add a pool with "
+                + "`swarmctl update --default-addr-pool-add CIDR`")
     }
 }

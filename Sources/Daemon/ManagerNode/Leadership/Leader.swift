@@ -40,7 +40,8 @@ actor Leader {
 
     /// - Parameter isStuck: whether the Raft thread hangs, in which case another manager may lead by now.
     init(
-        replica: Replica, hostRoutes: [IPv4Network], mtu: UInt16, seed: UInt64, log: Logger,
+        replica: Replica, hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], mtu: UInt16, seed: UInt64,
+        log: Logger,
         isStuck: @escaping @Sendable () -> Bool, propose: @escaping Propose
     ) {
         self.replica = replica
@@ -49,7 +50,7 @@ actor Leader {
         self.isStuck = isStuck
         self.log = log
         random = SeededRandom(seed: seed)
-        duties = LeaderDuties(hostRoutes: hostRoutes, mtu: mtu) { SystemTimeZones.rules(of: $0) }
+        duties = LeaderDuties(hostRoutes: hostRoutes, ownRoutes: ownRoutes, mtu: mtu) { SystemTimeZones.rules(of: $0) }
     }
 
     /// Takes the current state and subscribes to all later changes.
@@ -178,6 +179,8 @@ actor Leader {
 
     /// - Parameter used: the resource usage of the node's tasks; usually empty.
     func heartbeat(_ id: SessionID, _ used: [TaskUsage]) { duties.onHeartbeat(id, used, now: Clock.now) }
+
+    func routes(_ id: SessionID, _ routes: NodeRoutes) { duties.onRoutes(id, routes) }
 
     func volumes(_ id: SessionID, _ volumes: [NodeVolume], removed: [VolumeIdentity]) {
         perform(duties.onVolumes(id, volumes, removed: removed, replica.tables))

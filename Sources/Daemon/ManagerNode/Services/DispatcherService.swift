@@ -125,6 +125,7 @@ private final class AgentSession: Sendable {
         switch message {
         case .heartbeat(let heartbeat):
             await leader.heartbeat(id, heartbeat.usage)
+            if let routes = heartbeat.routes { await leader.routes(id, routes) }
             if let volumes = heartbeat.volumes { await leader.volumes(id, volumes, removed: heartbeat.removedVolumes) }
             if let status = heartbeat.frontDoor { await leader.doorStatus(id, status) }
             if let traffic = heartbeat.traffic { await leader.traffic(id, traffic) }

@@ -165,6 +165,7 @@ final class Machine: NodePort {
             description.overlayKey = overlayKeys.publicKey.bytes
             description.overlayEndpoint = endpoint
             description.agentPort = membership.agentPort
+            description.routes = await networks.routes()
             description.volumes = nodeVolumes.reported
             description.removedVolumes = nodeVolumes.removed
             description.frontDoor = network.doorStatus
@@ -226,6 +227,7 @@ final class Machine: NodePort {
             cgroupVersion: File.exists("/sys/fs/cgroup/cgroup.controllers") ? 2 : 1, rootFolder: settings.state,
             engineVersion: Machine.engineVersion, labels: settings.labels)
         facts.subnets = hostRoutes()
+        facts.routes = await networks.clusterRoutes
         facts.engineID = engineID
         for mirror in settings.mirrors { facts.mirrors[mirror.registry, default: []].append(mirror.url) }
         facts.logDriver = settings.logs.driverName

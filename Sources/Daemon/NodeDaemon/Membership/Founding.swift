@@ -3,6 +3,7 @@ import ClusterState
 import ClusterWire
 import EngineAPI
 import LinuxSystem
+import Orchestration
 import Primitives
 import X509
 
@@ -28,7 +29,7 @@ struct Founding {
         guard dataPathPort >= 1024 else {
             throw Failure(.invalidArgument, "data path port \(dataPathPort) is not in 1024–65535")
         }
-        let pools = request.addressPools.isEmpty ? Founding.addressPools : request.addressPools
+        let pools = request.addressPools.isEmpty ? AddressPools.standard : request.addressPools
         let authority = try CertificateAuthority(generatingFor: clusterID, at: now)
         let joiner = try JoinerCredentials(at: now)
         let certificate = try authority.issue(
@@ -60,5 +61,4 @@ struct Founding {
 
     private static let dataPathPort: UInt16 = 4789
     private static let subnetPrefixLength: UInt8 = 24
-    private static let addressPools = [IPv4Network("10.0.0.0/8")].compactMap { $0 }
 }

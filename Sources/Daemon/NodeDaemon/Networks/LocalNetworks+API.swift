@@ -46,7 +46,8 @@ extension LocalNetworks: NetworkPort {
         }
         let network = try NetworkDefinition(
             request, id: LocalNetworks.freshID(), now: Clock.wallTime, besides: table.subnets + others,
-            table.ipv6Subnets + othersIPv6, from: try configuration(for: request))
+            table.ipv6Subnets + othersIPv6, from: try configuration(for: request),
+            pools: AddressPlan.candidates(ownRoutes: Self.readRoutes(log) ?? routes, clusterRoutes: clusterRoutes))
         try network.checkIPv6Routes()
         try records.save(network)
         table.add(network)

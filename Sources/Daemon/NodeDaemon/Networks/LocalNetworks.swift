@@ -51,6 +51,8 @@ actor LocalNetworks: ContainerNetworks {
     /// The node's tasks, whose cluster networks are listed too.
     let tasks: RunningTasks
     var table: NetworkTable
+    /// The private subnets that any node of the cluster has a route to.
+    var clusterRoutes: [IPv4Network] = []
     private var attached: [TaskID: ClusterTask] = [:]
     private var promisedPorts = ReservedPorts()
 
@@ -81,15 +83,18 @@ actor LocalNetworks: ContainerNetworks {
     /// overlaps it.
     private static func settleBridge(_ table: inout NetworkTable, _ records: NetworkRecords, _ log: Logger) throws {
         let id = NetworkDefinition.predefinedID(NetworkDefinition.bridgeName)
-        let routes = try NodeNetwork.hostSubnets()
+        let mainRoutes = try NodeNetwork.hostSubnets()
+        let routes = readRoutes(log) ?? mainRoutes
         if let known = table.networks[id]?.addresses {
             guard routes.contains(where: { $0.overlaps(known.subnet) }), table.members(of: id).isEmpty else { return }
         }
         let others = table.networks.values.filter { $0.id != id }.compactMap(\.addresses?.subnet)
-        guard let subnet = try? AddressPlan.subnet(besides: routes + others) else {
+        let pools = AddressPlan.candidates(ownRoutes: routes)
+        guard let subnet = try? AddressPlan.subnet(of: pools, besides: mainRoutes + others) else {
             log.warning("there is no network \"bridge\": this machine has routes to all of its address pools")
             return
         }
+        if subnet == table.networks[id]?.addresses?.subnet { return }
         var bridge = NetworkDefinition.predefined(NetworkDefinition.bridgeName, .bridge)
         bridge.created = Clock.wallTime
         bridge.addresses = .init(subnet: subnet, gateway: IPv4Address(value: subnet.address.value + 1))

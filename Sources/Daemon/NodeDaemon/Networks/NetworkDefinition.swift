@@ -183,11 +183,13 @@ extension NetworkDefinition {
     ///   - taken: subnets that must not be overlapped, with their owners.
     ///   - takenIPv6: the same for IPv6.
     ///   - configuration: the config-only network that `ConfigFrom` names.
+    ///   - pools: the candidates for an automatic subnet.
     /// - Throws: ``Failure`` naming the field.
     init(
         _ request: Docker.NetworkCreate, id: String, now: Timestamp,
         besides taken: [(subnet: IPv4Network, owner: String)],
-        _ takenIPv6: [(subnet: IPv6Network, owner: String)] = [], from configuration: NetworkDefinition? = nil
+        _ takenIPv6: [(subnet: IPv6Network, owner: String)] = [], from configuration: NetworkDefinition? = nil,
+        pools: [IPv4Network] = AddressPlan.pools
     ) throws(Failure) {
         self.init(id: id, name: request.Name ?? "", created: now)
         isConfigOnly = request.ConfigOnly == true
@@ -242,7 +244,7 @@ extension NetworkDefinition {
             if isConfigOnly, config == Docker.IPAMConfig(), request.EnableIPv6 != true { return }
             throw Failure(.invalidArgument, "IPAM.Config: the subnet of the LAN is required (--subnet)")
         }
-        addresses = try Addresses(config, besides: isConfigOnly ? [] : taken)
+        addresses = try Addresses(config, pools: pools, besides: isConfigOnly ? [] : taken)
         try takeIPv6(request, beside: try GivenAddresses(config), besides: isConfigOnly ? [] : takenIPv6)
     }
 
@@ -272,11 +274,11 @@ extension NetworkDefinition {
 
 extension NetworkDefinition.Addresses {
     fileprivate init(
-        _ config: Docker.IPAMConfig, besides taken: [(subnet: IPv4Network, owner: String)]
+        _ config: Docker.IPAMConfig, pools: [IPv4Network], besides taken: [(subnet: IPv4Network, owner: String)]
     ) throws(Failure) {
         let given = try GivenAddresses(config)
         guard let network = given.subnet else {
-            subnet = try AddressPlan.subnet(besides: taken.map(\.subnet))
+            subnet = try AddressPlan.subnet(of: pools, besides: taken.map(\.subnet))
             gateway = IPv4Address(value: subnet.address.value + 1)
             return
         }

@@ -1,0 +1,78 @@
+import ClusterModel
+import ClusterState
+import Orchestration
+import Primitives
+
+/// Collects the routes of all nodes, so that new subnets avoid them.
+///
+/// The leader works from the reports, which needs no new format of the state. Storing them keeps older nodes out of the
+/// cluster, so it waits until the state has that format anyway, or until there is an overlap to show.
+struct RouteSurvey {
+    /// The prefix length of the smallest automatic subnet of a local network.
+    private static let localPrefixLength: UInt8 = 20
+
+    /// The routes of all nodes, sorted.
+    private(set) var all: [IPv4Network] = []
+    /// The routes that the nodes' local networks avoid. They are coarse, because each change goes to every node.
+    private(set) var shared = NodeRoutes()
+    private var reports: [NodeID: NodeRoutes] = [:]
+    private var unstored: Set<NodeID> = []
+    private var initial: [IPv4Network]
+    private var hasOverlap = false
+    private var isStale = true
+
+    /// - Parameter initial: this manager's routes, which count until the first report: a new cluster allocates
+    ///   `ingress` before its node has registered.
+    init(initial: [IPv4Network]) { self.initial = initial }
+
+    /// The routes that are stored with a registration.
+    static func storable(_ routes: NodeRoutes?, in tables: ClusterTables) -> NodeRoutes? {
+        tables.format >= StoredFeature.nodeRoutes.format ? routes?.bounded : nil
+    }
+
+    mutating func onReport(_ routes: NodeRoutes, of node: NodeID) {
+        let routes = routes.bounded
+        if reports.updateValue(routes, forKey: node) != routes { isStale = true }
+        unstored.insert(node)
+        initial = []
+    }
+
+    mutating func onChanges(_ changes: [StateChange]) {
+        for change in changes {
+            switch (change.before, change.after) {
+            case (.node, nil), (.network, _), (_, .network), (nil, nil): isStale = true
+            default: break
+            }
+        }
+    }
+
+    /// Brings ``all`` and ``shared`` up to date.
+    ///
+    /// - Returns: the reports to store now.
+    mutating func settle(_ tables: ClusterTables) -> [(node: NodeID, routes: NodeRoutes)] {
+        if exchange(&isStale, with: false) { gather(tables) }
+        guard !unstored.isEmpty, hasOverlap || tables.format >= StoredFeature.nodeRoutes.format,
+            StoredFeature.refusal(of: [.nodeRoutes], in: tables) == nil
+        else { return [] }
+        return exchange(&unstored, with: []).sorted().compactMap { node in reports[node].map { (node, $0) } }
+    }
+
+    private mutating func gather(_ tables: ClusterTables) {
+        reports = reports.filter { tables.nodes[$0.key] != nil }
+        unstored.formIntersection(reports.keys)
+        var found = Set(initial)
+        tables.nodes.forEachUnordered {
+            found.formUnion((reports[$0.id] ?? $0.description?.routes)?.destinations ?? [])
+        }
+        all = found.sorted { ($0.address, $0.prefixLength) < ($1.address, $1.prefixLength) }
+        let blocks = all.filter(NodeRoutes.isPrivate).compactMap {
+            IPv4Network(address: $0.address, prefixLength: min($0.prefixLength, Self.localPrefixLength))
+        }
+        shared = NodeRoutes(blocks).bounded
+        guard tables.format < StoredFeature.nodeRoutes.format else { return }
+        let pools = AddressPools(of: tables.cluster)
+        hasOverlap =
+            reports.values.contains { !$0.localOverlaps.isEmpty }
+            || tables.networks.sorted.contains { !pools.routes(hiddenBy: $0, among: all).isEmpty }
+    }
+}

@@ -1,0 +1,49 @@
+import ClusterModel
+import Logging
+import NodeNetwork
+import Primitives
+import WorkerNode
+
+extension LocalNetworks {
+    private static let routeInterval = Duration.seconds(1)
+    /// Lengthens the interval on machines with large routing tables.
+    private static let intervalPerRoute = Duration.milliseconds(5)
+    private static let routeRetryInterval = Duration.seconds(60)
+
+    /// The destinations in all routing tables; nil, after a warning, if they cannot be read.
+    static func readRoutes(_ log: Logger) -> [IPv4Network]? {
+        do { return try RoutingTables.destinations() } catch {
+            log.warning("automatic subnets may overlap this machine's routes, so use --subnet: \(error)")
+            return nil
+        }
+    }
+
+    /// The node's report to the managers.
+    func routes() -> NodeRoutes? { Self.readRoutes(log).map { table.report(of: $0) } }
+
+    /// Reports this machine's routes and learns those of the other nodes, until cancelled.
+    func exchangeRoutes(through worker: Worker) async {
+        defer { clusterRoutes = [] }
+        var interval = Duration.zero
+        while (try? await Task.sleep(for: interval)) != nil {
+            let own = Self.readRoutes(log)
+            if let own { await worker.report(routes: table.report(of: own)) }
+            clusterRoutes = await worker.clusterRoutes
+            interval = own.map { Self.routeInterval + Self.intervalPerRoute * $0.count } ?? Self.routeRetryInterval
+        }
+    }
+}
+
+extension NetworkTable {
+    func report(of routes: [IPv4Network]) -> NodeRoutes {
+        // An overlap with a wide route is no problem if no other subnet would be better.
+        let avoidable = AddressPlan.pools(avoiding: routes).isEmpty ? routes.filter { !$0.isWideRoute } : routes
+        let overlaps = sorted.compactMap { network -> NodeRoutes.LocalOverlap? in
+            guard network.kind == .bridge, let subnet = network.addresses?.subnet,
+                let route = avoidable.first(where: subnet.overlaps)
+            else { return nil }
+            return NodeRoutes.LocalOverlap(network: network.name, subnet: subnet, route: route)
+        }
+        return NodeRoutes(routes, localOverlaps: overlaps).bounded
+    }
+}
