@@ -66,7 +66,7 @@ enum Linking {
 let subjects: KeyValuePairs<String, [String]> = [
     "Base": [
         "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
-        "CArchive", "CIsal", "CNftables", "Age",
+        "CArchive", "CIsal", "CNftables", "COlderGlibc", "Age",
     ],
     "Cluster": [
         "ClusterModel", "Consensus", "ClusterMessages", "DurableLog", "ClusterState", "Orchestration", "ManagerCore",
@@ -198,6 +198,7 @@ let core: [Target] = [
 
 let drivers: [Target] = [
     module("CLinux"),
+    module("COlderGlibc"),
     module("LinuxSystem", ["CLinux", "Primitives"]),
     tests("LinuxSystem", ["Primitives"]),
     module("Archives", ["Primitives", nioCore]),
@@ -378,7 +379,7 @@ let shells: [Target] = [
             "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
             nioWebSocket, crypto,
         ], for: .none),
-    program("swarmctl", ["SwarmCommands"], linking: .staticSwift),
+    program("swarmctl", ["SwarmCommands", "COlderGlibc"], linking: .staticSwift),
     tests(
         "SwarmCommands",
         [
@@ -409,7 +410,7 @@ let shells: [Target] = [
         "swarmd",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ClusterWire", "EngineAPI", "NodeNetwork", "NodeDaemon",
-            logging, argumentParser,
+            "COlderGlibc", logging, argumentParser,
         ], linking: .staticSwift),
     program("container-init", ["ContainerInit"], linking: .staticExecutable),
     program(

@@ -26,7 +26,7 @@ mapfile -t its_libraries < <(ldd "$nftables" | awk '$2 == "=>" { print $3 }')
 add "$nftables" "${its_libraries[@]}"
 says "swarmd starts with it" "swarmd version" "$(inside swarmd --version)"
 newest=$(objdump -p "$root"/usr/local/{bin/*,lib/swarm/*.so.*} | grep -o 'GLIBC_2\.[0-9]*' | sort -uV | tail -n 1)
-does "no symbol is newer than glibc 2.35" dpkg --compare-versions "${newest#GLIBC_}" le 2.35
+does "no symbol is newer than glibc 2.34" dpkg --compare-versions "${newest#GLIBC_}" le 2.34
 newest=$(objdump -p "$root"/usr/local/bin/* | grep -oE '\bGCC_[0-9.]*' | sort -uV | tail -n 1)
 does "or than GCC 11, of that time" dpkg --compare-versions "${newest#GCC_}" lt 12
 

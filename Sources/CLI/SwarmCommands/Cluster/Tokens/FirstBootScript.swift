@@ -68,7 +68,7 @@ enum FirstBootScript {
     private static let archiveSteps = #"""
         tar -C "$work" -xzf "$file"
         cd "$work/usr/local"
-        bin/swarmd --version || fail "swarmd does not run here: it needs this architecture, glibc 2.35 and nftables"
+        bin/swarmd --version || fail "swarmd does not run here: it needs this architecture, glibc 2.34 and nftables"
         prefix=/usr/local system=/usr/local/lib
         # Fedora CoreOS keeps /usr/local in /var, which is mounted after systemd has read its units.
         [ -w /usr ] || system=/etc
