@@ -31,6 +31,8 @@ import Testing
             ("problem randomness", { $0.hasRandomNumbers = false }),
             ("problem ports", { $0.sockets = [.init(.tcp, 2377, program: "dockerd")] }),
             ("problem ports", { $0.sockets = [.init(.udp, 4789, program: nil)] }),
+            ("note http", { $0.haproxy = KernelVersion(2, 4) }), ("note http", { $0.haproxy = nil }),
+            ("note backups", { $0.restic = KernelVersion(0, 12) }), ("note backups", { $0.restic = nil }),
             ("warning names", { $0.nameservers = 0 }),
             ("warning hostname", { $0.hostname = "localhost.localdomain" }),
             ("warning firewall", { $0.hasLegacyRules = true }),

@@ -159,6 +159,15 @@ final class ResticTests {
             program: "\(folder)/program")
     }
 
+    @Test(arguments: [("0.12.1", true), ("0.14.0", false), ("1.0.0", false)])
+    func theFailureOfAnOldVersionSaysWhereToGetANewOne(version: String, isOld: Bool) async throws {
+        let restic = try restic(
+            script: "[ $1 = version ] && exec echo restic \(version) compiled with go1.18; echo 'Fatal: no' >&2; exit 1"
+        )
+        let failure = await failure { try await restic.open() }
+        #expect(failure?.message.contains("/usr/local/bin/restic") == isOld)
+    }
+
     @Test func aFailedListingIsNotAnEmptyOne() async throws {
         let restic = try restic(script: "echo 'could not load snapshots: open x: permission denied' >&2; echo '[]'")
         #expect(await failure { _ = try await restic.snapshots() }?.code == .permissionDenied)

@@ -26,7 +26,7 @@ public struct Finding: Hashable, Sendable {
 public enum Subject: String, Hashable, Sendable, CaseIterable {
     case kernel, modules, cgroups, apparmor, container, randomness
     case ports, http, addresses, width, firewall, forwarding, names, hostname
-    case engines, clock, certificate, disk, limits
+    case engines, clock, certificate, disk, limits, backups
 
     public func findings(_ host: HostReadings) -> [Finding] {
         switch self {
@@ -49,6 +49,7 @@ public enum Subject: String, Hashable, Sendable, CaseIterable {
         case .certificate: host.certificateFindings
         case .disk: host.diskFindings
         case .limits: host.limitFindings
+        case .backups: host.backupFindings
         }
     }
 }

@@ -33,6 +33,8 @@ public struct HostReadings: Hashable, Sendable {
 
     // MARK: Other readings
 
+    /// The version of restic; nil if it is not installed.
+    public var restic: KernelVersion? = CheckLimits.restic
     /// Expiry of the cluster's root certificate; nil if the node is in no cluster, or the certificate is unreadable.
     public var rootEnd: Timestamp?
     public var hostname = "n1"

@@ -6,6 +6,8 @@ enum CheckLimits {
     /// The front door's ports, and the oldest HAProxy that it works with.
     static let doorPorts: [UInt16] = [80, 443]
     static let haproxy = KernelVersion(2, 6)
+    /// Older versions cannot open the repositories that this one creates.
+    static let restic = KernelVersion(0, 14)
     /// Creating containers needs mount_setattr(2).
     static let kernel = KernelVersion(5, 12)
     /// From this version on, the kernel's random numbers do not depend on an entropy estimate.

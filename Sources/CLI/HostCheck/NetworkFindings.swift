@@ -42,15 +42,7 @@ extension HostReadings {
 
     /// Only notes: without the daemon it is unknown whether any service has a host name.
     var doorFindings: [Finding] {
-        var found: [Finding] = []
-        if haproxy.map({ $0 < CheckLimits.haproxy }) ?? true {
-            let state = haproxy.map { "has the version \($0)" } ?? "is not installed"
-            found.append(
-                Finding(
-                    .http, .note,
-                    "haproxy \(state): services with a host name (x-http) need \(CheckLimits.haproxy) or newer",
-                    "Install it: apt install haproxy"))
-        }
+        var found = proxyFindings
         for port in CheckLimits.doorPorts {
             let programs = sockets.filter { $0.kind == .tcp && $0.port == port }.compactMap(\.program)
             guard let name = programs.first(where: { $0 != "haproxy" && !$0.hasPrefix("swarm") }) else { continue }

@@ -14,6 +14,9 @@ public struct Restic: Sendable {
 
     private static let list = "see `swarmctl volume ls --backups`"
 
+    private static let download =
+        "put the program from https://github.com/restic/restic/releases at /usr/local/bin/restic"
+
     public let repository: BackupRepository
     public var timeouts = ResticTimeouts()
     private let program: String
@@ -32,7 +35,9 @@ public struct Restic: Sendable {
     ) throws(Failure) {
         guard let program else {
             throw Failure(
-                .failedPrecondition, "backups need restic, which this node lacks: run `apt install restic` there")
+                .failedPrecondition,
+                "backups need restic, which this node lacks: run `apt install restic` there. Where that is older than "
+                    + "0.14, as on Ubuntu 22.04, \(Restic.download)")
         }
         self.repository = repository
         self.program = program
@@ -238,6 +243,13 @@ public struct Restic: Sendable {
         return id
     }
 
+    /// Reads "restic 0.12.1 compiled with go1.18.1". Returns nil from 0.14 on, and if restic does not tell.
+    private static func outdatedVersion(_ process: ResticProcess) async -> String? {
+        guard let line = try? await process.run().lines.first else { return nil }
+        let numbers = String(decoding: line, as: UTF8.self).split { !$0.isNumber }.compactMap { Int($0) }
+        return numbers.count >= 2 && (numbers[0], numbers[1]) < (0, 14) ? "\(numbers[0]).\(numbers[1])" : nil
+    }
+
     /// Runs a command. If the repository is locked, removes stale locks and retries.
     @discardableResult
     func run(
@@ -258,6 +270,12 @@ public struct Restic: Sendable {
             let outcome = try await command.run()
             if codes.contains(outcome.exitCode) { return outcome }
             let failure = ResticFault.failure(outcome, of: repository)
+            // An old version is not refused beforehand: it may work with a repository of its own time.
+            if failure.code == .internal, let version = await Restic.outdatedVersion(process(["version"])) {
+                throw Failure(
+                    .failedPrecondition,
+                    "this node's restic \(version) is older than 0.14: \(Restic.download). \(failure.message)")
+            }
             guard failure.code == .conflict, !arguments.contains("--no-lock"), attempt < ResticLimits.lockAttempts
             else { throw failure }
             if attempt == 1, arguments.first == "backup" {

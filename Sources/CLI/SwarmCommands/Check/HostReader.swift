@@ -144,9 +144,15 @@ extension HostReader {
         host.membership = HostReadings.Membership(settings: HostReader.text(stateFolder + "/identity/node.conf"))
         host.sockets = HostReader.sockets()
         // "HAProxy version 2.6.12-1 2023/10/11"
-        host.haproxy = HostReader.output(of: ["haproxy", "-v"])?.words.dropFirst(2).first.flatMap {
-            KernelVersion(release: $0)
-        }
+        host.haproxy = HostReader.output(of: ["haproxy", "-v"], local: ["/usr/local/sbin/"])?.words.dropFirst(2).first
+            .flatMap {
+                KernelVersion(release: $0)
+            }
+        // "restic 0.14.0 compiled with go1.19.8 on linux/amd64"
+        host.restic = HostReader.output(of: ["restic", "version"], local: ["/usr/local/sbin/", "/usr/local/bin/"])?
+            .words.dropFirst().first.flatMap {
+                KernelVersion(release: $0)
+            }
         host.nameservers = HostReader.text("/etc/resolv.conf").split(separator: "\n").count {
             $0.hasPrefix("nameserver")
         }
@@ -213,8 +219,9 @@ extension HostReader {
     }
 
     /// Returns a program's output; nil if it is missing or fails.
-    private static func output(of arguments: [String]) -> String? {
-        let places = ["/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"].map { $0 + arguments[0] }
+    /// - Parameter local: the folders in which swarmd looks for the program before the distribution's.
+    private static func output(of arguments: [String], local: [String] = []) -> String? {
+        let places = (local + ["/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"]).map { $0 + arguments[0] }
         guard let path = places.first(where: File.exists), let program = try? File.open(path, File.pathOnly),
             let null = try? File.open("/dev/null", O_RDWR), let output = try? File.inMemory(named: "output", [])
         else { return nil }

@@ -164,9 +164,18 @@ final class ProxyControl: Sendable {
             let isServing = process.runningName != nil
             // The old configuration serves on, and must not lead to tasks that stop. New routes have no backend there.
             if isServing, let plan = try? wish.get() { try? changeServers(to: plan) }
-            return DoorStatus(isServing: isServing, fault: "\(error)")
+            return DoorStatus(isServing: isServing, fault: ageNotice() + "\(error)")
         }
     }
+
+    /// Begins a fault if HAProxy is too old, and is empty otherwise. Such a version is not refused: it may serve some routes.
+    private func ageNotice() -> String {
+        guard let version = try? process.version(of: ProxyControl.haproxy()), version < (2, 6) else { return "" }
+        return "haproxy \(version.0).\(version.1) is too old: install 2.6 or newer (\(ProxyControl.ubuntuRemedy)). "
+    }
+
+    private static let ubuntuRemedy =
+        "on Ubuntu 22.04: `add-apt-repository ppa:vbernat/haproxy-2.8 && apt install haproxy`"
 
     private func apply(_ plan: inout ProxyPlan, _ work: inout Work) throws {
         let haproxy = try ProxyControl.haproxy()
@@ -188,7 +197,7 @@ final class ProxyControl: Sendable {
             let refused = try refusals(of: plan, haproxy)
             try File.removeTree("\(process.folder)/\(name)")
             if refused.isEmpty {
-                let text = "\(haproxy) (2.6 or newer is needed) refuses its configuration: \(objection)"
+                let text = "\(haproxy) refuses its configuration: \(objection)"
                 work.refusal = (name, Failure(.internal, text))
             }
             work.refusedCertificates.merge(refused) { $1 }
@@ -271,7 +280,9 @@ final class ProxyControl: Sendable {
         guard
             let path = ["/usr/local/sbin", "/usr/sbin", "/usr/bin"].map({ $0 + "/haproxy" }).first(where: File.exists)
         else {
-            throw Failure(.failedPrecondition, "haproxy is not installed: run `apt install haproxy` on this node")
+            throw Failure(
+                .failedPrecondition,
+                "haproxy is not installed: run `apt install haproxy` on this node (\(ubuntuRemedy))")
         }
         return path
     }

@@ -156,16 +156,29 @@ struct ProxyProcess: Sendable {
     ///
     /// - Returns: its objection; nil if it has none.
     func objection(of haproxy: String, to configuration: String) throws(Errno) -> String? {
-        let input = try File.inMemory(named: "configuration", Array(configuration.utf8))
+        let (end, output) = try run(haproxy, ["-c", "-C", folder, "-f", "/proc/self/fd/0"], input: configuration)
+        if end == .exited(code: 0) { return nil }
+        return ProxyProcess.complaint(in: output) ?? "it exits with \(end.exitCode)"
+    }
+
+    /// Reads the first two numbers of "HAProxy version 2.6.12-1 2023/10/11".
+    func version(of haproxy: String) throws(Errno) -> (Int, Int)? {
+        let numbers = try run(haproxy, ["-v"], input: "").output.split { !$0.isNumber }.compactMap { Int($0) }
+        return numbers.count < 2 ? nil : (numbers[0], numbers[1])
+    }
+
+    private func run(
+        _ haproxy: String, _ options: [String], input text: String
+    ) throws(Errno) -> (end: ProcessEnd, output: String) {
+        let input = try File.inMemory(named: "configuration", Array(text.utf8))
         let output = try File.inMemory(named: "output", [])
         let pid = try ChildProcess.spawn(
-            try File.open(haproxy, O_RDONLY), arguments: [haproxy, "-c", "-C", folder, "-f", "/proc/self/fd/0"],
+            try File.open(haproxy, O_RDONLY), arguments: [haproxy] + options,
             environment: ProxyConfiguration.socketVariables.map { $0 + "=127.0.0.1:1" },
             descriptors: [input.number, output.number, output.number])
         let check = try ProcessIdentity(ofProcess: pid)
         if !wait(until: { !check.isAlive }) { kill(pid, SIGKILL) }
         let end = try ChildProcess.wait(pid)
-        if end == .exited(code: 0) { return nil }
-        return ProxyProcess.complaint(in: try File.readText(output.path)) ?? "it exits with \(end.exitCode)"
+        return (end, try File.readText(output.path))
     }
 }
