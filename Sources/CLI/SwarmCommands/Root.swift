@@ -291,11 +291,19 @@ extension EngineCommand {
     static var usesCurrentContext: Bool { true }
 
     mutating func run() async throws {
-        var engine = try connection.engine(
-            ProcessInfo.processInfo.environment, usesCurrentContext: Self.usesCurrentContext)
+        let environment = ProcessInfo.processInfo.environment
+        var engine = try connection.engine(environment, usesCurrentContext: Self.usesCurrentContext)
+        let scope = engine.context == nil ? .node : CommandScope(self)
+        var failover: ManagerFailover?
+        if scope != .node, let name = engine.context {
+            failover = ManagerFailover(context: name, in: ContextStore(environment: environment), own: engine)
+        }
+        if let failover { engine = try await failover.start(for: scope) }
+        try await scope.check(at: engine)
         if self is any WaitingCommand { engine.restart = DaemonRestart() }
         do {
             try await run(engine)
+            if scope == .members { await failover?.refresh() }
         } catch var failure as CommandFailure where failure.cause == .noSuchContainer {
             if let tasks = await engine.tasks(insteadOf: failure, for: self) {
                 failure.message = tasks

@@ -80,7 +80,6 @@ struct StandInSSH {
         ("echo 'me@node: Permission denied (publickey).' >&2; exit 255", "the SSH login was refused"),
         ("echo 'Host key verification failed.' >&2; exit 255", "Run `ssh -p 2222 me@node`"),
         ("echo 'Connection refused' >&2; exit 255", "node: Connection refused\n"),
-        ("PATH=/nowhere; exec \"$@\"", "swarmctl is not installed on node"),
         ("echo 'Permission denied' >&2; exit 4", "usermod -aG swarm me"),
         ("SWARM_HOST=$SWARM_HOST.none; exec \"$@\"", "swarmd does not answer on node"),
         ("exec yes", "more than the limit of 65536 bytes"),
@@ -90,6 +89,15 @@ struct StandInSSH {
             let ssh = try StandInSSH(engine, script: script)
             let output = try await swarmctl("service", "scale", "web=1", on: engine, environment: ssh.environment)
             #expect(output.status == 4 && output.stderr.contains(expected) && ssh.logins.count == 1, "\(output)")
+        }
+    }
+
+    @Test func aMissingProgramIsLookedForOnceMore() async throws {
+        try await FakeEngine.serve { engine in
+            let ssh = try StandInSSH(engine, script: "PATH=/nowhere; exec \"$@\"")
+            let output = try await swarmctl("service", "scale", "web=1", on: engine, environment: ssh.environment)
+            #expect(output.status == 4 && output.stderr.contains("swarmctl is not installed on node"), "\(output)")
+            #expect(ssh.logins.map { $0.hasSuffix(":/opt/bin swarmctl system dial-stdio") } == [false, true])
         }
     }
 

@@ -21,6 +21,13 @@ struct EngineClient: Sendable {
     var restart: DaemonRestart?
     /// False for Docker's daemon, which then uses its own version: its releases have none in common.
     var namesAPIVersion = true
+    private let environment: [String: String]
+    /// The name of the context that the address is from.
+    var context: String?
+    /// Takes the requests that any manager can answer; nil sends all to `address`.
+    var failover: ManagerFailover?
+    /// The address of the context's own host, if this is another manager.
+    var replaces: String?
 
     enum Endpoint: Sendable {
         case socket(String)
@@ -37,7 +44,7 @@ struct EngineClient: Sendable {
     ///   - remoteDaemon: see ``SSHDestination/daemon``.
     init(
         host: String?, certificates: ClientCertificates? = nil, environment: [String: String],
-        remoteDaemon: String? = nil
+        remoteDaemon: String? = nil, role: SSHDestination.Role = .only
     ) throws {
         if case .address(let named, _) = DaemonChoice(
             host: host, context: nil, environment: environment, current: { nil })
@@ -47,6 +54,7 @@ struct EngineClient: Sendable {
             address = EngineClient.defaultAddress
         }
         self.certificates = certificates
+        self.environment = environment
         let parts = address.components(separatedBy: "://")
         switch (parts.first, parts.count) {
         case ("unix", 2): base = EngineClient.base(ofSocket: parts[1])
@@ -60,13 +68,29 @@ struct EngineClient: Sendable {
         if parts[0] == "unix" {
             endpoint = .socket(parts[1])
         } else if parts[0] == "ssh" {
-            endpoint = .ssh(try SSHTunnel(address, daemon: remoteDaemon))
+            endpoint = .ssh(
+                try SSHTunnel(address, daemon: remoteDaemon, role: role, store: ContextStore(environment: environment)))
         } else {
             guard let url = URL(string: base), let host = url.host else {
                 throw CommandFailure("host \"\(address)\" is not \(EngineClient.addressForms)")
             }
             let isSecure = url.scheme == "https"
             endpoint = .host(host, port: url.port ?? (isSecure ? 443 : 80), isSecure: isSecure)
+        }
+    }
+
+    /// A new client with the same credentials.
+    func client(at address: String, as role: SSHDestination.Role) throws -> EngineClient {
+        try EngineClient(host: address, certificates: certificates, environment: environment, role: role)
+    }
+
+    /// Whether a host must prove itself, by its SSH key or by a certificate of the context's own authority.
+    var verifiesHosts: Bool {
+        switch endpoint {
+        case .socket: false
+        case .ssh: true
+        case .host(_, _, let isSecure):
+            isSecure && certificates?.authority != nil && certificates?.skipsVerification == false
         }
     }
 
@@ -172,6 +196,11 @@ struct EngineClient: Sendable {
         // An empty name would vanish from the path, which then means all objects.
         guard !path.contains(where: { $0.allSatisfy { $0 == "/" } }) else {
             throw CommandFailure("a name or ID cannot be empty")
+        }
+        if let failover, ManagerFailover.clusterPaths.contains(path.first ?? "") {
+            return try await failover.answer(isRead: method == "GET", within: seconds) { manager, seconds in
+                try await manager.answer(method, path, query, headers: headers, body: body, within: seconds)
+            }
         }
         var base = base
         if case .ssh(let tunnel) = endpoint { base = EngineClient.base(ofSocket: try await tunnel.socket()) }
@@ -335,7 +364,14 @@ extension EngineClient {
     /// Resolves `self` to this node's ID; other names are unchanged.
     func nodeName(_ name: String) async throws -> String {
         guard name == "self" else { return name }
-        let id = try await get(["info"], as: Docker.Info.self).Swarm.NodeID
+        if let replaces {
+            throw CommandFailure(
+                "\"self\" is the node at \(replaces), which does not serve this command: name the node",
+                status: .unreachable)
+        }
+        var own = self
+        own.failover = nil
+        let id = try await own.get(["info"], as: Docker.Info.self).Swarm.NodeID
         guard !id.isEmpty else { throw CommandFailure("this node is not part of a swarm, so \"self\" means no node") }
         return id
     }

@@ -1,5 +1,6 @@
 import DockerSchema
 import Foundation
+import HostCheck
 
 /// The steps that `init MACHINE…` and `node add` share. `check` changes nothing; each other step skips what is done.
 struct ClusterSetup {
@@ -92,8 +93,9 @@ struct ClusterSetup {
                 try await machine.stage(packages)
             }
             guard machine.facts.isInstalled || machine.staged != nil else { return }
-            let findings = try await ClusterSetup.hostFindings(of: machine, withPorts: hasDefaultPorts)
-            machine.findings += findings
+            let findings = try await ClusterSetup.hostFindings(of: machine, without: hasDefaultPorts ? nil : .ports)
+            // The installation may settle a note, so `install` prints them.
+            machine.findings += findings.filter { $0.severity != .note }
             let version = machine.staged?.version ?? machine.facts.version
             guard !versions.isEmpty, !versions.contains(version) else { return }
             machine.findings.append(
@@ -121,8 +123,8 @@ struct ClusterSetup {
 
     /// Runs `swarmctl check` on the machine.
     ///
-    /// - Parameter withPorts: false drops the findings about the default ports.
-    private static func hostFindings(of machine: Machine, withPorts: Bool) async throws -> [MachineFinding] {
+    /// - Parameter ignored: a subject whose findings do not apply.
+    private static func hostFindings(of machine: Machine, without ignored: Subject?) async throws -> [MachineFinding] {
         let outcome = try await machine.outcome(of: "\(machine.swarmctl) check --format json")
         let rows = outcome.output.split(separator: "\n").compactMap {
             try? JSONDecoder().decode([String: String].self, from: Data($0.utf8))
@@ -130,9 +132,10 @@ struct ClusterSetup {
         if outcome.status != 0, rows.isEmpty {
             return [MachineFinding(severity: .doubt, message: "`swarmctl check` failed", remedy: outcome.lastWords)]
         }
-        return rows.filter { $0["Severity"] != "note" && (withPorts || $0["Subject"] != "ports") }.map {
+        let severities: [String?: MachineFinding.Severity] = ["problem": .doubt, "note": .note]
+        return rows.filter { $0["Subject"] != ignored?.rawValue }.map {
             MachineFinding(
-                severity: $0["Severity"] == "problem" ? .doubt : .warning, message: $0["Message"] ?? "",
+                severity: severities[$0["Severity"]] ?? .warning, message: $0["Message"] ?? "",
                 remedy: $0["Remedy"] ?? "")
         }
     }
@@ -231,7 +234,7 @@ struct ClusterSetup {
 
     // MARK: Changes
 
-    /// Installs the staged packages, and waits until every daemon answers.
+    /// Installs the staged packages, waits until every daemon answers, and prints what the machines still lack.
     mutating func install() async throws {
         try await machines.update { machine in
             if let staged = machine.staged {
@@ -249,6 +252,12 @@ struct ClusterSetup {
             let log = await machine.log()
             throw CommandFailure("\(machine.name): \(silence)\(log)", status: .timedOut)
         }
+        try await machines.update { machine in
+            // This command has chosen among the addresses.
+            machine.findings = try await ClusterSetup.hostFindings(of: machine, without: .addresses)
+                .filter { $0.severity == .note }
+        }
+        try machines.judge(force: false)
     }
 
     /// The options of `init` and `join` for a machine's addresses.
@@ -293,6 +302,9 @@ struct ClusterSetup {
             guard let node = listed.first(where: { $0.ID == machine.swarm?.NodeID }) else { continue }
             machine.say("ready, as the \(node.Spec.Role ?? "node") \(machine.facts.hostname)")
             store.remember(machine.shell.destination, ofNode: node.ID)
+            if machine.staged?.folder == MachineScripts.optionalFolder {
+                store.rememberNeedOfPath(machine.shell.destination)
+            }
         }
     }
 

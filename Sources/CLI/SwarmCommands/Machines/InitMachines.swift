@@ -102,6 +102,9 @@ extension InitCommand {
         if try store.find(name) == nil {
             try store.add(context, ClientCertificates(authority: nil, certificate: nil, key: nil))
         }
+        if let swarm = try await machine.swarmInfo() {
+            store.remember(ContextManagers(address: context.host, swarm, user: nil), of: name)
+        }
         // Commands that go to another cluster today, or to this machine's daemon, must keep going there.
         let current = try store.chosen()
         let hasDaemon = File.exists(String(EngineClient.defaultAddress.dropFirst("unix://".count)))

@@ -67,7 +67,7 @@ struct MachineFacts: Hashable, Sendable {
 
     /// The folder of the programs that a package installs here.
     func folder(of kind: NodePackage.Kind) -> String {
-        let other = "/opt/bin"
+        let other = MachineScripts.optionalFolder
         return kind == .archive && (program.map { $0 == other + "/swarmd" } ?? isLocalReadOnly) ? other : kind.folder
     }
 
@@ -106,6 +106,7 @@ struct MachineFacts: Hashable, Sendable {
 /// A result of the checks before a change, and its remedy. Pure.
 struct MachineFinding: Hashable, Sendable {
     enum Severity: Hashable, Sendable {
+        case note
         case warning
         /// Stops the command, unless it has `--force`.
         case doubt
@@ -121,7 +122,7 @@ struct MachineFinding: Hashable, Sendable {
     }
 
     func text(of machine: String) -> String {
-        "\(machine): \(severity == .warning ? "warning" : "problem"): \(message)\n    \(remedy)"
+        "\(machine): \(severity == .doubt ? .problem : severity): \(message)\n    \(remedy)"
     }
 
     /// Compares clocks with the cluster's, or else with the median of the machines and swarmctl's own.

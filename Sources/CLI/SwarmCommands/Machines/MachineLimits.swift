@@ -10,7 +10,7 @@ enum MachineLimits {
     static let uploadStallSeconds = 120
     /// Wait for another command on the machine. An interrupted one may still finish its installation.
     static let lockSeconds = installSeconds
-    /// Wait for another user of dpkg, such as unattended upgrades.
+    /// Wait for another user of dpkg or apt, such as unattended upgrades.
     static let dpkgLockSeconds = 300
     /// Wait for a new daemon to answer, and for new nodes to be ready.
     static let readySeconds = 120

@@ -1,8 +1,12 @@
 /// The POSIX shell scripts that run on machines. Each may be repeated. Pure.
 enum MachineScripts {
+    /// The programs' folder on a machine whose /usr/local is read-only. The PATH of a login seldom has it.
+    static let optionalFolder = "/opt/bin"
+    static let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:" + optionalFolder
+
     /// Directs swarmctl to the machine's own daemon, whatever the user's settings are.
     static let environment = """
-        export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/bin \(DaemonChoice.localVariable)=1
+        export LC_ALL=C PATH=\(path) \(DaemonChoice.localVariable)=1
         unset DOCKER_HOST
         export SWARM_HOST="$(sed -n 's/^SWARM_HOST=//p' /etc/swarm/swarmd.conf 2>/dev/null | tail -n 1 | tr -d \\"\\')"
         umask 022; cd /
@@ -86,6 +90,21 @@ enum MachineScripts {
 
     static let mainProcess = "systemctl show --property MainPID --value swarmd.service"
 
+    /// Defines `apt_get`, which waits for the locks of apt's lists and downloads. apt itself waits only for dpkg's, and has
+    /// one exit status for all errors.
+    private static let waitingApt = """
+        deadline=$(($(date +%s) + \(MachineLimits.dpkgLockSeconds)))
+        apt_get() {
+            until apt-get -qq "$@" 2>$stage/apt-errors; do
+                if ! grep -q '^E: Could not get lock' $stage/apt-errors || [ "$(date +%s)" -ge $deadline ]; then
+                    cat $stage/apt-errors >&2
+                    return 1
+                fi
+                sleep 1
+            done
+        }
+        """
+
     /// Installs the staged package, and restarts the daemon unless the package has done so.
     ///
     /// - Parameters:
@@ -93,13 +112,14 @@ enum MachineScripts {
     ///   - isFirst: also installs what the package recommends.
     static func install(_ kind: NodePackage.Kind, in folder: String, isFirst: Bool) -> String {
         let apt =
-            "apt-get -qq -o DPkg::Lock::Timeout=\(MachineLimits.dpkgLockSeconds) -o Dpkg::Use-Pty=0 "
+            "apt_get -o DPkg::Lock::Timeout=\(MachineLimits.dpkgLockSeconds) -o Dpkg::Use-Pty=0 "
             + "-o Dpkg::Options::=--force-confold install --reinstall --allow-downgrades --no-remove "
             + (isFirst ? "" : "--no-install-recommends ") + file(kind)
         let debian = """
             export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+            \(waitingApt)
             if [ -n "$(ls /var/lib/dpkg/updates)" ]; then dpkg --force-confold --configure -a || :; fi
-            \(isFirst ? "" : apt + " || ") { apt-get -qq update || :; \(apt); }
+            \(isFirst ? "" : apt + " || ") { apt_get update || :; \(apt); }
             """
         let archive = """
             prefix=\(folder.dropLast("/bin".count)) root=

@@ -43,9 +43,11 @@ struct StoredContext: Codable, Hashable {
 /// Docker's store of contexts, and swarmctl's own choice among them.
 ///
 ///     contexts/meta/SHA256(NAME)/meta.json
+///     contexts/meta/SHA256(NAME)/swarmctl.json   ``ContextManagers``, which other clients remove with the context
 ///     contexts/tls/SHA256(NAME)/docker/{ca,cert,key}.pem
 ///     swarmctl-context                      the name that `swarmctl context use` chose
 ///     swarmctl-logins/NODE                  the SSH destination of a node, by its ID
+///     swarmctl-paths/LOGIN                  exists if swarmctl is not in the PATH of that SSH login
 ///     swarmctl-backup.key                   the key of the backups that `swarmctl upgrade` makes
 struct ContextStore {
     /// Nil if neither DOCKER_CONFIG nor HOME is set; the store is then empty.
@@ -216,6 +218,36 @@ struct ContextStore {
     func remember(_ login: SSHDestination, ofNode id: String) {
         guard let file = loginFile(ofNode: id), self.login(ofNode: id) != login else { return }
         do { try write(Array("\(login.name)\n".utf8), to: file) } catch { Console.error("WARNING: \(error)") }
+    }
+
+    func needsPath(_ login: SSHDestination) -> Bool {
+        (try? path("swarmctl-paths/" + login.name)).map { File.exists($0) } ?? false
+    }
+
+    /// Ignores a failure, which costs later commands a second login.
+    func rememberNeedOfPath(_ login: SSHDestination) {
+        if !needsPath(login) { try? write([], to: try path("swarmctl-paths/" + login.name)) }
+    }
+
+    private func managersFile(of name: String) throws -> String { try folders(of: name).meta + "/swarmctl.json" }
+
+    /// Returns nil also for a damaged file, or one of another version: the context's own host tells the managers again.
+    func managers(of name: String, at address: String) -> ContextManagers? {
+        guard let bytes = try? bytes(try managersFile(of: name)),
+            let known = try? JSONDecoder().decode(ContextManagers.self, from: Data(bytes))
+        else { return nil }
+        return known.version == ContextManagers.currentVersion && known.address == address ? known : nil
+    }
+
+    /// Ignores a failure, because the store may be read-only, as the secret of a CI system is.
+    func remember(_ managers: ContextManagers?, of name: String) {
+        guard let file = try? managersFile(of: name) else { return }
+        if let managers {
+            // This creates no folder: the context may have been removed meanwhile.
+            try? File.replace(file, with: Array(try JSONEncoder().encode(managers)), mode: 0o644)
+        } else {
+            try? removeTree(file)
+        }
     }
 
     /// The name that `docker context use` chose. It never selects swarmctl's daemon.

@@ -65,6 +65,9 @@ extension ConnectionOptions {
                 authority: tlscacert ?? certificates?.authority, certificate: tlscert ?? certificates?.certificate,
                 key: tlskey ?? certificates?.key, skipsVerification: context.skipsVerification && tlscacert == nil)
         }
-        return try EngineClient(host: context.host, certificates: certificates, environment: environment)
+        var engine = try EngineClient(host: context.host, certificates: certificates, environment: environment)
+        // With another certificate, the command may act as another user than the context does.
+        if tlscacert == nil, tlscert == nil { engine.context = name }
+        return engine
     }
 }

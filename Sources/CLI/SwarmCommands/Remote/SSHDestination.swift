@@ -3,12 +3,26 @@ import Primitives
 /// The parts of `ssh://[USER@]HOST[:PORT]`, and the arguments of `ssh` for them. Pure.
 struct SSHDestination: Hashable, Sendable {
     static let scheme = "ssh://"
+    /// The account as which the cluster's users log in.
+    static let usersAccount = "swarm-git"
+
+    /// The host's place among the managers of a context.
+    enum Role: Hashable, Sendable {
+        case only
+        /// Others are tried after it.
+        case first
+        /// The user has not named it, so ssh must know its key already, whatever its configuration accepts.
+        case substitute
+    }
 
     var user: String?
     var host: String
     var port: UInt16?
     /// The address of a daemon on the node other than swarmd. The node's shell reads it, so it is never a user's text.
     var daemon: String?
+    var role = Role.only
+    /// Looks for swarmctl wherever an installation puts it. Restricted keys and the users' account refuse that command.
+    var setsPath = false
 
     /// - Throws: ``CommandFailure`` for anything that `ssh` could take for an option, or pass to a shell through `%h`
     ///   or `%r` in its configuration.
@@ -51,15 +65,18 @@ struct SSHDestination: Hashable, Sendable {
     static let silentDaemon = "swarmd does not answer on"
 
     var arguments: [String] {
-        arguments(running: ["swarmctl", "system", "dial-stdio"] + (daemon.map { ["--host", $0] } ?? []))
+        let program = (setsPath ? ["env", "PATH=" + MachineScripts.path] : []) + ["swarmctl"]
+        return arguments(running: program + ["system", "dial-stdio"] + (daemon.map { ["--host", $0] } ?? []))
     }
 
     /// The options turn off what a configuration may set for interactive logins, as those of `scp` do.
     func arguments(running command: [String]) -> [String] {
-        let options = [
-            "ConnectTimeout=\(SSHLimits.connectSeconds)", "ClearAllForwardings=yes", "RemoteCommand=none",
+        let seconds = role == .only ? SSHLimits.connectSeconds : FailoverLimits.connectSeconds
+        var options = [
+            "ConnectTimeout=\(seconds)", "ClearAllForwardings=yes", "RemoteCommand=none",
             "PermitLocalCommand=no",
         ]
+        if role == .substitute { options.append("StrictHostKeyChecking=yes") }
         var words = ["-T", "-x", "-a"] + options.flatMap { ["-o", $0] }
         if let user { words += ["-l", user] }
         if let port { words += ["-p", String(port)] }
@@ -72,7 +89,7 @@ struct SSHDestination: Hashable, Sendable {
     func fault(status: Int32, errors: String) -> String {
         let login = "`ssh " + (port.map { "-p \($0) " } ?? "") + (user.map { $0 + "@" } ?? "") + host + "`"
         switch status {
-        case 255 where user == "swarm-git" && errors.contains("Permission denied ("):
+        case 255 where user == SSHDestination.usersAccount && errors.contains("Permission denied ("):
             return
                 "the SSH login was refused. The host must be a running manager, and the key that of a user who has not "
                 + "expired (`swarmctl user add NAME --ssh-key FILE`)"
@@ -82,7 +99,7 @@ struct SSHDestination: Hashable, Sendable {
         case 255 where errors.contains("Host key verification failed"):
             return "ssh does not trust the host's key. Run \(login) to see and check it"
         case 255: return "ssh could not connect. Check that \(login) works"
-        case 127:
+        case CommandFailure.Status.programMissing.rawValue:
             return "swarmctl is not installed on \(host), or not in the PATH of commands that ssh runs there"
         case CommandFailure.Status.unreachable.rawValue where errors.contains("Permission denied"):
             return "the user may not use the daemon's socket on \(host). Log in as root, or add the user to the group "

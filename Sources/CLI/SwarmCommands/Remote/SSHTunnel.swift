@@ -27,20 +27,24 @@ final class SSHTunnel: Sendable {
 
     private let address: String
     private let destination: SSHDestination
+    private let store: ContextStore
     private let login = Mutex<Task<String, any Error>?>(nil)
     private let link = Mutex<SharedLink?>(nil)
 
-    init(_ address: String, daemon: String? = nil) throws {
+    init(_ address: String, daemon: String?, role: SSHDestination.Role, store: ContextStore) throws {
+        self.store = store
         self.address = address
         var destination = try SSHDestination(address)
         destination.daemon = daemon
+        destination.role = role
+        destination.setsPath = store.needsPath(destination)
         self.destination = destination
     }
 
     /// Returns the socket's path. The first call logs in; a failed login is not repeated.
     func socket() async throws -> String {
         let task = login.withLock { login in
-            let task = login ?? Task.detached { try await BlockingIO.run { try self.open() } }
+            let task = login ?? Task.detached { try await BlockingIO.run { try self.open(self.destination) } }
             login = task
             return task
         }
@@ -62,7 +66,7 @@ final class SSHTunnel: Sendable {
         return link.refusal.map { "\($0). Is swarmd running there (`systemctl status swarmd` shows why not)?" }
     }
 
-    private func open() throws -> String {
+    private func open(_ destination: SSHDestination) throws -> String {
         signal(SIGPIPE, SIG_IGN)
         let (listener, path) = try BlockingIO.listenPrivately()
         let (stream, other) = try SSHProcess.socketPair()
@@ -76,8 +80,15 @@ final class SSHTunnel: Sendable {
         }
         guard let greeting else {
             let (status, errors) = ssh.waitForEnd()
-            throw CommandFailure(destination.fault(status: status, errors: errors))
+            for descriptor in [listener, stream] { close(descriptor) }
+            guard status == CommandFailure.Status.programMissing.rawValue, !destination.setsPath else {
+                throw CommandFailure(destination.fault(status: status, errors: errors))
+            }
+            var searching = destination
+            searching.setsPath = true
+            return try open(searching)
         }
+        if destination.setsPath { store.rememberNeedOfPath(destination) }
         let shared = greeting == .shared ? SharedLink(input: stream, output: stream) : nil
         link.withLock { $0 = shared }
         Thread.detachNewThread {
@@ -85,7 +96,7 @@ final class SSHTunnel: Sendable {
             shutdown(stream, Int32(SHUT_RDWR))
             ssh.waitForEnd()
         }
-        Thread.detachNewThread { self.serve(listener, shared, skipsText: greeting == .plainAfterText) }
+        Thread.detachNewThread { self.serve(listener, shared, to: destination, skipsText: greeting == .plainAfterText) }
         return path
     }
 
@@ -108,7 +119,7 @@ final class SSHTunnel: Sendable {
                 + "user's shell on \(destination.host) silent")
     }
 
-    private func serve(_ listener: Int32, _ shared: SharedLink?, skipsText: Bool) {
+    private func serve(_ listener: Int32, _ shared: SharedLink?, to destination: SSHDestination, skipsText: Bool) {
         defer { close(listener) }
         while true {
             let socket = accept(listener, nil, nil)

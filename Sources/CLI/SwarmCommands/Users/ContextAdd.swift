@@ -39,7 +39,9 @@ struct ContextAdd: AsyncParsableCommand {
                 Secret: invitation.secret, PublicKey: key.publicKey.pemRepresentation, Comment: ContextAdd.machine)
             let answer: AccessJSON.Enrolment = try await engine.post(["enrolment"], [], request)
             try store.write(answer.Certificate, as: "cert.pem", of: name)
-            try store.complete(StoredContext(name, host: host, description: description ?? answer.User))
+            let context = StoredContext(name, host: host, description: description ?? answer.User)
+            try store.complete(context)
+            await ContextAdd.learnManagers(of: context, invitation, user: answer.User, in: store)
             Console.line(name)
             Console.error(
                 "You are \(answer.User ?? "a user") at \(host). Use it with --context \(name), in swarmctl and docker, or "
@@ -48,6 +50,19 @@ struct ContextAdd: AsyncParsableCommand {
             try? store.remove(name)
             throw error
         }
+    }
+
+    /// Only warns of a failure: the invitation is used up, and the next command learns the advertised addresses.
+    private static func learnManagers(
+        of context: StoredContext, _ invitation: Invitation, user: String?, in store: ContextStore
+    ) async {
+        do {
+            let engine = try EngineClient(
+                host: context.host, certificates: try store.certificates(of: context), environment: [:])
+            var known = ContextManagers(address: context.host, try await engine.probedSwarm(), user: user)
+            known?.keep(invited: invitation.addresses.map { "tcp://\($0)" })
+            store.remember(known, of: context.Name)
+        } catch { Console.error("WARNING: the context does not know the other managers yet: \(error)") }
     }
 
     /// Tells administrators which key is which.
