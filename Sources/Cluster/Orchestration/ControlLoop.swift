@@ -18,6 +18,7 @@ public import Primitives
 /// | `Service.provenPorts`; `predecessorPorts` of an existing task | Updates |
 /// | `desiredState` shutdown of tasks whose node is lost, drained or unfit; `status` orphaned | Nodes |
 /// | the successor of a task that still serves on a drained node | Nodes |
+/// | `desiredState` of a start-first successor whose node is cut off from the overlay | Nodes |
 /// | `Cluster.transfers`; the successor and the shutdown of a task whose volumes move | Volumes |
 /// | `Service.volumeBindings`; the shutdown of a task on outdated data | Bindings |
 /// | the successor of a task that is moved to a better node; `Service.rebalance` | Rebalance |

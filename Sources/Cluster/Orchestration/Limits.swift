@@ -23,6 +23,10 @@ public enum OrchestrationLimits {
     /// Failures of a service's version on one node within `failureWindow` that make the node the last choice.
     public static let failuresPerNode = 5
     public static let failureWindow = Duration.seconds(300)
+    /// How long jobs prefer other nodes to one that has rejected a task of any service, and accepted none since.
+    static let rejectionWindow = Duration.seconds(3600)
+    /// How often the tasks of a node that is cut off from the overlay are checked for successors to withdraw.
+    static let cutOffNodeInterval = Duration.seconds(5)
     /// Nodes that are asked first whether a task would find room, before the tasks of all nodes are counted.
     static let sampledNodes = 16
     /// The assumed usage of a task without reservations, when nodes are compared by free resources.

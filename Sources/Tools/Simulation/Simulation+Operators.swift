@@ -194,6 +194,10 @@ extension Simulation {
         if number % 3 == 1 { spec.hasStableNames = true }
         spec.update = updateConfig([.pause, .continue, .rollback])
         spec.rollback = updateConfig([.pause, .continue])
+        if options.ailments > 0, chance.percent(70) {
+            spec.update = UpdateConfig(monitor: .seconds(3), order: .startFirst)
+            spec.rollback = spec.update
+        }
         if options.limitsReplicas, spec.mode != .global { spec.task.placement.maxReplicasPerNode = 1 }
         if options.volumePercent > 0, chance.percent(options.volumePercent) { giveVolume(to: &spec, tables) }
         return Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
@@ -284,7 +288,7 @@ extension Simulation {
                 }
             }
         }
-        return volumesProblem(tables)
+        return conditionsProblem(tables) ?? volumesProblem(tables)
     }
 
     private func problem(of service: Service, _ tables: ClusterTables) -> String? {

@@ -35,6 +35,7 @@ public final class Simulation {
     var clusterChecker = ClusterChecker()
     var withdrawalChecker = WithdrawalChecker()
     var dataChecker = DataChecker()
+    var sickness = SicknessChecker()
     var facts = DataFacts()
     var badDay = BadDay()
     /// Registers with a write of unknown outcome that is about to be retried.
@@ -118,6 +119,7 @@ public final class Simulation {
         if !agents.isEmpty { planOperations() }
         if !agents.isEmpty { planVolumeSteps() }
         if options.isOfTakeovers { planSourceLoss() }
+        if options.ailments > 0 { planSickness() }
         planFaults()
         planRoles()
         try run(until: options.faultSeconds * 1_000_000)

@@ -90,7 +90,7 @@ struct Departures {
         let successors = isFirstLook ? others.map(\.meta.createdAt).filter { $0 > task.meta.createdAt } : []
         let since = min(now, former[slot] ?? successors.max() ?? now)
         var end = since + OrchestrationLimits.drainHandoverTimeout
-        for other in others where other.status.isServing && isSuccessor(other, of: task) {
+        for other in others where other.status.isServing && isSuccessor(other, of: task) && !tables.isStranded(other) {
             end = min(end, other.status.timestamp.past(at: now) + service.spec.update.monitor)
         }
         for other in others where other.awaitsPredecessor {

@@ -71,6 +71,11 @@ public struct NodesLoop: ControlLoop {
                     batch.add(.update(updated))
                 }
             }
+            if isOccupied, let node, node.has(.overlay) || node.has(.networkProcess) {
+                tables.withdrawSuccessors(on: node, now: now, &batch)
+                // Other nodes, the predecessors and their services change the answer too.
+                agenda.wake(id, at: now + OrchestrationLimits.cutOffNodeInterval)
+            }
             setWaiting(departures?.waiting ?? [:], on: id)
             agenda.wake(id, at: departures?.wakeAt)
             if batch.count != before { agenda.repeatNextRun(id) }
@@ -134,6 +139,7 @@ public struct NodesLoop: ControlLoop {
     private static func mayHaveToLeave(_ task: ClusterTask, _ node: Node?) -> Bool {
         guard let node else { return true }
         return node.status.state == .down || node.spec.availability == .drain || !node.satisfies(task.spec.placement)
+            || !node.conditions.isEmpty
     }
 
     /// The updated task; nil if it needs no change.

@@ -76,6 +76,7 @@ struct RebalancePass {
             endHandover(of: former)
             return false
         }
+        if !former.isEmpty, tables.isStranded(task) { return false }
         var proven = task.status.timestamp.past(at: now)
         if !task.status.state.isTerminal {
             guard task.status.isServing else {

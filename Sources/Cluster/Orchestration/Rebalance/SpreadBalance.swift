@@ -9,13 +9,15 @@ struct SpreadBalance: Sendable {
         fileprivate(set) var tasks: Int
         /// Nil if the node has no room for another task.
         let candidate: Candidate?
+        let handicap: Handicap
         /// Whether the node violates the service's affinity rules.
         let isWrong: Bool
 
-        init(node: Node, spread: [String], tasks: Int, candidate: Candidate?, isWrong: Bool) {
+        init(node: Node, spread: [String], tasks: Int, candidate: Candidate?, handicap: Handicap, isWrong: Bool) {
             branch = spread.map(node.value)
             self.tasks = tasks
             self.candidate = candidate
+            self.handicap = handicap
             self.isWrong = isWrong
         }
     }
@@ -31,8 +33,9 @@ struct SpreadBalance: Sendable {
 
     /// The next move that improves the spread; nil if a new deployment would do no better.
     var nextMove: (from: Int, to: Int)? {
+        let least = places.compactMap { $0.candidate?.handicap }.min()
         for from in sources {
-            let better = places.indices.filter { isBetter($0, than: from) }
+            let better = places.indices.filter { places[$0].handicap == least && isBetter($0, than: from) }
             if let to = better.min(by: { isNext($0, before: $1) }) { return (from, to) }
         }
         return nil
@@ -64,6 +67,7 @@ struct SpreadBalance: Sendable {
         guard other != place, places[other].candidate != nil else { return false }
         if places[place].isWrong { return true }
         let (here, there) = (places[place], places[other])
+        if there.handicap > here.handicap { return false }
         for depth in here.branch.indices where here.branch[depth] != there.branch[depth] {
             return count(there, to: depth) < count(here, to: depth) - 1
         }

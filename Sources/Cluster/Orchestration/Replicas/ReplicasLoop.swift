@@ -272,6 +272,9 @@ private struct Pass {
             }
         }
         let ordered = slots.filter(isRunning) + slots.filter { !isRunning($0) }
+        // The replicas that stay keep their volumes, so a passing fault must not choose among those that have any.
+        let unreached = Set(
+            tables.volumeTie(of: service) == .none ? slots.filter { active[$0].allSatisfy(tables.isUnreached) } : [])
         var seen: [NodeID: Int] = [:]
         var ranked: [(isIdle: Bool, rank: Int, slot: SlotKey)] = []
         for slot in ordered {
@@ -284,6 +287,7 @@ private struct Pass {
         ranked.sort { a, b in
             if (a.slot == bound) != (b.slot == bound) { return a.slot == bound }
             if a.isIdle != b.isIdle { return b.isIdle }
+            if unreached.contains(a.slot) != unreached.contains(b.slot) { return unreached.contains(b.slot) }
             return (a.rank, a.slot) < (b.rank, b.slot)
         }
         return ranked.dropFirst(wanted).map(\.slot)
@@ -318,7 +322,8 @@ private struct Pass {
         guard current.count > 1 else { return }
         func worth(_ task: ClusterTask) -> UInt16 {
             if task.status.state.isTerminal { return 0 }
-            return task.status.isServing ? .max : 1 + task.status.state.rawValue
+            if task.status.isServing { return tables.isUnreached(task) ? .max - 1 : .max }
+            return 1 + task.status.state.rawValue
         }
         guard let best = current.max(by: { (worth($0), $1.id) < (worth($1), $0.id) }) else { return }
         for task in current where task.id != best.id { batch.add(.update(task.desiring(.shutdown))) }

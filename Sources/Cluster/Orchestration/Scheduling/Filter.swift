@@ -2,15 +2,15 @@ import ClusterModel
 
 /// Why a node cannot take a task, in the order in which the checks run.
 public enum Filter: Int, CaseIterable, Comparable, Sendable {
-    case ready, resources, constraints, platforms, versions, hostPorts, maxReplicas, affinity
+    case ready, resources, constraints, platforms, versions, hostPorts, maxReplicas, affinity, overlay
 
     public static func < (a: Filter, b: Filter) -> Bool { a.rawValue < b.rawValue }
 
-    /// Whether the filter depends on the node's tasks.
+    /// Whether the filter depends on other tasks, so that its answer may change within a round.
     var concernsLoad: Bool {
         switch self {
         case .ready, .constraints, .platforms, .versions: false
-        case .resources, .hostPorts, .maxReplicas, .affinity: true
+        case .resources, .hostPorts, .maxReplicas, .affinity, .overlay: true
         }
     }
 
@@ -26,6 +26,7 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
         case .hostPorts: "host-mode port already in use on \(plural)"
         case .maxReplicas: "max replicas per node limit exceed"
         case .affinity: "affinity to other services not satisfied on \(plural)"
+        case .overlay: "\(plural) not reachable through the overlay network"
         }
     }
 }

@@ -32,6 +32,7 @@ struct NodeLoad: Sendable {
     private var sharedNode: Shared<Node>
     var node: Node { sharedNode.value }
     let id: NodeID
+    private(set) var hasConditions: Bool
     /// The raft index of the state that the tasks were counted in.
     let countedAt: UInt64
     /// The node's processors and memory; nil before it has described itself.
@@ -53,6 +54,7 @@ struct NodeLoad: Sendable {
 
     init(_ node: Node, countedAt: UInt64 = 0) {
         (sharedNode, id, self.countedAt) = (Shared(node), node.id, countedAt)
+        hasConditions = !node.conditions.isEmpty
         total = node.description.map { ($0.resources.nanoCPUs, $0.resources.memoryBytes) }
         generic = GenericPool(node.description?.resources.generic ?? [])
     }
@@ -67,6 +69,7 @@ struct NodeLoad: Sendable {
     mutating func update(_ node: Node) -> Bool {
         guard node.description?.resources == self.node.description?.resources else { return false }
         sharedNode = Shared(node)
+        hasConditions = !node.conditions.isEmpty
         return true
     }
 

@@ -17,6 +17,8 @@ public enum PlacementObstacle: Hashable, Sendable {
     /// The node has no task of a service that an affinity requires.
     case lacksCompany(String)
     case unwantedCompany(String)
+    /// The overlay does not reach the node, and the task would replace one that serves.
+    case cutOff
 
     public var filter: Filter {
         switch self {
@@ -28,6 +30,7 @@ public enum PlacementObstacle: Hashable, Sendable {
         case .hostPort: .hostPorts
         case .replicaLimit: .maxReplicas
         case .lacksCompany, .unwantedCompany: .affinity
+        case .cutOff: .overlay
         }
     }
 }
@@ -53,6 +56,7 @@ extension PlacementObstacle: CustomStringConvertible {
         case .replicaLimit(let limit): "has \(limit) tasks of the service, the maximum per node"
         case .lacksCompany(let service): "has no task of \(service)"
         case .unwantedCompany(let service): "has a task of \(service)"
+        case .cutOff: "is not reachable through the overlay network"
         }
     }
 

@@ -10,6 +10,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
     var steadySince = Timestamp.zero
     private var pending: Set<TaskID> = []
     private var loads = NodeLoads()
+    private var rejections = RejectionMemory()
     /// The last round proposed something, which may have been refused.
     private var isUnsettled = false
     /// The earliest time at which a task waiting for its next attempt may be assigned.
@@ -21,6 +22,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
         _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, random: inout SeededRandom
     ) -> LoopOutput {
         loads.follow(changes)
+        rejections.follow(changes, tables, now: now)
         let mayHaveRoom = note(changes, tables)
         if pending.isEmpty { nextAttempt = nil }
         guard mayHaveRoom || isUnsettled || nextAttempt.map({ $0 <= now }) ?? false, !pending.isEmpty else {
@@ -32,7 +34,8 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
         var batch = ChangeBatch()
         let due = holdBack(tasks, tables, now, &batch)
         if !due.isEmpty {
-            var round = SchedulingRound(tables, loads.all(tables), for: due, now: now, batch: batch)
+            var round = SchedulingRound(
+                tables, loads.all(tables), for: due, rejections: rejections, now: now, batch: batch)
             round.steadySince = steadySince
             batch = round.run(due)
             nextAttempt = [nextAttempt, round.wakeAt].compactMap { $0 }.min()
@@ -87,7 +90,10 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
                 } else if !pending.isEmpty {
                     pending.remove(after.id)
                 }
-                if before.takesResources != after.takesResources || before.isActive != after.isActive {
+                // A successor may use more nodes once its predecessor no longer serves.
+                if before.takesResources != after.takesResources || before.isActive != after.isActive
+                    || after.isActive && before.status.isServing && !after.status.isServing
+                {
                     mayHaveRoom = true
                 }
             case (nil, .task(let task)) where task.isSchedulable:
@@ -100,9 +106,10 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
             case (.cluster(let before), .cluster(let after)):
                 if before.transfers != after.transfers || before.leases != after.leases { mayHaveRoom = true }
             case (.service(let before), .service(let after)):
-                // These settings determine the tasks' affinities and their ties to volumes.
+                // These settings determine the tasks' affinities and their ties to volumes, and whether they start first.
                 if before.spec.labels != after.spec.labels || before.spec.localVolumeTie != after.spec.localVolumeTie
                     || before.spec.volumeTie != after.spec.volumeTie || before.volumeBindings != after.volumeBindings
+                    || before.updateConfig.order != after.updateConfig.order
                 {
                     mayHaveRoom = true
                 }

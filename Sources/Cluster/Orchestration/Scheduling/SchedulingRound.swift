@@ -20,6 +20,9 @@ struct SchedulingRound {
     private var comingVolumes: [String: NodeID] = [:]
     private let predecessors: Predecessors
     private var sparePorts: SparePorts
+    private let health: HealthSurvey
+    /// Whether nodes that are cut off refuse tasks, as they do those that would replace a task that clients reach.
+    var needsReach = false
     /// Tasks that no longer count towards their service's tasks on a node.
     private var released: Set<TaskID> = []
     private let now: Timestamp
@@ -31,8 +34,8 @@ struct SchedulingRound {
 
     /// - Parameter loads: the loads of the nodes to consider; nil to compute those of all.
     init(
-        _ tables: ClusterTables, _ loads: LoadTable? = nil, for tasks: [ClusterTask], now: Timestamp,
-        batch: ChangeBatch = ChangeBatch()
+        _ tables: ClusterTables, _ loads: LoadTable? = nil, for tasks: [ClusterTask],
+        rejections: RejectionMemory = RejectionMemory(), now: Timestamp, batch: ChangeBatch = ChangeBatch()
     ) {
         self.tables = tables
         self.now = now
@@ -40,6 +43,7 @@ struct SchedulingRound {
         self.loads = loads ?? LoadTable(tables)
         predecessors = Predecessors(tables)
         sparePorts = SparePorts(tables)
+        health = HealthSurvey(self.loads, rejections, for: tasks, tables)
         let loners = tables.loners
         for id in Set(tasks.lazy.map(\.serviceID)) {
             companies[id] = tables.services[id].map { Company(of: $0, loners: loners, tables) }
@@ -89,6 +93,43 @@ struct SchedulingRound {
 
     mutating func run(_ tasks: [ClusterTask]) -> ChangeBatch {
         findHomes(of: tasks)
+        placeAll(health.cutOff.isEmpty ? tasks : placeSuccessors(among: tasks))
+        return batch
+    }
+
+    /// Places the tasks that replace a serving one without a gap, so that its clients reach them too.
+    ///
+    /// - Returns: the tasks that may go to any node.
+    private mutating func placeSuccessors(among tasks: [ClusterTask]) -> [ClusterTask] {
+        var (guarded, others): ([ClusterTask], [ClusterTask]) = ([], [])
+        for task in tasks where !batch.isFull {
+            guard let old = tables.servingPredecessor(of: task), let index = loads.position(of: old.nodeID) else {
+                others.append(task)
+                continue
+            }
+            if !tables.isUnreached(old) || isMutant("CUT_OFF_CLUSTER_WAITS") {
+                guarded.append(task)
+            } else if !tables.mayStay(beside: old) || !isOpen(loads[index].id, to: task) {
+                others.append(task)
+            } else if loads.contains(where: { !health.cutOff.contains($0.id) && isOpen($0.id, to: task) }) {
+                guarded.append(task)
+            } else if !placeAtHome(task) {
+                assign(task, to: index)
+            }
+        }
+        needsReach = true
+        placeAll(guarded)
+        needsReach = false
+        return others
+    }
+
+    /// Whether the node has room for the task, and its version does not keep failing there.
+    func isOpen(_ node: NodeID, to task: ClusterTask) -> Bool {
+        guard let index = loads.position(of: node) else { return false }
+        return obstacle(to: task, index) == nil && !candidate(ServiceVersion(of: task), index).isFailing
+    }
+
+    private mutating func placeAll(_ tasks: [ClusterTask]) {
         var groups: [ServiceVersion: [ClusterTask]] = [:]
         for task in tasks {
             if task.nodeID == nil {
@@ -103,7 +144,6 @@ struct SchedulingRound {
             let chosen = groups.filter { (companies[$0.key.service]?.wanted.isEmpty == false) == follows }
             placeInTurns(chosen.mapValues { group in group.sorted { ($0.slot, $0.id) < ($1.slot, $1.id) }[...] })
         }
-        return batch
     }
 
     /// Places services round-robin, those with the fewest tasks first, so that each gets a share of scarce room. If one
@@ -177,13 +217,14 @@ struct SchedulingRound {
     /// A message suffix about the task's predecessor.
     private func noteOnPredecessor(of task: ClusterTask) -> String {
         if let note = tables.noteOnHandover(to: task, now: now) { return note }
-        return predecessors.of(task).contains(where: \.isInPlace) ? "; the old task runs on" : ""
+        return needsReach || predecessors.of(task).contains(where: \.isInPlace) ? "; the old task runs on" : ""
     }
 
     private func obstacle(to demand: Demand, of service: ServiceID, _ index: Int) -> PlacementObstacle? {
         let isLimited = demand.placement.maxReplicasPerNode > 0
         return demand.reason(on: loads[index], replicas: isLimited ? loads[index].replicas(of: service) : 0)
             ?? companies[service]?.obstacle(on: loads[index])
+            ?? (needsReach && health.cutOff.contains(loads[index].id) ? .cutOff : nil)
     }
 
     /// The obstacle for a task, counting the resources of the predecessors it waits for as free.
@@ -358,8 +399,8 @@ struct SchedulingRound {
             let rank = loads.ranking[search.next]
             let index = rank.index
             let bound = Candidate(
-                isFailing: false, serviceTasks: floor, drawbacks: 0, occupancy: rank.occupancy,
-                totalTasks: rank.totalTasks, node: loads[index].id, index: index)
+                isFailing: false, handicap: .healthy, serviceTasks: floor, suspicion: .clear, drawbacks: 0,
+                occupancy: rank.occupancy, totalTasks: rank.totalTasks, node: loads[index].id, index: index)
             if !needsAll, let best = search.tree.best, best < bound {
                 return invariant(isBest(best, search), "node \(best.node) is not the best for service \(service)")
             }
@@ -381,9 +422,10 @@ struct SchedulingRound {
     }
 
     private func candidate(_ version: ServiceVersion, _ index: Int) -> Candidate {
-        Candidate(
+        let (handicap, suspicion) = health.verdict(on: loads[index].id, for: version, now: now)
+        return Candidate(
             isFailing: loads[index].failures(of: version, now: now) >= OrchestrationLimits.failuresPerNode,
-            serviceTasks: loads[index].tasks(of: version.service),
+            handicap: handicap, serviceTasks: loads[index].tasks(of: version.service), suspicion: suspicion,
             drawbacks: companies[version.service]?.drawbacks(on: loads[index]) ?? 0,
             occupancy: loads[index].occupancy,
             totalTasks: loads[index].taskCount, node: loads[index].id, index: index)
@@ -433,7 +475,7 @@ extension SchedulingRound {
         return SpreadBalance.Place(
             node: loads[index].node, spread: task.spec.placement.spread,
             tasks: loads[index].tasks(of: task.serviceID),
-            candidate: isOpen ? candidate : nil, isWrong: isWrong)
+            candidate: isOpen ? candidate : nil, handicap: candidate.handicap, isWrong: isWrong)
     }
 
     /// Counts a task that is about to be assigned to a node.

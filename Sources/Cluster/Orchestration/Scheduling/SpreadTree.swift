@@ -4,9 +4,12 @@ import Primitives
 
 /// How good a node is for one more task of a service; less is better.
 struct Candidate: Comparable, Sendable {
-    /// Whether this service version recently failed often on the node.
+    /// Whether this service version recently failed often on the node. That is worse than a handicap, despite
+    /// which a task may run.
     let isFailing: Bool
+    let handicap: Handicap
     let serviceTasks: Int
+    let suspicion: RejectionMemory.Suspicion
     /// ``Company/drawbacks(on:)``.
     let drawbacks: Int
     /// ``NodeLoad/occupancy``.
@@ -18,8 +21,10 @@ struct Candidate: Comparable, Sendable {
 
     static func < (a: Candidate, b: Candidate) -> Bool {
         if a.isFailing != b.isFailing { return b.isFailing }
-        return (a.serviceTasks, a.drawbacks, a.occupancy, a.totalTasks, a.node)
-            < (b.serviceTasks, b.drawbacks, b.occupancy, b.totalTasks, b.node)
+        if a.handicap != b.handicap { return a.handicap < b.handicap }
+        if a.serviceTasks != b.serviceTasks { return a.serviceTasks < b.serviceTasks }
+        if a.suspicion != b.suspicion { return a.suspicion < b.suspicion }
+        return (a.drawbacks, a.occupancy, a.totalTasks, a.node) < (b.drawbacks, b.occupancy, b.totalTasks, b.node)
     }
 }
 
@@ -35,6 +40,13 @@ struct SpreadTree {
         var children: [(value: String, branch: Int)] = []
         var childrenByValue: [String: Int] = [:]
         var heap = Heap<Candidate>()
+        /// The candidates with a handicap, and those that neither have one nor are failing.
+        var sick = 0, sound = 0
+
+        mutating func count(_ candidate: Candidate, _ amount: Int) {
+            open += amount
+            if candidate.handicap != .healthy { sick += amount } else if !candidate.isFailing { sound += amount }
+        }
     }
 
     private var branches = [Branch()]
@@ -62,7 +74,7 @@ struct SpreadTree {
     mutating func put(_ candidate: Candidate) {
         guard let leaf = leaf(of: candidate.index) else { return }
         branches[leaf].heap.insert(candidate)
-        walk(from: leaf) { $0.open += 1 }
+        walk(from: leaf) { $0.count(candidate, 1) }
     }
 
     /// Removes and returns the best candidate, and counts one more task there.
@@ -72,6 +84,10 @@ struct SpreadTree {
         while !branches[position].children.isEmpty {
             var next: (value: String, branch: Int)?
             for child in branches[position].children where branches[child.branch].open > 0 {
+                // Health comes before an even spread.
+                if branches[child.branch].sick > 0, branches[child.branch].sound == 0, branches[position].sound > 0 {
+                    continue
+                }
                 let tasks = branches[child.branch].tasks
                 if next.map({ (tasks, child.value) < (branches[$0.branch].tasks, $0.value) }) ?? true { next = child }
             }
@@ -80,7 +96,7 @@ struct SpreadTree {
         }
         guard let candidate = branches[position].heap.popMin() else { return nil }
         walk(from: position) { branch in
-            branch.open -= 1
+            branch.count(candidate, -1)
             branch.tasks += 1
         }
         return candidate
@@ -93,7 +109,7 @@ struct SpreadTree {
         let best = take()
         if best?.index != own.index, let leaf = leaf(of: own.index) {
             branches[leaf].heap = Heap(branches[leaf].heap.unordered.filter { $0.index != own.index })
-            walk(from: leaf) { $0.open -= 1 }
+            walk(from: leaf) { $0.count(own, -1) }
         }
         return best
     }

@@ -109,7 +109,7 @@ struct UpdatePass {
     private mutating func dropSuperseded() {
         for slot in progress.slots where slot.current.isEmpty && slot.outdated.count > 1 {
             let staying = slot.outdated.filter { !tables.isLeaving($0) }
-            let kept = staying.first(where: \.status.isServing) ?? staying.first
+            let kept = tables.serving(among: staying).first ?? staying.first
             for task in staying where task.id != kept?.id { batch.add(.update(task.dropped)) }
         }
     }
@@ -147,6 +147,7 @@ struct UpdatePass {
         let up = progress.slots.count { $0.isServing || $0.isAtRest || $0.failure != nil }
         var spare = parallelism - max(0, progress.wanted - up)
         for slot in progress.slots where slot.isBeingPrepared {
+            if slot.current.contains(where: tables.isStranded) { continue }
             let ready = slot.current.filter {
                 tables.canTakeOver($0, from: slot.outdated, now: now) || isMutant("STOPPED_UNREADY")
             }
@@ -184,6 +185,7 @@ struct UpdatePass {
         for slot in progress.slots
         where !slot.outdated.isEmpty && !slot.current.isEmpty && !slot.isBeingPrepared && !slot.isGivenBack {
             if keepingFailed, slot.failure != nil { continue }
+            if slot.current.contains(where: tables.isStranded) { continue }
             let isProven =
                 toleratingFailures
                 ? slot.settledAt != nil || (isRoomWanted && endOfTurn(slot).map { $0 <= now } ?? false)
@@ -313,7 +315,7 @@ struct UpdatePass {
         to slot: UpdateProgress.Slot, desiring state: TaskState, _ random: inout SeededRandom
     ) {
         let task = TaskFactory.task(of: service, slot: slot.key, desired: state, now: now, random: &random)
-        let serving = slot.outdated.filter(\.status.isServing)
+        let serving = tables.serving(among: slot.outdated)
         let kept =
             serving.first { !tables.isLeaving($0) } ?? serving.first ?? slot.outdated.first(where: \.isInPlace)
             ?? slot.outdated.first
@@ -347,6 +349,7 @@ struct UpdatePass {
         if isAnyFree, round.explanation(of: demand, of: service.id) != nil {
             anywhere = SchedulingRound(tables, for: probes, now: now).explanation(of: demand, of: service.id)
         }
+        let reachable = isAnyFree ? lackOfReachableNodes(for: demand, ports: ports, probes) : nil
         var result: [SlotKey: String] = [:]
         for slot in progress.slots {
             // Until the old task's volumes are reported, the new one may go to another node and create them again.
@@ -357,12 +360,26 @@ struct UpdatePass {
                 continue
             }
             let own = node(of: slot)
-            guard let explanation = own == nil ? anywhere : round.explanation(of: demand, of: service.id, on: own),
+            let free = reachable == nil || slot.outdated.contains(where: tables.isUnreached) ? anywhere : reachable
+            guard let explanation = own == nil ? free : round.explanation(of: demand, of: service.id, on: own),
                 isTied || explanation.counts.keys.contains(where: { $0 == .hostPorts || $0 == .maxReplicas })
             else { continue }
             result[slot.key] = "tasks are stopped first, because start-first finds \(explanation)"
         }
         return result
+    }
+
+    /// Why no node that the overlay reaches has room for a new task; nil if one has, or no node is cut off.
+    private func lackOfReachableNodes(
+        for demand: Demand, ports: [PortConfig], _ probes: [ClusterTask]
+    ) -> PlacementExplanation? {
+        guard tables.usesOverlay(service.spec.task, ports: ports) else { return nil }
+        var isAnyCutOff = false
+        tables.nodes.forEachUnordered { if tables.isCutOff($0) { isAnyCutOff = true } }
+        guard isAnyCutOff else { return nil }
+        var round = SchedulingRound(tables, for: probes, now: now)
+        round.needsReach = true
+        return round.explanation(of: demand, of: service.id)
     }
 
     // MARK: Status

@@ -50,8 +50,9 @@ struct TargetChoice {
         return nil
     }
 
-    /// The node that the scheduler would choose for the group's tasks. One that holds an earlier copy comes first, and
-    /// one that has to keep former data of these services aside comes last. Other volumes of the names exclude a node.
+    /// The node that the scheduler would choose for the group's tasks. Among equally healthy nodes, one that holds an
+    /// earlier copy comes first, and one that has to keep former data of these services aside comes last.
+    /// Other volumes of the names exclude a node.
     ///
     /// - Parameters:
     ///   - excluded: nodes that are not considered.
@@ -60,13 +61,14 @@ struct TargetChoice {
         for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>, isForStandby: Bool = false
     ) -> NodeID? {
         guard let first = group.tasks.first.map(tables.withCurrentPlacement) else { return nil }
-        var ranked: [(node: Node, rank: (Vacancy, Fitness, Candidate))] = []
+        var ranked: [(node: Node, rank: (Handicap, Vacancy, Fitness, Candidate))] = []
         for candidate in scheduling().outlook(for: first).compactMap(\.candidate) {
             guard candidate.node != source.id, !excluded.contains(candidate.node),
                 let node = tables.nodes[candidate.node], node.isHeard,
                 let vacancy = vacancy(for: group, from: source, on: node)
             else { continue }
-            ranked.append((node, (vacancy, isForStandby ? fitness(of: node, candidate) : .good, candidate)))
+            let fitness = isForStandby ? fitness(of: node, candidate) : .good
+            ranked.append((node, (handicap(of: node, for: group), vacancy, fitness, candidate)))
         }
         for (node, _) in ranked.sorted(by: { $0.rank < $1.rank })
         where obstacle(to: group, from: source, on: node) == nil {
@@ -75,6 +77,21 @@ struct TargetChoice {
             return node.id
         }
         return nil
+    }
+
+    /// Whether a healthier node than `target` could take the group.
+    func hasHealthier(than target: Node, for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>)
+        -> Bool
+    {
+        let own = handicap(of: target, for: group)
+        if own == .healthy { return false }
+        var trial = self
+        let other = trial.best(for: group, from: source, without: excluded).flatMap { tables.nodes[$0] }
+        return other.map { handicap(of: $0, for: group) < own } ?? false
+    }
+
+    private func handicap(of node: Node, for group: VolumeGroup) -> Handicap {
+        tables.handicap(of: node, usingOverlay: group.tasks.contains { tables.usesOverlay($0.spec, ports: $0.ports) })
     }
 
     private enum Fitness: Comparable { case good, fair, poor }

@@ -255,17 +255,18 @@ struct TransferPass {
             let related = transfers.filter { $0.overlaps(move) }
             if related.contains(where: { $0.phase.isMoving || $0.phase.isHandedOver }) { continue }
             let failed = related.filter { $0.phase == .cancelled && !$0.fault.isEmpty }.map(\.target)
+            let taken = related.filter { $0.phase == .standby }.map(\.target)
+            let excluded = nodesBusy(with: move).union(failed + taken)
             if let standby = related.first(where: { $0.phase == .standby && $0.volumes == group.volumes }),
                 !failed.contains(standby.target), failed.count < OrchestrationLimits.drainMoveAttempts,
-                let target = tables.nodes[standby.target], choice.obstacle(to: group, from: node, on: target) == nil
+                let target = tables.nodes[standby.target], choice.obstacle(to: group, from: node, on: target) == nil,
+                !hasRoom || !choice.hasHealthier(than: target, for: group, from: node, without: excluded)
             {
                 var next = standby.entering(.copying, at: now)
                 (next.interval, next.isOfDrain) = (.zero, true)
                 transfers = transfers.map { $0.id == standby.id ? next : $0 }
                 continue
             }
-            let taken = related.filter { $0.phase == .standby }.map(\.target)
-            let excluded = nodesBusy(with: move).union(failed + taken)
             guard hasRoom, failed.count < OrchestrationLimits.drainMoveAttempts,
                 let target = choice.best(for: group, from: node, without: excluded)
             else {

@@ -168,12 +168,13 @@ public struct VolumeUse {
         return (binding.choice?.source ?? binding.volume) == (source?.volume.name ?? "")
     }
 
-    /// Prefers the node of the slot's other volumes, then that of its former data.
+    /// Prefers the node of the slot's other volumes, then that of its former data, unless another one is healthier.
     private func nodeForNewVolume() -> Node? {
         if let node = siblings.compactMap({ $0.place(in: tables) }).first { return node }
         let probe = mount.probe
         let ranked = SchedulingRound(tables, for: [probe], now: now).outlook(for: probe).compactMap(\.candidate)
-        let ids = [mount.binding?.node].compactMap { $0 } + ranked.sorted().map(\.node)
+        let sicker = Set(ranked.filter { [least = ranked.min()?.handicap] in $0.handicap != least }.map(\.node))
+        let ids = [mount.binding?.node].compactMap { $0 }.filter { !sicker.contains($0) } + ranked.sorted().map(\.node)
         return (ids.compactMap { tables.nodes[$0] } + tables.nodes.sorted).first {
             $0.isAvailable && $0.satisfies(probe.spec.placement)
         }

@@ -10,7 +10,7 @@ public enum Fault: Int, CaseIterable, Sendable {
     case clockDrift, wallClockJump, machineSuspended
     case agentKilled, agentRebooted, agentCutOff, agentSessionBroken, containerFailed, agentRecordLost
     case agentPartedFromManager, agentSessionHalfOpen, agentWithdrawalLate, agentOutage
-    case agentShutDown, dataDiskLost, dataDiskReverted, agentClockWrong, stopSignalIgnored
+    case agentShutDown, dataDiskLost, dataDiskReverted, agentClockWrong, stopSignalIgnored, sickNodeRejectedTask
 }
 
 /// The kinds of directive that a member gives its shell.
@@ -46,6 +46,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case waitingTaskAnswered, choiceCarriedOut, agentRefusedOtherData, copyOutlivedBySuccessor
     case serviceRenamed, volumeRenamed, anonymousVolumeNamed, volumeRemoved, restoredForLostNode, clusterRestored
     case nodeLeft, nodeVacated, lastRefreshFailed, tookOverAfterOrderlyEnd
+    case sickNodeAvoided, rejectingNodeAvoided, handedOverBesideFirewall
     case clusterConverged, servicesConverged
 }
 

@@ -114,6 +114,8 @@ public struct SimulationOptions: Sendable {
     public let sparesManagers: Bool
     /// Whether the nodes of databases with standby copies are lost one after the other, and operators only watch.
     public let isOfTakeovers: Bool
+    /// Workers that fall sick, per minute.
+    public let ailments: Int
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -128,15 +130,16 @@ public struct SimulationOptions: Sendable {
         let isOfVolumes = seed % 12 == 10 || isBadDay || isOfTakeovers
         limitsReplicas = seed % 12 == 5
         let isOfListeners = seed % 24 == 23
+        let isOfSickness = seed % 24 == 20
         managers = chance.pick(isBadDay ? [1, 1, 3] : [1, 2, 3, 3, 3, 3, 3, 4, 5, 5]) ?? 1
         let changesMembership = chance.percent(50) && !isBadDay
         joiners = changesMembership ? chance.pick(1...3) : 0
         promotesLearners = chance.percent(60)
         clients = isBadDay ? 0 : chance.pick(2...6)
         keys = chance.pick(1...4)
-        faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isOfListeners ? 2 : 1)
+        faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isOfListeners || isOfSickness ? 2 : 1)
         workers =
-            isOfVolumes || limitsReplicas || isOfListeners
+            isOfVolumes || limitsReplicas || isOfListeners || isOfSickness
             ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3)
         operations = isOfTakeovers ? 0 : chance.pick(5...(isOfListeners || isBadDay ? 15 : 60))
@@ -146,7 +149,7 @@ public struct SimulationOptions: Sendable {
         agentReboots = rate(isOfTakeovers ? 1 : 6)
         agentCutOffs = isOfTakeovers ? 0 : rate(8)
         readPercent = chance.pick(20...70)
-        thinkMilliseconds = chance.pick(10...400) + (isOfVolumes || isOfListeners ? 2_000 : 0)
+        thinkMilliseconds = chance.pick(10...400) + (isOfVolumes || isOfListeners || isOfSickness ? 2_000 : 0)
         valueBytes = chance.pick(0...200)
         entriesBetweenSnapshots = UInt64(chance.pick(8...150) + (isBadDay ? 100 : 0))
         entriesKeptBehindSnapshot = UInt64(chance.percent(30) ? 0 : chance.pick(0...40))
@@ -179,15 +182,15 @@ public struct SimulationOptions: Sendable {
         transfers = rate(8)
         driftPerMille = rate(80)
         agentPartitions = rate(12)
-        nodeRemovals = isBadDay || isOfTakeovers ? 0 : rate(4)
+        nodeRemovals = isBadDay || isOfTakeovers || isOfSickness ? 0 : rate(4)
         replacements = changesMembership || isBadDay || chance.percent(40) ? 0 : chance.pick(2...20)
         quickRestartPercent = rate(60)
         restartsUnderLease = usesLeases ? rate(40) : 0
         spareMachines = replacements > 0 ? chance.pick(0...2) : 0
         snapshotPaceMicroseconds = chance.pick(0...([2_000, 2_000, 400_000, 400_000, 3_000_000][chance.pick(0...4)]))
         networkPercent = rate(60)
-        jobPercent = rate(60)
-        volumePercent = rate(60)
+        jobPercent = isOfSickness ? 40 : rate(60)
+        volumePercent = isOfSickness ? 0 : rate(60)
         lateWithdrawalPercent = rate(100)
         volumeOperations = isOfVolumes ? chance.pick(6...40) : 0
         agentOutages = isOfVolumes && !isOfTakeovers ? rate(2) : 0
@@ -202,7 +205,8 @@ public struct SimulationOptions: Sendable {
         clusterRestores = badDayRate(1)
         agentClockErrorSeconds = badDayRate(1_200)
         stubbornPercent = badDayRate(100)
-        sparesManagers = (isBadDay || isOfTakeovers) && chance.percent(50)
+        sparesManagers = (isBadDay || isOfTakeovers || isOfSickness) && chance.percent(50)
+        ailments = isOfSickness ? chance.pick(4...15) : 0
     }
 }
 

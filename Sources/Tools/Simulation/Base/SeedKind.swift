@@ -1,6 +1,6 @@
 /// What a run is about.
 public enum SeedKind: String, Sendable {
-    case managers, services, volumes, badDay, takeovers, waitingReplicas, closedPorts
+    case managers, services, volumes, badDay, takeovers, waitingReplicas, closedPorts, sickNodes
 }
 
 extension SimulationOptions {
@@ -10,6 +10,7 @@ extension SimulationOptions {
         if volumeOperations > 0 { return .volumes }
         if limitsReplicas { return .waitingReplicas }
         if listenerOperations > 0 { return .closedPorts }
+        if ailments > 0 { return .sickNodes }
         return workers > 0 ? .services : .managers
     }
 }

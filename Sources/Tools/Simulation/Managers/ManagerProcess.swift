@@ -375,6 +375,7 @@ extension ManagerProcess {
             if isNews {
                 let changes = Array(committed.changes[known...])
                 world.withdrawalChecker.note(changes, at: world.now)
+                world.sickness.note(changes)
                 try world.clusterChecker.check(changes, tables, world.coverage)
                 try world.checkData(changes, tables)
             }

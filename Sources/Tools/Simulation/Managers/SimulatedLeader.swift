@@ -100,6 +100,9 @@ final class SimulatedLeader {
     private func propose(_ work: LoopSchedule.Work) {
         var open = work.transactions.count
         var refused = 0
+        do throws(Violation) {
+            try world.sickness.check(work.transactions.flatMap(\.changes), in: tables, world.coverage)
+        } catch { world.fail(error) }
         for transaction in work.transactions {
             world.noteProposal(transaction.changes, in: tables)
             process.propose(transaction) { [self] outcome in
@@ -134,6 +137,10 @@ final class SimulatedLeader {
 
     func volumes(_ id: SessionID, _ volumes: [NodeVolume], removed: [VolumeIdentity]) {
         if !isOver { perform(duties.onVolumes(id, volumes, removed: removed, tables)) }
+    }
+
+    func conditions(_ id: SessionID, _ conditions: [NodeCondition]) {
+        if !isOver { perform(duties.onConditions(id, conditions, tables, wallClock: wallClock)) }
     }
 
     func shutdown(_ id: SessionID) {

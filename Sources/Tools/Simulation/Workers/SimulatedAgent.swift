@@ -185,6 +185,7 @@ final class SimulatedAgent {
         toldVolumes = description.volumes
         duties.register(session, description, held: daemon?.digests() ?? [])
         act { $0.onSession() }
+        reportConditions()
         beat(session)
     }
 
@@ -365,7 +366,7 @@ extension SimulatedAgent {
     }
 
     private func prepared(_ task: ClusterTask) {
-        if task.spec.container.image == "missing" || isUnlucky {
+        if task.spec.container.image == "missing" || isTooSick(for: task.id) || isUnlucky {
             let failure = Failure(.notFound, "no such image: \(task.spec.container.image)")
             return act { $0.onPrepared(task.id, .failure(failure), now: now, wallClock: wallClock) }
         }
