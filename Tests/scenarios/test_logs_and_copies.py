@@ -121,6 +121,38 @@ class LogsAndCopies(TaskCase):
         output, errors = copy.communicate(timeout=TIMEOUT_SECONDS)
         self.assertEqual((copy.returncode, errors, output.count(b"line\n")), (0, b"", LARGE_BYTES // 5))
 
+    def refuses_copy(self, source: str, target: str) -> None:
+        for client in CLIENTS:
+            refused = self.client(client, "cp", source, target, must_succeed=False)
+            self.assertEqual(refused.status, 1, target)
+            self.assertIn("cannot copy to", refused.stderr)
+
+    def test_a_copy_that_the_container_would_not_see_fails(self) -> None:
+        task = self.serve("sleep 1d", "--mount=type=tmpfs,dst=/memory")
+        self.shell("ln -s /dev /link")
+        file = str(self.write("root/dev/shm/file", "text"))
+        for target in ("/dev/shm", "/dev/shm/file", "/proc", "/sys/file", "/link/file"):
+            self.refuses_copy(file, f"{task}:{target}")
+        self.refuses_copy("root/.", f"{task}:/")
+        self.swarmctl("cp", file, f"{task}:/memory")
+        self.assertEqual(self.shell("cat /memory/file"), "text")
+
+    def test_a_copy_that_a_start_would_hide_fails(self) -> None:
+        self.swarmctl("create", "--name", self.name, "--tmpfs=/www", IMAGE, "true")
+        for target in ("/www", "/dev/shm/file", "/proc"):
+            self.refuses_copy(str(self.write("file", "text")), f"{self.name}:{target}")
+
+    def test_a_root_file_system_and_volumes_below_other_mounts_take_copies(self) -> None:
+        files = ("/device", "/www/kept/file", "/dev/shm/file")
+        mounts = ("--tmpfs=/www", "--volume=/www/kept", "--volume=/dev/shm")
+        self.swarmctl("create", "--name", self.name, *mounts, IMAGE, "cat", *files)
+        for file in files:
+            self.write(f"root{file}", "x")
+        self.write("root/dev/console", "")
+        (self.folder / "root/proc").mkdir()
+        self.swarmctl("cp", "root/.", f"{self.name}:/")
+        self.assertEqual(self.swarmctl("start", "-a", self.name).text, "xxx")
+
     def test_an_upload_that_ends_early(self) -> None:
         task = self.serve("sleep 1d")
         self.shell("mkdir /in; echo old >/in/file")
@@ -168,6 +200,17 @@ class LogsAcrossRestarts(TaskCase):
             for reader in readers:
                 with self.subTest(node=node, signal=number):
                     self.fails(reader)
+
+    def test_logs_without_a_node_have_the_other_lines_and_fail(self) -> None:
+        options = ("--name", self.name, "-d", "--no-resolve-image", "--mode=global", "--env=NODE={{.Node.Hostname}}")
+        self.swarmctl("service", "create", *options, IMAGE, "sh", "-c", "echo $NODE; sleep 1d")
+        words = ("service", "logs", "--raw", self.name)
+        self.becomes(lambda: sorted(self.swarmctl(*words).text.split()), ["n1", "n2"])
+        self.kill("n2")
+        self.addCleanup(self.start, "n2")
+        for client in CLIENTS:
+            shown = self.client(client, *words, must_succeed=False)
+            self.assertEqual((shown.text, shown.status), ("n1", 1))
 
     def serve_later_lines(self, count: int) -> str:
         script = f"echo first; until [ -e /mnt/go ]; do sleep 0.2; done; seq {count}; touch /mnt/done; {AWAIT}"

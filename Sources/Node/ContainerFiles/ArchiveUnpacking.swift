@@ -19,6 +19,8 @@ struct ArchiveUnpacking {
         var owner: (user: UInt32, group: UInt32)?
         /// The directory is empty and has no readers, so files are created directly under their final names.
         var isNew = false
+        /// Entries at these paths are refused.
+        var covered = CoveredPaths()
     }
 
     private let view: TreeView
@@ -27,6 +29,8 @@ struct ArchiveUnpacking {
     private let options: Options
     /// Caches the last directory written to: archives list their entries directory by directory.
     private var latest: (path: [UInt8], folder: SharedDescriptor)?
+    /// Caches the path of an open directory, without symlinks and with a trailing slash.
+    private var resolved: (folder: SharedDescriptor, path: String)?
     /// Applied at the end, because writing into a directory changes its times.
     private var folderTimes = FolderTimes(bytesMax: ContainerFileLimits.folderTimesBytes)
     /// The archive ends with the file that was written last.
@@ -63,6 +67,7 @@ struct ArchiveUnpacking {
         let name = nullTerminated(last)
         var isFolder = false
         if case .directory = entry.kind { isFolder = true }
+        try checkVisible(entry, at: names, in: folder)
         if isFolder, options.followsLinks, try leadsToFolder(name, in: folder, at: names) { return }
         if !options.isNew || isFolder { try makeWay(for: entry, folder, name) }
         switch entry.kind {
@@ -89,6 +94,25 @@ struct ArchiveUnpacking {
     }
 
     // MARK: Paths
+
+    private mutating func checkVisible(
+        _ entry: LayerEntry, at names: [ArraySlice<UInt8>], in folder: SharedDescriptor
+    ) throws {
+        guard !options.covered.mounts.isEmpty, let name = names.last else { return }
+        if resolved?.folder !== folder {
+            let bytes = target + names.dropLast().joined(separator: [slash])
+            let path = try view.resolve(ContainerPath(String(decoding: bytes, as: UTF8.self)))
+            resolved = (folder, path == "/" ? path : path + "/")
+        }
+        let path = (resolved?.path ?? "") + String(decoding: name, as: UTF8.self)
+        // The archive of a root file system has the mount points, and placeholders for devices.
+        if target == [slash] {
+            if case .directory = entry.kind { return }
+            if entry.size == 0, path.hasPrefix("/dev/") { return }
+        }
+        if case .directory = entry.kind, options.covered.mounts.contains(where: { $0.path == path }) { return }
+        try options.covered.check(path)
+    }
 
     /// Splits a path. `..` is resolved lexically and must not escape the destination.
     private static func names(of path: [UInt8]) throws(Failure) -> [ArraySlice<UInt8>] {

@@ -119,13 +119,14 @@ public final class ContainerFiles: Sendable {
     ) async throws {
         try await withUpload {
             let view = try await TreeView.withMounts(tree, for: .writing)
+            let covered = try await copying.run { view.coveredPaths(of: tree) }
             let (folder, owner) = try await copying.run {
                 (
-                    try ContainerFiles.writableFolder(at: path, in: view, tree),
+                    try ContainerFiles.writableFolder(at: path, in: view, tree, covered),
                     try user.map { try ContainerFiles.numbers(of: $0, in: view) }
                 )
             }
-            let options = ArchiveUnpacking.Options(keepsFolders: keepsFolders, owner: owner)
+            let options = ArchiveUnpacking.Options(keepsFolders: keepsFolders, owner: owner, covered: covered)
             try await unpack(archive, into: folder, of: view, options, "copy into \(path) in container \(tree.name)")
         }
     }
@@ -176,16 +177,20 @@ public final class ContainerFiles: Sendable {
 
     /// Returns the directory's path with symlinks resolved.
     private static func writableFolder(
-        at path: String, in view: TreeView, _ tree: ContainerTree
+        at path: String, in view: TreeView, _ tree: ContainerTree, _ covered: CoveredPaths
     ) throws(Failure) -> String {
         let path = ContainerPath(path)
+        let resolved: String
+        do throws(Errno) { resolved = try view.resolve(path) } catch { throw notFound(path.text, tree, error) }
+        // The view lacks directories such as /dev/shm. In one that it has, each entry's path decides.
+        if (try? view.root.open(path.text, File.pathOnly).status()) == nil { try covered.check(resolved) }
         do throws(Errno) {
             let folder = try view.root.open(path.text, File.pathOnly)
             guard try folder.status().st_mode & S_IFMT == S_IFDIR else {
                 throw .notDirectory
             }
             if try DiskRoom(ofDescriptor: folder.number).isReadOnly { throw .readOnlyFileSystem }
-            return try view.resolve(path)
+            return resolved
         } catch .notDirectory {
             throw Failure(.invalidArgument, "extraction point is not a directory: \(path.text)")
         } catch .readOnlyFileSystem {

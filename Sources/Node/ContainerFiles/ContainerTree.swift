@@ -47,6 +47,8 @@ public struct ContainerTree: Hashable, Sendable {
     public var process: ProcessIdentity?
     /// In mount order.
     public var mounts: [Mount]
+    /// The targets of its tmpfs mounts, which exist only while it runs.
+    public var memoryMounts: [String] = []
     public var rootIsReadOnly: Bool
     /// Writes need not survive a power failure. Otherwise each unmount of the overlay syncs the whole underlying file
     /// system.

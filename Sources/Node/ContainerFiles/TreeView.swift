@@ -13,10 +13,14 @@ final class TreeView: Sendable {
     private let namespace: SharedDescriptor?
     /// The mount namespace of the running container; nil if it is stopped or the view has no mounts.
     private let containers: SharedDescriptor?
+    /// The running container's mount points that the view leaves out.
+    let detached: [String]
 
     private init(
-        root: consuming AnchoredFolder, namespace: SharedDescriptor?, containers: SharedDescriptor? = nil
+        root: consuming AnchoredFolder, namespace: SharedDescriptor?, containers: SharedDescriptor? = nil,
+        detached: [String] = []
     ) {
+        self.detached = detached
         self.root = root
         self.namespace = namespace
         self.containers = containers
@@ -161,12 +165,13 @@ final class TreeView: Sendable {
         let mounts = OwnedDescriptor(
             adopting: try checked(openat(kernel.number, "thread-self/mountinfo", O_RDONLY | O_CLOEXEC)))
         let text = String(decoding: try mounts.readAll(maximumBytes: ContainerFileLimits.mountListBytes), as: UTF8.self)
+        let detached = MountInfo.parse(text).filter(isKernels).map(\.mountPoint)
         // Newest first, because later mounts cover earlier ones.
-        for mount in MountInfo.parse(text).reversed() where isKernels(mount) {
+        for path in detached.reversed() {
             // Ignore errors: the mount may have been detached with its parent.
-            _ = umount2(mount.mountPoint, Int32(MNT_DETACH) | unmountNoFollow)
+            _ = umount2(path, Int32(MNT_DETACH) | unmountNoFollow)
         }
-        return try ofThisThread(kernel, containers: containers)
+        return try ofThisThread(kernel, containers: containers, detached: detached)
     }
 
     private static let unmountNoFollow: Int32 = 8
@@ -253,13 +258,13 @@ final class TreeView: Sendable {
     ///
     /// - Parameter kernel: an open /proc, which may no longer be mounted.
     private static func ofThisThread(
-        _ kernel: borrowing OwnedDescriptor, containers: SharedDescriptor? = nil
+        _ kernel: borrowing OwnedDescriptor, containers: SharedDescriptor? = nil, detached: [String] = []
     ) throws(Errno) -> TreeView {
         let root = try File.open("/", File.pathOnly | O_DIRECTORY)
         try MountTree.set(.noDevices, on: root, isRecursive: true)
         let namespace = try checked(openat(kernel.number, "thread-self/ns/mnt", O_RDONLY | O_CLOEXEC))
         return TreeView(
             root: AnchoredFolder(root), namespace: SharedDescriptor(OwnedDescriptor(adopting: namespace)),
-            containers: containers)
+            containers: containers, detached: detached)
     }
 }

@@ -157,6 +157,7 @@ struct ContainerFileAdapter: ContainerFilePort {
             guard let source = await source(of: mount, container.task?.spec) else { continue }
             tree.mounts.append(.init(target: mount.target, source: source, isReadOnly: mount.isReadOnly))
         }
+        tree.memoryMounts = container.mounts.filter { $0.kind == "tmpfs" }.map(\.target)
         let taken = Set(tree.mounts.map(\.target))
         for name in ["hosts", "hostname", "resolv.conf"] where File.exists("\(own)/etc/\(name)") {
             guard !taken.contains("/etc/\(name)") else { continue }
