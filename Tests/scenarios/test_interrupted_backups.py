@@ -2,10 +2,21 @@
 
 import os
 import shutil
+import subprocess
 import unittest
 from pathlib import Path
 
 from harness import IMAGE, LabCase, slow, wait_for
+
+# Holds a node's next backup before it reads, and again once it has saved its snapshot.
+HELD_RESTIC = """#!/bin/sh
+case " $* " in *" backup "*) mkdir {folder}/began 2>/dev/null && held=1 ;; esac
+[ "$held" ] || exec {folder}/restic "$@"
+until [ -e {folder}/read ]; do sleep 0.1; done
+{folder}/restic "$@" || exit
+touch {folder}/saved
+until [ -e {folder}/exit ]; do sleep 0.1; done
+"""
 
 
 @slow
@@ -35,7 +46,54 @@ class InterruptedBackups(LabCase):
         self.becomes(staging.exists, False)
         self.assertIn({file.stat().st_size for file in files}, [{3}, {400_000}])
 
-    def test_a_dump_is_not_cut_off(self) -> None:
+    def backups(self, volume: str) -> int:
+        return self.swarmctl("volume", "ls", "--backups").text.count(volume)
+
+    def hold_backup(self) -> subprocess.Popen:
+        """Starts the backup of an unused volume, and returns its client."""
+        restic = shutil.which("restic")
+        shutil.copy(restic, self.folder)
+        wrapper = self.write("held", HELD_RESTIC.format(folder=self.folder))
+        wrapper.chmod(0o755)
+        self.on("n1", "mount", "--bind", wrapper, restic)
+        self.addCleanup(self.on, "n1", "umount", "--lazy", restic)
+        self.swarmctl("volume", "create", self.name)
+        (self.volumes / self.name / "_data/rows").write_text("old")
+        self.becomes(lambda: self.name in self.swarmctl("volume", "ls", "--cluster").text, True)
+        client = self.spawn(self.command("swarmctl", "volume", "backup", self.name))
+        self.becomes((self.folder / "began").exists, True)
+        return client
+
+    def write_during_backup(self) -> None:
+        self.swarmctl("run", "-d", "--name", self.name, f"--volume={self.name}:/d", IMAGE, "sleep", "999")
+        self.swarmctl("exec", self.name, "sh", "-c", "echo half >/d/rows")
+        self.write("read", "")
+        self.becomes((self.folder / "saved").exists, True)
+        self.swarmctl("exec", self.name, "sh", "-c", "echo whole >/d/rows")
+
+    def test_an_interrupted_backup_that_saw_writes_is_discarded(self) -> None:
+        client = self.hold_backup()
+        self.write_during_backup()
+        self.assertEqual(self.backups(self.name), 1)
+        client.kill()
+        self.becomes(lambda: self.backups(self.name), 0)
+
+    def test_a_backup_is_repeated_after_a_writer_that_came_and_went(self) -> None:
+        client = self.hold_backup()
+        self.write_during_backup()
+        self.swarmctl("rm", "--force", self.name)
+        self.write("exit", "")
+        self.becomes(client.poll, 0)
+        self.swarmctl("volume", "restore", self.name)
+        self.assertEqual((self.volumes / self.name / "_data/rows").read_text(), "whole\n")
+
+    def test_a_long_backup_ends_when_its_client_goes(self) -> None:
+        self.hold_backup().kill()
+        # A node makes one backup at a time.
+        self.swarmctl("volume", "backup", self.name)
+        self.assertEqual(self.backups(self.name), 1)
+
+    def test_a_dump_is_finished_and_saved(self) -> None:
         dump = "echo begin >/d/dump; until [ -e /d/go ]; do sleep 0.1; done; sleep 2; echo end >>/d/dump"
         web = {"image": IMAGE, "command": "sleep 999", "volumes": ["data:/d"]}
         backup = {"to": str(self.repository), "before": dump}
@@ -51,3 +109,4 @@ class InterruptedBackups(LabCase):
         go.touch()
         self.becomes(written.read_text, "begin\nend\n")
         self.swarmctl("volume", "backup", volume)
+        self.assertEqual(self.backups(volume), 3)

@@ -14,6 +14,10 @@ enum BackupLimits {
     static let roomInterval = Duration.milliseconds(100)
     /// The kernel takes file times from a clock that lags by up to a timer tick, and some file systems round them.
     static let changeTimeTolerance = Duration.seconds(1)
+    /// How long a backup continues after its client has gone, so that a dropped connection does not cost a short one.
+    static let abandonedTimeout = Duration.seconds(10)
+    /// Timeout of each run of restic that discards a cancelled backup's inconsistent snapshots.
+    static let cleanupTimeout = Duration.seconds(20)
     /// Progress messages that wait for a slow caller; older ones are dropped.
     static let progressMessages = 16
     static let recordBytes = 64 << 10

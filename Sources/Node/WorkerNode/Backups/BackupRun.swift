@@ -135,12 +135,7 @@ struct BackupRun: Sendable {
     }
 
     private func save(_ sources: [BackupSource]) async throws -> Saved {
-        if await !isInUse(sources) {
-            let saved = try await read(sources)
-            // A container may have started meanwhile.
-            guard await isInUse(sources), await hasChanged(sources, since: saved.time) else { return saved }
-            await discard(saved.ids, of: sources)
-        }
+        if let saved = try await saveUnused(sources) { return saved }
         if sources[0].policy.freeze == .zero { return try await read(sources, isLive: true) }
         guard try await canCopy(sources) else { return try await saveInPlace(sources) }
         do {
@@ -149,6 +144,26 @@ struct BackupRun: Sendable {
             var saved = try await read(sources, isLive: true)
             saved.warning = excess.warning
             return saved
+        }
+    }
+
+    /// - Returns: nil if a container uses the volumes, or has written to them while they were read.
+    private func saveUnused(_ sources: [BackupSource]) async throws -> Saved? {
+        let (start, time) = (Clock.now, Clock.wallTime)
+        if await isInUse(sources) { return nil }
+        func isTorn() async -> Bool {
+            let wasUsed = sources.contains { tasks.volumes.identities.wasMounted($0.name, since: start) }
+            guard await isInUse(sources) || wasUsed else { return false }
+            return await hasChanged(sources, since: time)
+        }
+        do {
+            let saved = try await read(sources)
+            guard await isTorn() else { return saved }
+            await discard(saved.ids, of: sources)
+            return nil
+        } catch {
+            if await isTorn() { await discardAll(of: sources) }
+            throw error
         }
     }
 
@@ -210,11 +225,7 @@ struct BackupRun: Sendable {
             return saved
         } catch {
             // restic may have finished some volumes, also between the thaw and its cancellation.
-            for (source, kept) in zip(sources, first.ids) {
-                for late in (try? await source.snapshots()) ?? [] where !late.id.hasPrefix(kept) {
-                    await discard([late.id], of: [source])
-                }
-            }
+            await discardAll(of: sources, except: first.ids)
             guard let excess = error as? FreezeExcess else { throw error }
             first.warning = excess.warning
             return first
@@ -295,10 +306,22 @@ struct BackupRun: Sendable {
         return last.map { $0 + BackupLimits.changeTimeTolerance >= time } ?? true
     }
 
+    /// Discards this run's snapshots after a failed pass. An interrupted restic may have saved one without naming it.
+    private func discardAll(of sources: [BackupSource], except kept: [String] = []) async {
+        for source in sources {
+            do {
+                let made = try await delayingCancellation { try await source.snapshots() }
+                for late in made where !kept.contains(where: { late.id.hasPrefix($0) }) {
+                    await discard([late.id], of: [source])
+                }
+            } catch { tasks.log.warning("an inconsistent backup of \(source.name) may stay: \(error)") }
+        }
+    }
+
     private func discard(_ snapshots: [String], of sources: [BackupSource]) async {
         for (snapshot, source) in zip(snapshots, sources) {
             do {
-                try await source.restic.forget(snapshot)
+                try await delayingCancellation { try await source.restic.forget(snapshot) }
             } catch { tasks.log.warning("the needless backup \(snapshot) of \(source.name) stays: \(error)") }
         }
     }
@@ -315,4 +338,19 @@ func removing<Value>(_ folder: String, after body: () async throws -> Value) asy
     do { result = .success(try await body()) } catch { result = .failure(error) }
     try? await OwnThread.run("backup") { try File.removeTree(folder) }
     return try result.get()
+}
+
+/// Runs `body`, which a cancellation reaches only after `delay`.
+func delayingCancellation<Value: Sendable>(
+    by delay: Duration = BackupLimits.cleanupTimeout, _ body: @escaping @Sendable () async throws -> Value
+) async throws -> Value {
+    let work = Task { try await body() }
+    return try await withTaskCancellationHandler {
+        try await work.value
+    } onCancel: {
+        _ = Task {
+            defer { work.cancel() }
+            try await Task.sleep(for: delay)
+        }
+    }
 }

@@ -9,7 +9,11 @@ struct BackupService: RegistrableRPCService {
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
         router.stream(NodeCalls.backUpVolume) { order, response, _ in
-            try await relay(to: response) { try await backups.backUp(order, report: $0) }
+            try await relay(to: response) { report in
+                try await delayingCancellation(by: BackupLimits.abandonedTimeout) {
+                    try await backups.backUp(order, report: report)
+                }
+            }
         }
         router.stream(NodeCalls.restoreVolume) { order, response, _ in
             try await relay(to: response) { try await backups.restore(order, report: $0) }

@@ -38,6 +38,8 @@ final class VolumeIdentities: Sendable {
     private let entries = Mutex<[String: Entry]>([:])
     /// The volumes that each container has mounted.
     private let mounts = Mutex<[String: Set<String>]>([:])
+    /// When a container has last unmounted each volume.
+    private let unmounts = Mutex<[String: Instant]>([:])
     /// The marks in the managers' orders, by volume.
     private let marks = Mutex<[String: [RefreshMark]]>([:])
 
@@ -135,7 +137,14 @@ final class VolumeIdentities: Sendable {
     /// Records whether the container has left its volumes empty.
     func noteUnmount(by container: String) {
         for name in mounts.withLock({ $0[container] ?? [] }) where wasWritten(name) { _ = state(of: name) }
+        for name in mounts.withLock({ $0[container] ?? [] }) { unmounts.withLock { $0[name] = Clock.now } }
         mounts.withLock { $0[container] = nil }
+    }
+
+    /// Whether a container has had the volume at any moment since then.
+    func wasMounted(_ name: String, since start: Instant) -> Bool {
+        if mounts.withLock({ $0.values.contains { $0.contains(name) } }) { return true }
+        return unmounts.withLock { $0[name] }.map { $0 >= start } ?? false
     }
 
     /// A copy is written by its transfer.
@@ -162,7 +171,10 @@ final class VolumeIdentities: Sendable {
         try VolumeMarker.write(marker, to: "\(folder)/\(IdentityMarker.fileName)")
     }
 
-    func forget(_ name: String) { entries.withLock { $0[name] = nil } }
+    func forget(_ name: String) {
+        entries.withLock { $0[name] = nil }
+        unmounts.withLock { $0[name] = nil }
+    }
 
     /// Runs `body`, which renames volumes, while no query can store a marker under either name.
     func renaming<Value: Sendable>(_ body: () throws(Failure) -> Value) throws(Failure) -> Value {
