@@ -36,9 +36,6 @@ class MemoryScores(MemoryCase):
         self.assertEqual(self.read(container, FIRST, OWN, "/tmp/checks")[:3], ["500"] * 3)
         self.assertEqual(self.bed.get(f"/containers/{container}/json")["HostConfig"]["OomScoreAdj"], 0)
 
-    def test_explicit_score_wins(self) -> None:
-        self.assertEqual(self.read(self.create("--oom-score-adj=7"), FIRST, OWN), ["7", "7"])
-
     def test_build_step_has_the_highest_score(self) -> None:
         self.write("Dockerfile", f"FROM {IMAGE}\nRUN echo score=$(cat {OWN})\n")
         self.assertIn("score=1000", self.swarmctl("build", ".").output)
@@ -55,6 +52,25 @@ class MemoryScores(MemoryCase):
 
     def test_plain_container_is_protected_only_within_its_reservation(self) -> None:
         self.follows_its_use(self.swarmctl("run", "-d", "--memory-reservation=20M", IMAGE, "sleep", "9999").text)
+
+
+class ExplicitMemoryScores(MemoryCase):
+    budget_seconds = 25
+
+    def test_a_container_with_a_score_is_killed_before_those_without(self) -> None:
+        def run(*options: str) -> str:
+            return self.swarmctl("run", "-d", *options, IMAGE, "sleep", "9999").text
+
+        earlier = self.create()
+        usual = self.read(earlier, FIRST)
+        marked = []
+        for score in (300, 1):
+            marked.append(run(f"--oom-score-adj={score}"))
+            self.assertEqual(self.read(marked[-1], FIRST, OWN), [str(score)] * 2)
+            for other in (earlier, run()):
+                self.becomes(lambda other=other, score=score: int(self.read(other, FIRST)[0]) < score, True)
+        self.swarmctl("rm", "--force", *marked)
+        self.becomes(lambda: self.read(earlier, FIRST), usual)
 
 
 @slow

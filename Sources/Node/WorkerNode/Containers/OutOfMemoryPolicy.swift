@@ -11,6 +11,7 @@ public enum OutOfMemoryPolicy: Hashable, Sendable {
     case reservation(bytes: Int64)
 
     public static let buildScore: Int32 = 1_000
+    /// ``ExplicitScores`` may lower it.
     static let unreservedScore: Int32 = 500
     static let reservedScore: Int32 = 0
     private static let intervalSeconds = 2
@@ -27,31 +28,44 @@ public enum OutOfMemoryPolicy: Hashable, Sendable {
     }
 
     /// The score with which the program, its execs and its health checks start.
-    var initialScore: Int32 { score(usedBytes: 0) }
-
-    func score(usedBytes: Int64) -> Int32 {
+    var initialScore: Int32 {
         switch self {
         case .fixed(let score): score
-        case .reservation(let bytes): bytes > 0 && usedBytes <= bytes ? Self.reservedScore : Self.unreservedScore
+        case .reservation(let bytes): bytes > 0 ? Self.reservedScore : Self.unreservedScore
         }
     }
 
     /// Keeps the scores of a running container up to date, until the task is cancelled.
     public func follow(_ container: Container) async {
-        guard case .reservation(let bytes) = self else { return }
-        // Without a reservation the score is constant, but releases up to 0.5.0 start such containers with 0.
-        if bytes <= 0, container.outOfMemoryScore != Self.reservedScore { return }
-        var mayBeRaised = true
-        while (try? await Task.sleep(for: .seconds(Self.intervalSeconds))) != nil {
-            guard let used = await container.unreclaimableBytes() else { continue }
-            if score(usedBytes: used) == Self.unreservedScore {
-                await container.changeOutOfMemoryScores(from: Self.reservedScore, to: Self.unreservedScore)
-                mayBeRaised = true
-            } else if mayBeRaised {
-                // A process that was forked meanwhile has the old score, so repeat until none is found.
-                mayBeRaised = await container.changeOutOfMemoryScores(
-                    from: Self.unreservedScore, to: Self.reservedScore)
-            }
+        switch self {
+        case .fixed(let score): await ExplicitScores.ofNode.hold(score)
+        case .reservation(let bytes): await follow(container, reservedBytes: bytes)
         }
+    }
+
+    private func follow(_ container: Container, reservedBytes: Int64) async {
+        // A process with any other score has chosen it, and keeps it.
+        var assigned: Set<Int32> = [initialScore, Self.unreservedScore]
+        // Releases up to 0.5.0 start every container with 0.
+        let starting = container.outOfMemoryScore == Self.reservedScore ? Self.reservedScore : initialScore
+        assigned.insert(starting)
+        // All processes have the score with which new ones start.
+        var isSettled = reservedBytes <= 0 && starting == initialScore
+        repeat {
+            if isSettled, reservedBytes <= 0 { await ExplicitScores.ofNode.waitForAny() }
+            if Task.isCancelled { return }
+            var wanted = ExplicitScores.ofNode.unreservedScore
+            if assigned.insert(wanted).inserted { isSettled = false }
+            if reservedBytes > 0 {
+                guard let used = await container.unreclaimableBytes() else { continue }
+                if used <= reservedBytes { wanted = Self.reservedScore }
+            }
+            if isSettled, wanted == starting { continue }
+            isSettled = wanted == starting && starting == initialScore
+            for old in assigned where old != wanted {
+                // A process that was forked meanwhile has the old score, so repeat until none is found.
+                if await container.changeOutOfMemoryScores(from: old, to: wanted) { isSettled = false }
+            }
+        } while (try? await Task.sleep(for: .seconds(Self.intervalSeconds))) != nil
     }
 }
