@@ -1,16 +1,20 @@
 """A network process or proxy that hangs is replaced, and a slow one is not."""
 
+import contextlib
 import os
 import signal
 import subprocess
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from harness import IMAGE, LabCase, eventually, releases, slow
 from harness.lab import PYTHON, processes
 
 # Longer than swarmd takes to find a hang.
-OBSERVED_SECONDS = 35
+PAUSE_SECONDS = 35
+# Longer than two timeouts of the network process's socket.
+STARVED_SECONDS = 12
 # Stops one thread with PTRACE_SEIZE and PTRACE_INTERRUPT, and waits (__WALL) until it is killed.
 STOP_THREAD = """
 import ctypes, os, sys
@@ -124,10 +128,16 @@ class MoreHangs(HangCase):
 
 @slow
 class NoHangs(HangCase):
-    workers, budget_seconds, at_once = 3, 150, 3
+    workers, budget_seconds, at_once = 5, 150, 4
 
     def programs_of(self, node: str) -> list[int]:
         return self.pair(node, "swarm-network") + self.pair(node, "haproxy")
+
+    def await_two_hangs(self, node: str) -> None:
+        """Waits twice as long as swarmd needs on this machine to find a real hang."""
+        for count in (1, 2):
+            os.kill(self.pair(node, "swarm-network")[1], signal.SIGSTOP)
+            self.becomes(lambda count=count: self.hangs(node) >= count, True)
 
     def test_paused_machine_whose_daemon_resumes_first(self) -> None:
         before = self.programs_of("n2")
@@ -135,7 +145,7 @@ class NoHangs(HangCase):
         # The pause begins and ends with an unanswered probe.
         for pids, number, seconds in (
             (before, signal.SIGSTOP, 5),
-            ([daemon], signal.SIGSTOP, OBSERVED_SECONDS),
+            ([daemon], signal.SIGSTOP, PAUSE_SECONDS),
             ([daemon], signal.SIGCONT, 3),
             (before, signal.SIGCONT, 0),
         ):
@@ -144,9 +154,9 @@ class NoHangs(HangCase):
             time.sleep(seconds)
         self.assertEqual((self.programs_of("n2")[:3], self.hangs("n2")), (before[:3], 0))
 
-    def test_processes_that_get_no_cpu(self) -> None:
-        before = self.programs_of("n3")
-        groups = dict(line.split(":")[1:] for line in Path(f"/proc/{before[0]}/cgroup").read_text().splitlines())
+    @contextlib.contextmanager
+    def starving(self, pid: int) -> Iterator[None]:
+        groups = dict(line.split(":")[1:] for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines())
         legacy = next((name for name in groups if "cpu" in name.split(",")), "")
         group = Path(f"/sys/fs/cgroup/{legacy}{groups[legacy]}")
         if legacy:
@@ -155,12 +165,27 @@ class NoHangs(HangCase):
         (group / quota).write_text(least)
         # These use up the group's millisecond per second.
         rivals = [self.spawn(["sh", "-c", f"echo 0 >{group}/cgroup.procs && while :; do :; done"]) for _ in range(8)]
-        time.sleep(OBSERVED_SECONDS)
-        ends = [rival.poll() for rival in rivals]
-        for rival in rivals:
-            rival.kill()
-        (group / quota).write_text(most)
-        self.assertEqual(set(ends), {None})
+        try:
+            yield
+            self.assertEqual({rival.poll() for rival in rivals}, {None})
+        finally:
+            for rival in rivals:
+                rival.kill()
+            (group / quota).write_text(most)
+
+    def test_starting_daemon_waits_for_a_process_that_gets_no_cpu(self) -> None:
+        before = self.pair("n6", "swarm-network")
+        self.kill("n6")
+        with self.starving(before[0]):
+            start = self.spawn([str(self.lab.swarmctl), "lab", "start", "--dir", str(self.lab.folder), "n6"])
+            time.sleep(STARVED_SECONDS)
+        self.becomes(start.poll, 0)
+        self.assertEqual(self.pair("n6", "swarm-network"), before)
+
+    def test_processes_that_get_no_cpu(self) -> None:
+        before = self.programs_of("n3")
+        with self.starving(before[0]):
+            self.await_two_hangs("n5")
         self.assertEqual((self.programs_of("n3")[:3], self.hangs("n3")), (before[:3], 0))
 
     def test_proxy_of_the_last_release(self) -> None:
@@ -172,5 +197,5 @@ class NoHangs(HangCase):
         master = self.pair("n4", "haproxy")[0]
         self.kill("n4")
         self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n4")
-        time.sleep(OBSERVED_SECONDS)
-        self.assertEqual((self.pair("n4", "haproxy")[0], self.hangs("n4")), (master, 0))
+        self.await_two_hangs("n4")
+        self.assertEqual((self.pair("n4", "haproxy")[0], self.hangs("n4")), (master, 2))

@@ -19,6 +19,22 @@ struct ProcessFamily {
         return all
     }
 
+    /// Whether a thread computes or waits for the machine, and none is stopped.
+    private var isBusy: Bool {
+        let states = threads.values.map(\.state)
+        return !states.contains(.stopped) && states.contains { $0 != .sleeping }
+    }
+
+    /// Repeats a call on a process's socket that times out, as long as the process is only slow.
+    static func awaiting<Value>(_ pid: Int32?, _ call: () throws(Errno) -> Value) throws(Errno) -> Value {
+        for _ in 1..<ProcessLimits.attemptsWhileBusy {
+            do throws(Errno) { return try call() } catch {
+                guard error == .tryAgain, let pid, ProcessFamily(keeper: pid).isBusy else { throw error }
+            }
+        }
+        return try call()
+    }
+
     func killAllExceptKeeper() {
         for member in members where member.pid != keeper { try? member.send(SIGKILL) }
     }

@@ -179,7 +179,9 @@ final class NetworkKeeper {
             guard let peer = peer(pair.first) else { throw Errno.current }
             carrier = (peer, pid)
             for (_, duty) in duties.sorted(by: { DutyName.precedes($0.key, $1.key) }) {
-                try peer.socket.send(ProcessRequest.take(duty.record).bytes, duty.descriptors)
+                try ProcessFamily.awaiting(pid) { () throws(Errno) in
+                    try peer.socket.send(ProcessRequest.take(duty.record).bytes, duty.descriptors)
+                }
             }
         } catch { replaceCarrier(because: "cannot be started: \(error)") }
     }
@@ -187,7 +189,11 @@ final class NetworkKeeper {
     private func tellCarrier(_ bytes: [UInt8], _ descriptors: [SharedDescriptor] = [], duty name: String? = nil) {
         // If there is no carrier, the next one receives all duties.
         guard let carrier else { return }
-        do throws(Errno) { try carrier.peer.socket.send(bytes, descriptors) } catch {
+        do throws(Errno) {
+            try ProcessFamily.awaiting(carrier.pid) { () throws(Errno) in
+                try carrier.peer.socket.send(bytes, descriptors)
+            }
+        } catch {
             guard error.isMessageShortage else { return replaceCarrier(because: "does not listen: \(error)") }
             // Report a lost duty change, so that swarmd resends it. Other lost requests time out there.
             if let name { try? client?.socket.send(ProcessReply.refused(name, "\(error)").bytes) }

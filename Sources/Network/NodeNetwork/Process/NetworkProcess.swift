@@ -71,6 +71,14 @@ final class NetworkProcess: Sendable {
         var child: Int32?
 
         var keeper: Int32? { child ?? socket.peer }
+
+        func send(_ request: ProcessRequest, _ descriptors: [SharedDescriptor] = []) throws(Errno) {
+            try ProcessFamily.awaiting(keeper) { () throws(Errno) in try socket.send(request.bytes, descriptors) }
+        }
+
+        func receive() throws(Errno) -> ProcessSocket.Message? {
+            try ProcessFamily.awaiting(keeper) { () throws(Errno) in try socket.receive() }
+        }
     }
 
     let folder: String
@@ -374,7 +382,7 @@ final class NetworkProcess: Sendable {
         let link = Link(socket: socket)
         do {
             try socket.send(ProcessRequest.list.bytes)
-            while let message = try socket.receive() {
+            while let message = try link.receive() {
                 switch try ProcessReply(bytes: message.bytes) {
                 case .duty(let record):
                     let (bytes, descriptors) = try record.open(message.descriptors)
@@ -603,9 +611,9 @@ extension NetworkProcess {
         switch word {
         case .take(let name, let bytes, let descriptors):
             let (record, file) = try DutyRecord.make(name, bytes)
-            try link.socket.send(ProcessRequest.take(record).bytes, file + descriptors)
-        case .drop(let name): try link.socket.send(ProcessRequest.drop(name).bytes)
-        case .count(let number): try link.socket.send(ProcessRequest.count(number).bytes)
+            try link.send(.take(record), file + descriptors)
+        case .drop(let name): try link.send(.drop(name))
+        case .count(let number): try link.send(.count(number))
         }
     }
 

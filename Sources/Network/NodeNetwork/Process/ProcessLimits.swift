@@ -15,8 +15,10 @@ enum ProcessLimits {
     static let unreachableNodes = 4_000
     /// Interval for repeating the report of unreachable nodes, because `swarmd` may have restarted since the last one.
     static let unreachableRepeatMilliseconds: Int32 = 1_000
-    /// Timeout for the peer to read or reply. A peer that takes longer is hung.
+    /// Timeout for the peer to read or reply.
     static let answerSeconds: Int64 = 5
+    /// How many such timeouts a busy process gets before it is replaced. A starting `swarmd` waits meanwhile.
+    static let attemptsWhileBusy = 12
     /// The number of the count request that probes for a hang. The carrier answers it once each of its threads has
     /// responded. Releases up to 0.5.0 answer it like any other.
     static let probeNumber = UInt32.max
