@@ -214,6 +214,7 @@ class FullNodesOfACluster(SmallDiskCase):
         self.fill(last)
         self.becomes(lambda: self.warns(last), True)
         self.assertIn(unused, self.docker("system", "prune", "-f", node=last).stdout)
+        self.assertIn("networks were not pruned", self.swarmctl("network", "prune", "-f", node=last).stderr)
         for node in (first, leader, last):
             self.free(node)
         for node in (first, leader):

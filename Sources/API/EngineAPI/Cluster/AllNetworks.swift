@@ -160,9 +160,14 @@ extension EngineAPI {
         let until = try filters["until"].map { try Query.timeOrAge($0, "filters.until", now: cluster.now()) }.min()
         var removed: [String] = []
         // Full disks can cost the managers their majority. `system prune` must then get past networks to the images.
-        var onlyLocal = false
-        if await cluster.membership().isDiskFull { onlyLocal = (try? await tablesWithTimeout()) == nil }
-        for entry in try await entries(onlyLocal: onlyLocal) where !entry.isUsed {
+        var result = Docker.NetworksPruned(NetworksDeleted: nil)
+        let membership = await cluster.membership()
+        if membership.isDiskFull, isManaging(membership) {
+            do { _ = try await tablesWithTimeout() } catch {
+                result.Warnings = ["the cluster's networks were not pruned: \(error)"]
+            }
+        }
+        for entry in try await entries(onlyLocal: result.Warnings != nil) where !entry.isUsed {
             let network = entry.network
             // Never prune config-only and ingress networks, as in Docker. A macvlan network of the cluster may need a
             // config-only network on this node.
@@ -185,8 +190,8 @@ extension EngineAPI {
                 continue
             }
         }
-        return try Reply.json(
-            Docker.NetworksPruned(NetworksDeleted: removed.isEmpty ? nil : removed), defaults: ["NetworksDeleted": nil])
+        if !removed.isEmpty { result.NetworksDeleted = removed }
+        return try Reply.json(result, defaults: ["NetworksDeleted": nil])
     }
 
     // MARK: Containers

@@ -25,6 +25,7 @@ struct Pruning {
     func networks() async throws {
         let query = try EngineClient.filters(parsing: filter)
         let answer = try await engine.post(["networks", "prune"], query, as: Docker.NetworksPruned.self)
+        for warning in answer.Warnings ?? [] { Console.error(warning) }
         list(answer.NetworksDeleted ?? [], "Networks")
     }
 
