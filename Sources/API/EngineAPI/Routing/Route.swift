@@ -79,6 +79,11 @@ enum Route: Sendable {
             Failure(
                 .unimplemented,
                 "\(method.rawValue) /\(path.joined(separator: "/")) is not supported by this engine")
+        case "volumes" where path.count == 3 && (method == .get || method == .delete):
+            Failure(
+                .notFound,
+                "no such volume: \(path[1])/\(path[2]): this command takes only the names of this node's volumes. Run "
+                    + "`swarmctl volume \(method == .get ? "inspect" : "rm") \(path[2])` on the node \(path[1])")
         default: Failure(.notFound, "page not found")
         }
     }
