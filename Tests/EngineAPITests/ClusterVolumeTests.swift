@@ -187,6 +187,16 @@ import Testing
         }
     }
 
+    @Test(arguments: [NamedVolumes.named(["aside"]), .named(["data"]), .unknown(reason: "no manager has answered")])
+    func pruningKeepsAnAsideVolumeUntilTheManagersGiveItUp(named: NamedVolumes) async throws {
+        try await FakeEngine.serve(clusterVolumes: FakeClusterVolumes(named: named)) { engine in
+            _ = try await engine.volumes.create("aside", VolumeDefinition(labels: ["swarm.volume.aside-of": "data"]))
+            let path = "/volumes/prune?filters=" + TestClient.escaped(#"{"all":["true"]}"#)
+            let pruned: Docker.VolumesPruned = try await TestClient(engine: engine).send("POST", path).decoded()
+            #expect(pruned.VolumesDeleted.isEmpty && pruned.Warnings?.first?.hasSuffix(": aside") == true)
+        }
+    }
+
     @Test(arguments: ["swarm.backup", "swarm.backup.at", "swarm.standby"])
     func aVolumeIsNotCreatedWithAPolicyLabel(label: String) async throws {
         try await FakeEngine.serve { engine in

@@ -1,9 +1,10 @@
 """Nodes that return with an earlier state of a volume, or of its standby copy."""
 
+import itertools
 import shutil
 from pathlib import Path
 
-from harness import IMAGE, LabCase, slow
+from harness import CLIENTS, IMAGE, LabCase, slow
 
 SOURCE, COPY = "n2", "n3"
 OLD, NEW = ["old"], ["old", "new"]
@@ -111,6 +112,18 @@ class StandbyCase(LabCase):
 class OlderFolders(StandbyCase):
     at_once = 5
 
+    def prune_aside_volumes(self) -> str:
+        own = f"--filter=label=swarm.volume.aside-of={self.name}"
+        return self.swarmctl("volume", "prune", "--all", "--force", own, node=COPY).stderr
+
+    def test_a_volume_of_another_node_is_removed_there(self) -> None:
+        for client, verb in itertools.product(CLIENTS, ("rm", "inspect")):
+            refused = self.client(client, "volume", verb, f"{COPY}/{self.name}", must_succeed=False)
+            self.assertEqual(refused.status, 1)
+            self.assertRegex(refused.stderr, f"(?i)no such volume: {COPY}/{self.name}")
+            if client == "swarmctl":
+                self.assertIn(f"`swarmctl volume {verb} {self.name}` on the node {COPY}", refused.stderr)
+
     def test_an_older_data_folder_is_used_only_by_choice(self) -> None:
         self.snapshot(self.volume(SOURCE) / "_data")
         self.add_row("new")
@@ -121,6 +134,8 @@ class OlderFolders(StandbyCase):
         self.choose(SOURCE)
         self.assert_protected(SOURCE, OLD)
         self.assertEqual(self.rows(COPY, "-aside-*"), NEW)
+        self.prune_aside_volumes()
+        self.assertEqual(list(self.volume(COPY).parent.glob(f"{self.name}-aside-*")), [])
 
     def test_the_task_continues_when_its_disk_covers_the_old_folder_again(self) -> None:
         data = self.volume(SOURCE) / "_data"
@@ -141,6 +156,9 @@ class OlderFolders(StandbyCase):
         self.assert_waits()
         self.swarmctl("service", "rm", self.name)
         self.becomes(lambda: self.rows(COPY, "-aside-*"), NEW)
+        self.assertIn("newest data", self.prune_aside_volumes())
+        self.becomes(lambda: "-aside-" in self.listing(), True)
+        self.assertIn("newest data", self.prune_aside_volumes())
         self.create()
         self.assert_waits()
         (aside,) = self.volume(COPY).parent.glob(f"{self.name}-aside-*")
@@ -153,6 +171,19 @@ class OlderFolders(StandbyCase):
         (self.volume(SOURCE) / "_data/rows").write_text("old\n")
         self.scale(1)
         self.assert_protected(SOURCE, OLD)
+
+    @slow
+    def test_a_folder_that_is_replaced_by_hand_does_not_erase_the_copy(self) -> None:
+        self.add_row("new")
+        self.scale(0)
+        self.spare("snapshot").mkdir()
+        (self.spare("snapshot") / "rows").write_text("other\n")
+        self.revert(self.volume(SOURCE) / "_data")
+        self.scale(1)
+        self.becomes(lambda: PROBLEM in self.listing() or self.rows(COPY) != NEW, True)
+        self.assertEqual(self.rows(COPY), NEW)
+        self.choose(SOURCE)
+        self.assert_protected(SOURCE, ["other"])
 
     def test_files_of_another_volume_may_be_copied_in(self) -> None:
         other = f"other{self.port}"

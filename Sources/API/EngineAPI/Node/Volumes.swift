@@ -44,6 +44,9 @@ extension VolumeRecord {
     }
 
     private static let copyLabel = "swarm.volume.copy"
+
+    /// The former name of a volume that was kept aside.
+    fileprivate var asideOf: String? { definition.labels["swarm.volume.aside-of"] }
 }
 
 /// Volume routes besides those of ``ObjectKind``.
@@ -96,14 +99,15 @@ extension EngineAPI {
         // Before API 1.42, prune removed named volumes too.
         let takesAll = try filters.boolean("all") ?? exchange.target.isOlder(thanMinor: 42)
         var result = Docker.VolumesPruned(VolumesDeleted: [], SpaceReclaimed: 0)
-        let unused = try await volumes.list().volumes.filter { volume in
+        let all = try await volumes.list().volumes
+        let unused = all.filter { volume in
             let labels = volume.definition.labels
             let isLeft = volume.isAwaited || labels["com.docker.volume.anonymous"] == nil
             return volume.definition.isFolder && volume.users == 0 && (takesAll || !isLeft)
                 && filters.allowsLabels("label", labels) && filters.lacksLabels("label!", labels)
         }
-        let (free, warning) = await unclaimed(unused)
-        result.Warnings = warning.map { [$0] }
+        let (free, warnings) = await unclaimed(unused, among: Set(all.map(\.name)))
+        if !warnings.isEmpty { result.Warnings = warnings }
         for volume in free {
             let bytes = (try? await volumes.size(of: volume)) ?? 0
             do {
@@ -121,19 +125,32 @@ extension EngineAPI {
         return try Reply.json(result)
     }
 
-    /// - Returns: the volumes that no service names, and a warning if others are kept for that reason.
-    private func unclaimed(_ unused: [VolumeRecord]) async -> (volumes: [VolumeRecord], warning: String?) {
-        guard !unused.isEmpty, let claims = await clusterVolumes?.namedVolumes() else { return (unused, nil) }
-        func split(_ why: String, keeping isKept: (VolumeRecord) -> Bool) -> ([VolumeRecord], String?) {
-            let kept = unused.filter(isKept).map(\.name).joined(separator: ", ")
-            return (unused.filter { !isKept($0) }, kept.isEmpty ? nil : "\(why): \(kept)")
+    /// - Parameter present: the names of all volumes of this node.
+    /// - Returns: the volumes that the cluster does not need, and a warning for each reason to keep others.
+    private func unclaimed(_ unused: [VolumeRecord], among present: Set<String>) async -> ([VolumeRecord], [String]) {
+        guard !unused.isEmpty, let claims = await clusterVolumes?.namedVolumes() else { return (unused, []) }
+        var (free, warnings) = (unused, [String]())
+        func keep(_ why: String, where isKept: (VolumeRecord) -> Bool) {
+            let kept = free.filter(isKept).map(\.name).joined(separator: ", ")
+            if !kept.isEmpty { warnings.append("\(why): \(kept)") }
+            free.removeAll(where: isKept)
         }
         switch claims {
-        case .named(let names): return split("kept, since services name them") { names.contains($0.name) }
+        case .named(let names):
+            keep("kept, since they may have the newest data of a volume (`swarmctl volume rm` removes them)") {
+                volume in
+                guard let former = volume.asideOf else { return false }
+                // Until the node's next report, the managers know it by its former name.
+                return names.contains(volume.name) || names.contains(former) && !present.contains(former)
+            }
+            keep("kept, since services name them") { names.contains($0.name) }
         case .unknown(let reason):
             // Anonymous volumes of removed services too: a renamed service may wait for one.
-            return split("kept, since tasks have used them and \(reason)") { $0.isAwaited || $0.wasUsedByTask }
+            keep("kept, since tasks have used them and \(reason)") {
+                $0.isAwaited || $0.wasUsedByTask || $0.asideOf != nil
+            }
         }
+        return (free, warnings)
     }
 
     /// The volumes for `GET /system/df`. As in Docker, only directory volumes, since mounted ones take no space here.

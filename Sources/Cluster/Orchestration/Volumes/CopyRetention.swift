@@ -76,9 +76,19 @@ extension ClusterTables {
         }
     }
 
-    /// Whether the volume has data of a slot whose own volume is out of reach. `volume prune` leaves it alone.
+    /// Whether the volume has data of a slot whose own volume is out of reach, or data that its original has lost.
+    /// `volume prune` leaves it alone.
     public func isLastResort(_ volume: NodeVolume) -> Bool {
-        guard let lineage = volume.data?.identity.lineage else { return false }
+        guard let data = volume.data else { return false }
+        if volume.copy != nil || !data.asideOf.isEmpty {
+            let name = data.asideOf.isEmpty ? volume.name : data.asideOf
+            let originals = holders(ofVolume: name).compactMap { $0.volumes.named(name)?.data?.identity }
+            let isAhead = originals.contains {
+                $0 == data.identity.reverted || $0.relation(to: data.identity) == .ancestor
+            }
+            if isAhead, !originals.contains(where: { $0.continues(data.identity) }) { return true }
+        }
+        let lineage = data.identity.lineage
         return services.sorted.flatMap(\.volumeBindings).contains { binding in
             guard binding.identity.lineage == lineage else { return false }
             guard let node = nodes[binding.node], node.isHeard else { return true }
