@@ -76,6 +76,35 @@ private struct ProblemScene {
         #expect(scene.kinds(at: 810) == "replicas-missing")
     }
 
+    @Test func `Conditions of any kind are listed while their node is ready`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        for kind in NodeCondition.Kind.known + [.init(name: "future")] {
+            scene.nodes[0].description?.conditions = [NodeCondition(kind: kind, silentPeers: [scene.nodes[1].id])]
+            #expect(scene.kinds(at: 5) == "node-\(kind)")
+            #expect(scene.kinds(at: 5, for: viewer) == "")
+        }
+        scene.nodes[0].status.state = .down
+        #expect(scene.kinds(at: 5) == "node-down majority-at-risk")
+    }
+
+    @Test func `A fault that other nodes measure is one problem`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        let cuts = scene.nodes.map { NodeCondition(kind: .overlay, since: ProblemScene.time(1), silentPeers: [$0.id]) }
+        scene.nodes[0].description?.conditions = [cuts[2]]
+        scene.nodes[2].status.state = .down
+        #expect(scene.kinds(at: 5) == "node-down majority-at-risk")
+        scene.nodes[2].status = NodeStatus(state: .ready, since: ProblemScene.time(10))
+        #expect(scene.kinds(at: 20) == "")
+        scene.nodes[2].description?.conditions = [cuts[0]]
+        #expect(scene.kinds(at: 40) == "node-overlay node-overlay")
+        scene.nodes[2].description?.conditions = [NodeCondition(kind: .networkProcess)]
+        #expect(scene.kinds(at: 40) == "node-network-process node-overlay")
+        for index in [0, 2] { scene.nodes[index].description?.conditions = [NodeCondition(kind: .clock)] }
+        #expect(scene.list(at: 40).map(\.Object) == ["cluster"])
+    }
+
     @Test func `A crash loop keeps its identity between crashes, and ends`() {
         var scene = ProblemScene()
         for start in [0, 10, 20] { scene.next(.failed, at: start, "exit 1") }

@@ -126,6 +126,44 @@ import Testing
         #expect(duties.hasEnded && duties.takeReports(at: .zero) == nil)
     }
 
+    /// Applies the pending reports, and returns their changes.
+    private mutating func store() throws -> [StateChange] {
+        var changes: [StateChange] = []
+        while let reports = duties.takeReports(at: .zero) {
+            changes += try tables.apply(reports, at: tables.index + 1).get()
+            duties.onReportsWritten()
+        }
+        return changes
+    }
+
+    @Test mutating func conditionsWaitForOlderNodesAndAreWrittenOnceAlsoAcrossLeaders() throws {
+        let version = StoredFeature.nodeCondition.since.description
+        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
+        let (session, began) = (SessionID(value: 1), Timestamp(nanoseconds: 7))
+        let reported = ["future", "disk", "disk"].map { NodeCondition(kind: .init(name: $0)) }
+        _ = register(node, told)
+        _ = duties.onConditions(session, reported, tables, wallClock: began)
+        _ = register(NodeID(value: 6), told)
+        let upgrades = try store()
+        #expect(tables.nodes[node]?.conditions == [])
+        _ = duties.beginPass(upgrades, tables, now: start, wallClock: began)
+        let changes = try store()
+        #expect(changes.map { tables.nodesAffected(by: $0) } == [.nobody])
+        let stored = ["disk", "future"].map { NodeCondition(kind: .init(name: $0), since: began) }
+        #expect(tables.nodes[node]?.conditions == stored)
+
+        duties = LeaderDuties(hostRoutes: [], mtu: 1398)
+        _ = duties.begin(tables, now: start)
+        _ = register(node, told)
+        _ = try store()
+        #expect(tables.nodes[node]?.conditions == stored)
+        _ = duties.onConditions(session, reported, tables, wallClock: began + .seconds(9))
+        #expect(duties.takeReports(at: .zero) == nil)
+        _ = duties.onConditions(session, [], tables, wallClock: began)
+        _ = try store()
+        #expect(tables.nodes[node]?.conditions == [])
+    }
+
     /// Older managers would drop the port, and their state would diverge.
     @Test mutating func aNodesPortIsStoredOnceEveryNodeReadsIt() throws {
         let version = StoredFeature.agentPort.since.description

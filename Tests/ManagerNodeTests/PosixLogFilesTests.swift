@@ -126,6 +126,8 @@ import Testing
             #expect(reserve.replenish())
             var snapshot = files.another()
             try snapshot.create("snapshot", bytes: 0)
+            try snapshot.write("snapshot", [UInt8](repeating: 1, count: 12 * megabyte), at: 0)
+            #expect(LogReserve.shortage(at: files.path(of: "")) == nil, "a third of the disk is free")
             #expect(throws: Failure.self) {
                 try snapshot.write("snapshot", [UInt8](repeating: 1, count: 25 * megabyte), at: 0)
             }

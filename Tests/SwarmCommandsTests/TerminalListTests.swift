@@ -126,7 +126,7 @@ import Testing
         #expect(NodeDisks.trouble(of: disk) == "95% of inodes used")
         disk.used_bytes = 900
         let row = NodeList.terminalRow(
-            ["ID": Self.id + " *", "StatusText": "Ready"], id: Self.id, disk: NodeDisks.trouble(of: disk))
+            ["ID": Self.id + " *", "StatusText": "Ready"], id: Self.id, trouble: NodeDisks.trouble(of: disk))
         #expect(row == ["ID": "cpgd0jw4k639 *", "StatusText": "Ready (disk 90% full)"])
     }
 

@@ -5,12 +5,16 @@ import Primitives
 
 /// The texts in which a manager reports outages of other nodes.
 enum Outages {
-    /// The log line for a node that went down or came back; nil for any other change.
+    /// The log line for a node that went down, came back or has other conditions; nil for any other change.
     static func news(of change: StateChange) -> (level: Logger.Level, text: String)? {
-        guard case .node(let before)? = change.before, case .node(let after)? = change.after,
-            before.status.state != after.status.state
-        else { return nil }
+        guard case .node(let before)? = change.before, case .node(let after)? = change.after else { return nil }
         let node = "node \(after.hostname) (\(after.id))"
+        if before.status.state == after.status.state {
+            let kinds = after.conditions.map(\.kind.name)
+            if kinds == before.conditions.map(\.kind.name) { return nil }
+            if kinds.isEmpty { return (.info, "\(node) has no conditions any more") }
+            return (.warning, "\(node) has conditions: \(kinds.joined(separator: ", "))")
+        }
         if after.status.state == .down {
             return (.warning, "\(node) is down" + (after.status.message.isEmpty ? "" : ": \(after.status.message)"))
         }

@@ -188,7 +188,7 @@ public actor Daemon {
         let surroundings = NodeRuntime.Surroundings(
             folder: folder, hostRoutes: machine.hostRoutes(), overlayMTU: machine.overlayMTU(agent.record.value),
             namedManagers: settings.namedManagers, containersSocket: settings.containersSocket, marks: marks,
-            runFolder: settings.run,
+            runFolder: settings.run, conditions: try machine.conditionWatch(),
             wipe: { [folder] all throws(Failure) in try folder.removeLogs(all: all) },
             setAside: { [folder] () throws(Failure) in try folder.setLogAside() })
         let images = try machine.images.store()

@@ -23,6 +23,7 @@ final class NodeRuntime: Sendable {
     let worker: Worker
     let tasks: ContainerTasks
     let transfers: VolumeTransfers
+    let conditions: ConditionWatch
     private let backups: VolumeBackups
     /// Held until ``run()`` passes it to the server.
     private let listener: Mutex<OwnedDescriptor?>
@@ -48,6 +49,7 @@ final class NodeRuntime: Sendable {
         var marks: SessionMarkBook
         /// The directory for files that must not outlive the machine's run.
         var runFolder: String
+        var conditions: ConditionWatch
         /// Removes the log once this node is no longer a manager and, if `all`, also one that was set aside.
         var wipe: @Sendable (_ all: Bool) throws(Failure) -> Void
         /// Permanently and durably takes the log out of use, without deleting it.
@@ -113,6 +115,7 @@ final class NodeRuntime: Sendable {
         _ surroundings: Surroundings, _ log: Logger
     ) {
         containersSocket = surroundings.containersSocket
+        conditions = surroundings.conditions
         transfers = VolumeTransfers(
             node: credentials.current.identity.node, tasks: agent.tasks, connections: connections)
         backups = VolumeBackups(
@@ -204,6 +207,7 @@ final class NodeRuntime: Sendable {
                 group.addTask { try await NodeListener.serve(server, accepted) }
                 group.addTask { [keeper] in try await keeper.run() }
                 group.addTask { [backups] in await backups.run() }
+                group.addTask { [self] in await conditions.run(worker, keeper) }
                 group.addTask { [self] in
                     await worker.leases.run(worker, credentials, connections, address: membership.listenAddress)
                 }

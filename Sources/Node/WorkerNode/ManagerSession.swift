@@ -158,8 +158,10 @@ public struct ManagerSession: Sendable {
                         throw Ended(
                             leader: end.leaderAddress, message: end.message, isFenced: end.isFenced,
                             isParted: end.isParted)
-                    // Not earlier: after an election the managers are busy enough with new connections.
-                    case .heartbeatAnswer: connections.dropSessionClients { $0 != address }
+                    case .heartbeatAnswer(let time):
+                        worker.onLeaderTime(time)
+                        // Not earlier: after an election the managers are busy enough with new connections.
+                        connections.dropSessionClients { $0 != address }
                     case nil: continue
                     }
                 }
@@ -227,6 +229,7 @@ extension AgentMessage {
         case .heartbeat(let usage, let volumes, let removed):
             self = .heartbeat(AgentHeartbeat(usage: usage, volumes: volumes, removedVolumes: removed))
         case .door(let status): self = .heartbeat(AgentHeartbeat(frontDoor: status))
+        case .conditions(let conditions): self = .heartbeat(AgentHeartbeat(conditions: conditions))
         case .traffic(let traffic): self = .heartbeat(AgentHeartbeat(traffic: traffic))
         case .answer(let sequence): self = .answer(sequence: sequence)
         case .routes(let routes):

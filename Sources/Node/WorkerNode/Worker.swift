@@ -1,4 +1,4 @@
-import AgentCore
+public import AgentCore
 public import ClusterModel
 import DockerSchema
 import LaunchProtocol
@@ -36,6 +36,9 @@ public actor Worker {
     private var toldVolumes: [NodeVolume]?
     private var toldRemovals: [VolumeIdentity] = []
     private var toldDoor = DoorStatus.off
+    private var conditions: [NodeCondition]?
+    private var toldConditions: [NodeCondition]?
+    private nonisolated let clocks = Mutex(ClockComparison())
     private var trafficReports: Task<Void, Never>?
     /// All orders for the node's volumes, at each change from the first complete assignments on.
     public nonisolated let volumeOrders: AsyncStream<[VolumeOrder]>
@@ -64,6 +67,7 @@ public actor Worker {
         /// Carries the usage of autoscaled services' tasks, and the node's volumes if they have changed.
         case heartbeat([TaskUsage], [NodeVolume]?, removed: [VolumeIdentity])
         case door(DoorStatus)
+        case conditions([NodeCondition])
         case traffic(DoorTraffic)
         case routes(NodeRoutes)
         /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
@@ -146,7 +150,7 @@ public actor Worker {
         session = continuation
         toldRoutes = nil
         (unanswered, sessionCount, toldVolumes, toldDoor) = (nil, sessionCount + 1, volumes, door)
-        toldRemovals = []
+        (toldRemovals, toldConditions) = ([], nil)
         perform(agent.onSession())
         return stream
     }
@@ -165,6 +169,7 @@ public actor Worker {
         let volumes = changedVolumes { $0 != $1 }
         report(.heartbeat(usage.take(), volumes, removed: volumes == nil ? [] : toldRemovals))
         reportDoor()
+        reportConditions()
         guard usage.begins(now: Clock.now) else { return }
         let tasks = agent.tasks.filter { $0.phase == .running && $0.task.reportsUsage }.map(\.task.id)
         // Sample in the background, so that no heartbeat waits for the kernel; a later one reports the result.
@@ -180,6 +185,24 @@ public actor Worker {
     public func report(routes: NodeRoutes) {
         if exchange(&toldRoutes, with: routes) != routes { report(.routes(routes)) }
     }
+
+    /// Reports a change at once, without waiting for the next heartbeat.
+    public func setConditions(_ present: [NodeCondition]) {
+        conditions = present
+        reportConditions()
+    }
+
+    private func reportConditions() {
+        guard let conditions, conditions != toldConditions else { return }
+        toldConditions = conditions
+        report(.conditions(conditions))
+    }
+
+    nonisolated func onLeaderTime(_ time: Timestamp) {
+        clocks.withLock { $0.onAnswer(leader: time, own: Clock.wallTime) }
+    }
+
+    public nonisolated var clockSample: ConditionSample { clocks.withLock { $0.sample } }
 
     /// Replaces the managers' addresses; an empty list is ignored.
     public func follow(_ known: [String]) {

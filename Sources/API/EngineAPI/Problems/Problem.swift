@@ -12,6 +12,7 @@ struct Problem: Hashable, Sendable {
         case subnetOverlap
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
+        case condition(NodeCondition.Kind)
 
         /// The names are part of the API and of the metrics.
         var name: String {
@@ -35,6 +36,7 @@ struct Problem: Hashable, Sendable {
             case .certificateExpiring: "certificate-expiring"
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
+            case .condition(let kind): "node-\(kind)"
             }
         }
     }

@@ -5,7 +5,7 @@ import Primitives
 
 extension ProblemSurvey {
     func ofNodes() -> [Problem] {
-        var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) }
+        var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) } + ofConditions()
         if let majority = majority() { found.append(majority) }
         return found
     }
@@ -32,6 +32,7 @@ extension ProblemSurvey {
             "Node \(name) \(state)", since: status.state == .ready ? nil : status.since)
         if let message = Docker.NodeStatus(of: node, now: now).Message { problem.details = [.open(message)] }
         problem.remedies = [Docker.Remedy("Start the machine, and check there", "systemctl", "status", "swarmd")]
+        if let disk = diskFault(of: node) { (problem.cause, problem.remedies) = (disk, []) }
         guard status.state == .down else { return problem }
         let (word, isManager) = (argument(for: node), node.spec.role == .manager)
         let purpose = "If it and its volumes are lost for good"
@@ -64,7 +65,7 @@ extension ProblemSurvey {
             "Only \(reached) of \(voters.count) managers answer: if another fails, the cluster has no leader",
             since: lost.compactMap { downNode($0.id)?.status.since }.max())
         problem.remedies = [Docker.Remedy("See the managers", "swarmctl", "node", "ls", "--filter", "role=manager")]
-        if lost.count == 1 { problem.cause = .loss(of: lost[0].id) }
+        if lost.count == 1 { problem.cause = diskFault(of: lost[0]) ?? .loss(of: lost[0].id) }
         return problem
     }
 }

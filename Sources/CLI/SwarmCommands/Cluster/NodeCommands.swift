@@ -41,7 +41,10 @@ struct NodeList: EngineCommand {
         var disks = NodeDisks()
         if output.isForTerminal {
             disks = await NodeDisks(of: nodes, engine)
-            rows = zip(rows, nodes).map { NodeList.terminalRow($0, id: $1.ID, disk: disks.troubles[$1.ID]) }
+            rows = zip(rows, nodes).map { row, node in
+                NodeList.terminalRow(
+                    row, id: node.ID, trouble: NodeList.trouble(of: node, among: nodes, disk: disks.troubles[node.ID]))
+            }
         }
         rows.sort { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
         try Listing(
@@ -57,12 +60,23 @@ struct NodeList: EngineCommand {
         try await engine.get(["info"], as: Docker.Info.self).Swarm
     }
 
-    /// Shortens the ID, and adds the trouble of the node's disk to its status.
-    static func terminalRow(_ row: [String: String], id: String, disk: String?) -> [String: String] {
+    /// Shortens the ID, and adds the node's trouble to its status.
+    static func terminalRow(_ row: [String: String], id: String, trouble: String?) -> [String: String] {
         var row = row
         row["ID"] = row["ID"]?.replacing(id, with: id.shortID(false))
-        if let disk { row["StatusText", default: ""] += " (\(disk))" }
+        if let trouble { row["StatusText", default: ""] += " (\(trouble))" }
         return row
+    }
+
+    /// `disk 97% full, memory`: the disk's usage if it is high, and the conditions. Peers that are down are no trouble of
+    /// this node.
+    static func trouble(of node: Docker.Node, among nodes: [Docker.Node], disk: String?) -> String? {
+        let conditions = (node.Status.Conditions ?? []).filter { condition in
+            guard let peers = condition.SilentPeers else { return disk == nil || !condition.isOfRoom }
+            return nodes.count { $0.Status.State != "ready" && peers.contains($0.ID) } < peers.count
+        }
+        let words = (disk.map { [$0] } ?? []) + conditions.map(\.Kind)
+        return words.isEmpty ? nil : words.joined(separator: ", ")
     }
 
     /// - Parameter tls: the current issuer of node certificates.

@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 
 /// The nodes whose disks are nearly full. Each node is asked, because the cluster's state has no disk usage.
@@ -71,4 +72,9 @@ struct NodeDisks {
             "GET", ["nodes", node, "stats"], query, within: CommandLimits.diskAnswerSeconds)
         return try await engine.decoded(answer, as: [Docker.ContainerStats].self)
     }
+}
+
+extension Docker.ReportedCondition {
+    /// Whether the condition says the same as a trouble of ``NodeDisks``.
+    var isOfRoom: Bool { [NodeCondition.Kind.disk, .inodes].contains { $0.name == self.Kind } }
 }

@@ -31,9 +31,10 @@ struct DashboardOverview: Codable, Hashable {
         let machines = DashboardOverview.byKey("ID", usage.machines(by: .name))
         self.nodes = nodes.map { node in
             var row = NodeList.row(node, own: "", tls: nil, forQuiet: true)
-            if let disk = usage.disk(of: node.ID) {
-                row["DiskPerc"] = "\(NodeDisks.usedPercent(of: disk))%"
-                if let trouble = NodeDisks.trouble(of: disk) { row["StatusText", default: ""] += " (\(trouble))" }
+            let disk = usage.disk(of: node.ID)
+            row["DiskPerc"] = disk.map { "\(NodeDisks.usedPercent(of: $0))%" }
+            if let trouble = NodeList.trouble(of: node, among: nodes, disk: disk.flatMap(NodeDisks.trouble)) {
+                row["StatusText", default: ""] += " (\(trouble))"
             }
             row.merge(machines[node.ID] ?? [:]) { own, _ in own }
             if !usage.hasRates(of: node.ID) { (row["CPUPerc"], row["NetRate"]) = (nil, nil) }
@@ -46,6 +47,7 @@ struct DashboardOverview: Codable, Hashable {
         if let problems {
             found = problems.map { DashboardTrouble($0) }
             found += nodes.compactMap { node -> DashboardTrouble? in
+                if node.Status.Conditions?.contains(where: \.isOfRoom) == true { return nil }
                 guard let disk = usage.disk(of: node.ID), let reason = NodeDisks.trouble(of: disk) else { return nil }
                 return DashboardTrouble(
                     kind: .node, id: node.ID, name: node.Description?.Hostname ?? node.ID, reasons: [reason])

@@ -58,6 +58,9 @@ enum PrettyInspection {
                 ("memory", description?.Resources.MemoryBytes.map(Humanize.memory) ?? ""),
                 ("version", description?.Engine.EngineVersion ?? ""),
             ]
+            lines += (node.Status.Conditions ?? []).map {
+                ("conditions.\($0.Kind)", "\($0.Measured); began \(ago($0.Since))")
+            }
             lines += (node.Spec.Labels ?? [:]).sorted { $0.key < $1.key }.map { ("labels.\($0.key)", $0.value) }
             print(description?.Hostname ?? node.ID, lines)
         }

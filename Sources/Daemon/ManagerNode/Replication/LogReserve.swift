@@ -43,9 +43,10 @@ public struct LogReserve: Sendable {
         case space, inodes
     }
 
-    /// Judges as `df` does: the blocks that only root may use are not free.
+    /// Judges as `df` does: the blocks that only root may use are not free. A disk that is too small for a reserve is
+    /// full only once images have no room either.
     public static func shortage(at path: String) -> Shortage? {
-        (try? DiskRoom(at: path)).flatMap { shortage($0, freeBytes: $0.freeBytes) }
+        (try? DiskRoom(at: path)).flatMap { shortage($0, freeBytes: $0.usableBytes > 0 ? .max : $0.freeBytes) }
     }
 
     /// File systems without a limit report a total of zero.

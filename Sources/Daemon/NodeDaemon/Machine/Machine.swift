@@ -175,6 +175,12 @@ final class Machine: NodePort {
         return tasks
     }
 
+    func conditionWatch() throws -> ConditionWatch {
+        ConditionWatch(
+            folder: settings.state, cgroup: try Cgroup(layout: .ofThisNode(), path: settings.cgroupParent),
+            network: network, log: log)
+    }
+
     func forgetTasks() { removeTree("\(settings.state)/records") }
 
     /// Removes the overlay key, so that the next cluster gets a new one.

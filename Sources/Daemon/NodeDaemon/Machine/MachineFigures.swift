@@ -55,7 +55,7 @@ enum MachineFigures {
         return usage
     }
 
-    private static func sizes(in text: String) -> [Substring: UInt64] {
+    static func sizes(in text: String) -> [Substring: UInt64] {
         var sizes: [Substring: UInt64] = [:]
         for line in text.split(separator: "\n") {
             let words = line.split { $0 == " " || $0 == ":" }

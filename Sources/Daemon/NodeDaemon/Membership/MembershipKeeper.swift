@@ -267,7 +267,6 @@ actor MembershipKeeper {
     private func checkDisk() throws {
         guard Clock.now >= nextDiskCheck, !isPaused else { return }
         defer { nextDiskCheck = Clock.now + MembershipKeeper.diskCheckInterval }
-        disk.measure(log)
         if standing.manager != nil { parts.folder.logReserve.replenish() }
         guard case .suspended(let raftID, _) = standing.part else { return }
         do {

@@ -1,0 +1,79 @@
+import AgentCore
+import ClusterModel
+import LinuxSystem
+import Logging
+import NodeNetwork
+import Primitives
+import Synchronization
+import WorkerNode
+
+/// Measures this node's conditions, logs their changes, and passes them to the agent.
+final class ConditionWatch: Sendable {
+    private let folder: String
+    private let memory: MemoryProbe
+    private let network: NodeNetwork
+    private let log: Logger
+    private let present = Mutex<[NodeCondition]?>(nil)
+
+    init(folder: String, cgroup: Cgroup, network: NodeNetwork, log: Logger) {
+        self.folder = folder
+        memory = MemoryProbe(cgroup: cgroup)
+        self.network = network
+        self.log = log
+    }
+
+    /// The conditions for `info`. Only the managers can tell whether those of the overlay and the clock are this node's
+    /// fault.
+    var ownFaults: [NodeCondition] {
+        present.withLock { $0 ?? [] }.filter { $0.kind != .overlay && $0.kind != .clock }
+    }
+
+    /// Runs until cancelled.
+    func run(_ worker: Worker, _ keeper: MembershipKeeper) async {
+        let disk = DiskProbe(folder: folder) { [folder, log, watch = keeper.disk] writes in
+            watch.measure(log)
+            return DiskProbe.measure(folder, writes: writes)
+        }
+        var tracker = ConditionTracker(now: Clock.now)
+        repeat {
+            var samples = await networkSamples()
+            samples.merge(disk.sample()) { $1 }
+            samples[.memory] = .memory(memory.supplies())
+            samples[.clock] = worker.clockSample
+            // The figures may show room although the log has none, as under a quota.
+            if keeper.suspension != nil, let inodes = samples[.inodes] {
+                samples[inodes.isSick ? .inodes : .disk] = .sick("the manager is suspended until \(folder) has room")
+            }
+            for transition in tracker.onSamples(samples, now: Clock.now) { note(transition) }
+            if let conditions = tracker.conditions, present.withLock({ exchange(&$0, with: conditions) }) != conditions
+            {
+                await worker.setConditions(conditions)
+            }
+        } while (try? await Task.sleep(for: ConditionLimits.sampleInterval)) != nil
+    }
+
+    private func networkSamples() async -> [NodeCondition.Kind: ConditionSample] {
+        let health = await network.health
+        let overlay = await network.overlayHealth
+        func sample(_ name: String, _ health: ProcessHealth) -> ConditionSample {
+            .process(name, unresponsiveSince: health.unresponsiveSince, lastHang: health.lastHang, now: Clock.now)
+        }
+        return [
+            .networkProcess: sample("the network process", health.networkProcess),
+            .proxy: sample("the proxy", health.proxy),
+            .overlay: overlay.isCutOff
+                ? .sick("no probed node answers through the overlay", silentPeers: overlay.silent) : .well,
+        ]
+    }
+
+    private func note(_ transition: ConditionTracker.Transition) {
+        switch transition {
+        case .reported(let condition): log.warning("\(condition.warning)")
+        case .ended(let kind): log.notice("this node no longer has the condition \(kind)")
+        }
+    }
+}
+
+extension NodeCondition {
+    var warning: String { "this node has the condition \(kind): \(measured)" }
+}

@@ -1,0 +1,46 @@
+import ClusterModel
+
+/// The thresholds of a node's conditions. `docs/nodes.md` names them.
+public enum ConditionLimits {
+    public static let sampleInterval = Duration.seconds(2)
+    /// Only every so many samples write to a healthy disk, which spares flash memory.
+    public static let samplesPerWrite = 4
+    /// Samples for which a probe of the disk may stay unanswered. Unlike time, they stand still with a paused machine.
+    public static let hungDiskSamples = 6
+
+    /// A resource is short below both a share and an amount, so that neither small nor large machines are misjudged.
+    struct Floor {
+        var percent: UInt64
+        var amount: UInt64
+    }
+
+    static let diskBytes = Floor(percent: 10, amount: 2 << 30)
+    static let inodes = Floor(percent: 5, amount: 50_000)
+    static let memoryBytes = Floor(percent: 10, amount: 256 << 20)
+    /// A shortage ends at this share of its floor.
+    static let recoveryPercent: UInt64 = 125
+
+    static let wrongClockSeconds: Int64 = 10
+    static let rightClockSeconds: Int64 = 5
+    /// The leader's answers that must agree, because a delayed one makes this node's clock seem ahead.
+    static let clockSamples = 3
+
+    /// Time for which the network process or the proxy may leave a probe unanswered.
+    static let unresponsiveTime = Duration.seconds(12)
+    /// Time for which a replaced process still counts as hung, so that people hear of it.
+    static let hangRetention = Duration.seconds(10)
+
+    /// Time for which a node must be well before a condition ends.
+    static let recoveryTime = Duration.seconds(10)
+    /// Time in which a daemon that has just started finds the conditions again that the managers have stored.
+    static let settlingTime = Duration.seconds(16)
+
+    /// Time for which a fault must last. The measurements of the other kinds include a delay.
+    static func onset(of kind: NodeCondition.Kind) -> Duration {
+        switch kind {
+        case .disk, .inodes: .seconds(4)
+        case .memory: .seconds(10)
+        default: .zero
+        }
+    }
+}

@@ -1,0 +1,64 @@
+public import ClusterModel
+public import Primitives
+
+/// Turns a node's samples into conditions that change rarely, because the managers store each change.
+public struct ConditionTracker: Sendable {
+    public enum Transition: Hashable, Sendable {
+        case reported(NodeCondition)
+        case ended(NodeCondition.Kind)
+    }
+
+    private enum Phase {
+        case suspected(since: Instant)
+        case present(NodeCondition, text: String, wellSince: Instant?)
+    }
+
+    private var phases: [NodeCondition.Kind: Phase] = [:]
+    private let start: Instant
+    private var isSettled = false
+
+    public init(now: Instant) { start = now }
+
+    /// Sorted by kind. Nil while it is too early to say that the node has none.
+    public var conditions: [NodeCondition]? {
+        guard isSettled else { return nil }
+        return phases.values.compactMap { phase -> NodeCondition? in
+            if case .present(let condition, _, _) = phase { condition } else { nil }
+        }.sorted { $0.kind < $1.kind }
+    }
+
+    /// - Parameter samples: kinds that are missing stay as they are.
+    public mutating func onSamples(_ samples: [NodeCondition.Kind: ConditionSample], now: Instant) -> [Transition] {
+        let transitions = samples.sorted { $0.key < $1.key }.compactMap { take($0.value, of: $0.key, now: now) }
+        if !isSettled {
+            // An early report would end the stored conditions that are only suspected so far.
+            let areAllPresent = phases.values.allSatisfy { if case .present = $0 { true } else { false } }
+            isSettled = !phases.isEmpty && areAllPresent || now >= start + ConditionLimits.settlingTime
+        }
+        return transitions
+    }
+
+    private mutating func take(_ sample: ConditionSample, of kind: NodeCondition.Kind, now: Instant) -> Transition? {
+        switch (phases[kind] ?? .suspected(since: now), sample) {
+        case (.suspected, .well), (.suspected, .undecided): phases[kind] = nil
+        case (.suspected(let since), .sick) where now < since + ConditionLimits.onset(of: kind):
+            phases[kind] = .suspected(since: since)
+        case (.present(_, _, let since?), .well) where now >= since + ConditionLimits.recoveryTime:
+            phases[kind] = nil
+            return .ended(kind)
+        case (.present(let condition, let text, let since), .well):
+            phases[kind] = .present(condition, text: text, wellSince: since ?? now)
+        case (.present(let condition, let text, _), .undecided):
+            phases[kind] = .present(condition, text: text, wellSince: nil)
+        case (.present(let condition, let known, _), .sick(let text, _, let peers))
+        where text == known && peers.sorted() == condition.silentPeers:
+            phases[kind] = .present(condition, text: text, wellSince: nil)
+        case (_, .sick(let text, let figures, let peers)):
+            let condition = NodeCondition(
+                kind: kind, measured: figures.map { "\(text) (\($0))" } ?? text, silentPeers: peers.sorted())
+            phases[kind] = .present(condition, text: text, wellSince: nil)
+            return .reported(condition)
+        }
+        return nil
+    }
+}
