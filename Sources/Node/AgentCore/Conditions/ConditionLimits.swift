@@ -27,8 +27,8 @@ public enum ConditionLimits {
 
     /// Time for which the network process or the proxy may leave a probe unanswered.
     static let unresponsiveTime = Duration.seconds(12)
-    /// Time for which a replaced process still counts as hung, so that people hear of it.
-    static let hangRetention = Duration.seconds(10)
+    /// Time for which a replaced process still counts as hung, which is long enough for a notification.
+    static let hangRetention = Duration.seconds(30)
 
     /// Time for which a node must be well before a condition ends.
     static let recoveryTime = Duration.seconds(10)
