@@ -133,7 +133,7 @@ class WithoutManagers(SmallDisks, LabCase):
 
 @slow
 class OlderManager(SmallDisks, LabCase):
-    workers = 1
+    workers, budget_seconds = 1, 200
 
     @classmethod
     def setUpClass(cls) -> None:

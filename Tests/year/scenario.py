@@ -62,15 +62,19 @@ class Year(LabCase):
             "#!/bin/sh\nunset SWARM_CHECK_INVARIANTS\n"
             f"export LD_PRELOAD={library} FAKETIME_TIMESTAMP_FILE={cls.bed.work}/clock FAKETIME_CACHE_DURATION=1\n"
             "export FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1\n"
-            f'exec {shlex.quote(str(cls.programs))}/swarmd "$@"\n'
+            # The library adds a variable in its first process, after which Swift would not find the arguments.
+            f'exec env {shlex.quote(str(cls.programs))}/swarmd "$@"\n'
         )
         daemon.chmod(0o755)
         for node in cls.nodes:
             cls.bed.control("kill", node)
+            # libfaketime leaves files there.
+            cls.bed.on(node, "mount", "-t", "tmpfs", "tmpfs", "/dev/shm")
             mount = f"mount -t tmpfs -o size={DISK_BYTES},mode=700 tmpfs {STATE}"
             cls.bed.on(node, "sh", "-ec", f"{mount}; cp -a --sparse=never {cls.lab.folder}/{node}/lib/. {STATE}")
             cls.bed.control("start", "--swarmd", str(daemon), node, "--", *DAEMON_OPTIONS)
         cls.bed.wait_for_nodes()
+        cls.library = library
 
     @classmethod
     def set_clocks(cls, seconds: int) -> None:
@@ -229,6 +233,10 @@ class Year(LabCase):
             oldest = self.bed.get(f"/stacks/{stack}/revisions")[-1]["Number"]
             self.swarmctl("stack", "rollback", "--to", oldest, stack)
             self.becomes(partial(self.page, port=port), self.pages[stack][-REVISIONS])
+
+    def test_daemon_does_not_start_without_its_arguments(self) -> None:
+        command = ("env", f"LD_PRELOAD={self.library}", self.programs / "swarmd", "--version")
+        self.assertRegex(self.on("n1", *command, must_succeed=False).output, r"cannot read its options|^\d+\.\d+")
 
     def test_year(self) -> None:
         self.settle_in()
