@@ -12,6 +12,8 @@ ALLOWED_RISE = {
     "files": 10,
     "descriptors": 6,
     "objects": 6,
+    # Connections between nodes come and go.
+    "descriptors swarmd": 11,
     # One segment of the log.
     "disk raft": 9 * MIB,
     # What the collector frees in one pass: 5 % of the disk.

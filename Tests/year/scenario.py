@@ -136,20 +136,19 @@ class Year(LabCase):
         expected = {"site": "deployed", f"site--try{period}": "deployed"}
         self.becomes(lambda: {view["Stack"]: view["State"] for view in self.bed.get("/sources")}, expected)
 
-    def abort_streams(self) -> None:
-        for node in self.nodes:
-            container = self.bed.get("/containers/json", node, filters={"name": ["steady"]})[0]["Id"]
-            for words in (
-                ("service", "logs", "--follow", "steady"),
-                ("logs", "--follow", container),
-                ("events", "--since=1"),
-                ("stats", container),
-                ("exec", "-i", container, "sh", "-c", "echo up; cat"),
-            ):
-                with self.spawn(self.command("swarmctl", *words, node=node)) as client:
-                    first = client.stdout.read(1)
-                    client.kill()
-                    self.assertTrue(first, f"{words}: {client.stderr.read()}")
+    def abort_streams(self, node: str) -> None:
+        container = self.bed.get("/containers/json", node, filters={"name": ["steady"]})[0]["Id"]
+        for words in (
+            ("service", "logs", "--follow", "steady"),
+            ("logs", "--follow", container),
+            ("events", "--since=1"),
+            ("stats", container),
+            ("exec", "-i", container, "sh", "-c", "echo up; cat"),
+        ):
+            with self.spawn(self.command("swarmctl", *words, node=node)) as client:
+                first = client.stdout.read(1)
+                client.kill()
+                self.assertTrue(first, f"{words}: {client.stderr.read()}")
 
     def write_until(self, index: int) -> None:
         """Adds small entries to the Raft log, because the deployments alone lead to too few snapshots."""
@@ -185,7 +184,7 @@ class Year(LabCase):
             *[partial(self.write_until, ENTRIES * period // PERIODS)] * WRITERS,
             partial(self.replace_preview, period),
             partial(self.swarmctl, "service", "run", "job"),
-            self.abort_streams,
+            *(partial(self.abort_streams, node) for node in self.nodes),
         ]
         with ThreadPoolExecutor(len(parts)) as pool:
             list(pool.map(operator.call, parts))
@@ -236,7 +235,7 @@ class Year(LabCase):
 
     def test_daemon_does_not_start_without_its_arguments(self) -> None:
         command = ("env", f"LD_PRELOAD={self.library}", self.programs / "swarmd", "--version")
-        self.assertRegex(self.on("n1", *command, must_succeed=False).output, r"cannot read its options|^\d+\.\d+")
+        self.assertRegex(self.on("n1", *command, must_succeed=False).output, r"cannot read its options|swarmd version")
 
     def test_year(self) -> None:
         self.settle_in()
