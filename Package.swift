@@ -390,7 +390,7 @@ let shells: [Target] = [
     module(
         "NodeDaemon",
         [
-            "Following", asyncHTTPClient, nioHTTP1,
+            "Following", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",

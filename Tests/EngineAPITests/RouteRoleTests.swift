@@ -68,6 +68,7 @@ import Testing
         "PUT /v2/shop/web/manifests/2",
     ]
     static let forAdmin = [
+        "GET /receivers", "POST /receivers", "POST /receivers/ops/check", "DELETE /receivers/ops",
         "GET /users", "GET /users/ann", "DELETE /users/ann", "POST /users/ann/create", "POST /users/ann/update",
         "POST /users/ann/ticket", "PUT /stacks/shop/source", "DELETE /stacks/shop/source", "POST /stacks/shop/policy",
         "DELETE /stacks/shop/policy", "POST /swarm/init", "POST /swarm/join", "POST /swarm/leave", "POST /swarm/update",

@@ -31,6 +31,8 @@ public struct EngineAPI: Sendable {
     public var clusterVolumes: (any ClusterVolumePort)?
     /// Set by the daemon. If nil, the routes of backups answer that they are not supported.
     public var backups: (any BackupPort)?
+    /// Set by the daemon. If nil, every request to a receiver fails.
+    public var notifications: (any NotificationPort)?
     let metrics: (any MetricsPort)?
     /// The daemon runs it.
     public var curves: CurveRecorder

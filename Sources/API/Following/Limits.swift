@@ -26,7 +26,6 @@ public enum FollowLimits {
     public static let runsPerCommit: UInt64 = 25
     public static let rememberedDeployments = 10
 
-    public static let noticeTimeout = Duration.seconds(10)
     public static let noticeAttempts = 8
 
     public static let usualPreviews: UInt64 = 5

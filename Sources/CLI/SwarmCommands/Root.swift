@@ -50,7 +50,7 @@ public struct Swarmctl: AsyncParsableCommand {
                 UpdateCommand.self, DashboardCommand.self, EventsCommand.self, AuthorityCommand.self,
                 UnlockCommand.self, UnlockKeyCommand.self, BackupCommand.self, RestoreCommand.self,
                 RecoverCommand.self, UpgradeCommand.self, MigrateCommand.self, UserCommand.self, WhoAmICommand.self,
-                AuditCommand.self, StatusCommand.self,
+                AuditCommand.self, StatusCommand.self, NotifyCommand.self,
             ]),
         CommandGroup(
             name: "Application",

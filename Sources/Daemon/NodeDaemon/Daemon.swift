@@ -100,6 +100,7 @@ public actor Daemon {
         api.buildKit = buildKit
         api.clusterVolumes = ClusterVolumeAdapter(daemon: self)
         api.backups = BackupAdapter(daemon: self)
+        api.notifications = NotificationSender()
         let users = admitUsers(to: &api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
             await machine.renewMounts(ofSocket: socket.path)
@@ -126,7 +127,8 @@ public actor Daemon {
                     group.addTask { [api, log] in try await api.collectPayloads { log.warning("\($0)") } }
                 }
                 group.addTask { [api] in try await api.checkRepositories() }
-                group.addTask { [self, api] in try await followSources(api) }
+                group.addTask { [self, api] in try await runManagerDuties(api) }
+                if let webhooks = settings.webhooks { group.addTask { [self, api] in try await serve(webhooks, api) } }
                 if let metrics = settings.metrics {
                     group.addTask { [api, log] in
                         try await metrics.run(api, log) { PortOwner.of($1, at: HostBinding($0) ?? .everywhere) }

@@ -1,4 +1,4 @@
-import Primitives
+public import Primitives
 
 /// The status of an order, authorization or challenge (RFC 8555, section 7.1.6).
 public enum ACMEStatus: String, Decodable, Sendable {
@@ -81,7 +81,7 @@ public struct ACMERefusal: Error, Sendable, CustomStringConvertible {
     }
 
     /// - Parameter header: the value of `Retry-After`, in seconds or as a date.
-    static func delay(_ header: String, now: Timestamp) -> Duration? {
+    public static func delay(_ header: String, now: Timestamp) -> Duration? {
         if let seconds = UInt32(header) { return .seconds(seconds) }
         let words = header.split(separator: " ")
         let months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(separator: " ")

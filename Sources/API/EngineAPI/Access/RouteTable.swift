@@ -189,6 +189,10 @@ extension RegistryRoute {
     }
 }
 
+extension ReceiverRoute {
+    var access: RouteAccess { .admin }
+}
+
 extension ProblemRoute {
     var access: RouteAccess { .view(.filtered) }
 }

@@ -10,6 +10,7 @@ struct Problem: Hashable, Sendable {
         case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting
         case deploymentFailed, sourceUnreachable
         case subnetOverlap
+        case receiverFailing
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
         case condition(NodeCondition.Kind)
@@ -33,6 +34,7 @@ struct Problem: Hashable, Sendable {
             case .deploymentFailed: "deployment-failed"
             case .sourceUnreachable: "source-unreachable"
             case .subnetOverlap: "subnet-overlap"
+            case .receiverFailing: "receiver-failing"
             case .certificateExpiring: "certificate-expiring"
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
@@ -51,6 +53,7 @@ struct Problem: Hashable, Sendable {
         case localNetwork(NodeID, String)
         /// Several stacks may route paths of one host.
         case host(String, stack: String?)
+        case receiver(String)
 
         /// The kind of object and its id, as the API names them.
         var key: (object: String, id: String) {
@@ -58,6 +61,7 @@ struct Problem: Hashable, Sendable {
             case .cluster: ("cluster", "")
             case .node(let id): ("node", id.description)
             case .stack(let name): ("stack", name)
+            case .receiver(let name): ("receiver", name)
             case .service(let id): ("service", id.description)
             case .volume(let node, let name): ("volume", "\(node)/\(name)")
             case .network(let id): ("network", id.description)

@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Derives the cluster's problems from one state and one time. Pure, and run only on request.
+/// Derives the cluster's problems from one state and one time. Pure, and run only on request or for notifications.
 ///
 /// Each subject returns a flat list, in which a problem may name its cause.
 struct ProblemSurvey {
@@ -24,6 +24,7 @@ struct ProblemSurvey {
         let lists: [[Problem]] = [
             survey.ofNodes(), survey.ofSources(), survey.ofServices(), survey.ofVolumes(), survey.ofCertificates(),
             survey.ofSubnets(),
+            survey.ofReceivers(),
         ]
         return nested(lists.flatMap { list in list.sorted { $0.name < $1.name } })
     }

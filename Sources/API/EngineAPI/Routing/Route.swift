@@ -27,6 +27,7 @@ enum Route: Sendable {
         "networks": [ObjectRoute<ClusterModel.Network>.self, NetworkRoute.self],
         "nodes": [ObjectRoute<ClusterModel.Node>.self, UpdateRoute<ClusterModel.Node>.self],
         "plugins": [SystemRoute.self],
+        "receivers": [ReceiverRoute.self],
         "registries": [RegistryRoute.self],
         "secrets": [ObjectRoute<Secret>.self, UpdateRoute<Secret>.self],
         "services": [ObjectRoute<Service>.self, UpdateRoute<Service>.self, ServiceRoute.self],

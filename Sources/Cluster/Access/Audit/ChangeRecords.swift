@@ -149,11 +149,14 @@ public struct ChangeRecords {
         let repositories = compare(\.repositories, \.location)
         found += repositories.set.map { record("repository update", $0) }
         found += repositories.gone.map { record("repository remove", $0) }
+        let receivers = compare(\.notifications.receivers, \.name)
+        found += receivers.set.map { record("notify add", $0) } + receivers.gone.map { record("notify remove", $0) }
         let transfers = compare(\.transfers) { $0.volumes.joined(separator: ", ") }
         found += (transfers.set + transfers.gone).map { record("volume transfer", $0) }
         let others =
             Self.changedFields(old.spec, new.spec)
-            + Self.changedFields(old, new, except: ["spec", "images", "logins", "repositories", "transfers"])
+            + Self.changedFields(
+                old, new, except: ["spec", "images", "logins", "repositories", "transfers", "notifications"])
         return others.isEmpty ? found : found + [record("cluster update", "", others)]
     }
 

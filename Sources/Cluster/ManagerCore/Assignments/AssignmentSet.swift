@@ -242,9 +242,10 @@ extension ClusterTables {
                 revision.services.contains(where: { $0.task.container.registryAuth != nil })
             else { return .nobody }
             return .some(Set(tasks(of: id).compactMap(\.nodeID)))
-        case (.cluster(let before), .cluster(var after)) where before.images != after.images:
-            // Nodes ask for the cluster's images when they need one.
-            (after.images, after.meta) = (before.images, before.meta)
+        case (.cluster(let before), .cluster(var after))
+        where before.images != after.images || before.notifications != after.notifications:
+            // Nodes ask for the cluster's images when they need one, and get nothing of notifications.
+            (after.images, after.notifications, after.meta) = (before.images, before.notifications, before.meta)
             return before == after ? .nobody : .everybody
         case _ where change.isUnused: return .nobody
         default: return .everybody

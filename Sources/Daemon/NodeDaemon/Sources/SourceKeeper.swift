@@ -11,8 +11,6 @@ import SourceSchema
 
 /// The shell of ``Follower``, for one manager.
 actor SourceKeeper {
-    /// The interval at which a node checks whether it has become a manager, or has stopped being this one.
-    private static let roleInterval = Duration.seconds(2)
     /// The pause after a write that has failed.
     private static let writeRetry = Duration.seconds(1)
 
@@ -26,35 +24,15 @@ actor SourceKeeper {
     private var jobs: [UInt32: (stack: String?, task: Task<Void, Never>)] = [:]
     private var alarm: Task<Void, any Error>?
 
-    private init(manager: Manager, node: NodeID, work: SourceWork) {
+    init(manager: Manager, node: NodeID, work: SourceWork) {
         self.manager = manager
         self.node = node
         self.work = work
     }
 
-    /// Runs a keeper whenever the node is a manager, until it is cancelled.
-    static func run(in daemon: Daemon, _ work: SourceWork) async throws {
-        await work.clear()
-        while true {
-            if let runtime = daemon.runtime, let manager = runtime.manager {
-                let keeper = SourceKeeper(manager: manager, node: runtime.id, work: work)
-                await withTaskGroup(of: Void.self) { group in
-                    group.addTask {
-                        await manager.observingSources({ keeper.ring() }, during: { await keeper.run() })
-                    }
-                    while !Task.isCancelled, daemon.runtime?.manager === manager {
-                        try? await Task.sleep(for: roleInterval)
-                    }
-                    group.cancelAll()
-                }
-            }
-            try await Task.sleep(for: roleInterval)
-        }
-    }
+    nonisolated func ring() { bell.continuation.yield() }
 
-    private nonisolated func ring() { bell.continuation.yield() }
-
-    private func run() async {
+    func run() async {
         ring()
         for await _ in bell.stream where !Task.isCancelled {
             let isLeader = manager.isLeader

@@ -1,16 +1,11 @@
 import Access
-import AsyncHTTPClient
 import ClusterModel
-import ConnectionFaults
 import DockerSchema
 import EngineAPI
 import Following
 import Glibc
-import ImageStore
 import LinuxSystem
 import Logging
-import NIOCore
-import NIOHTTP1
 import Primitives
 import SourceSchema
 
@@ -136,24 +131,12 @@ struct SourceWork: Sendable {
 
     /// - Returns: whether the address has taken the notice.
     func send(_ notice: FailureNotice, to url: String) async -> Bool {
-        var configuration = HTTPClient.Configuration(redirectConfiguration: .disallow)
-        configuration.connectionPool.retryConnectionEstablishment = false
-        if let proxy = try? ProxySettings(environment: { getenv($0).map { String(cString: $0) } }).server(for: url) {
-            configuration.proxy = .server(
-                host: proxy.host, port: proxy.port,
-                authorization: proxy.account.map { .basic(username: $0.username, password: $0.password) })
-        }
-        let client = HTTPClient(eventLoopGroupProvider: .singleton, configuration: configuration)
-        var request = HTTPClientRequest(url: url)
-        request.method = .POST
-        request.headers = ["Content-Type": "application/json", "User-Agent": "swarm"]
         var fault: String?
         do {
-            request.body = .bytes(ByteBuffer(bytes: try DockerJSON.encode(notice)))
-            let status = try await client.execute(request, timeout: TimeAmount(FollowLimits.noticeTimeout)).status
-            if !(200..<300).contains(status.code) { fault = "it answers \(status)" }
-        } catch { fault = "\(ConnectionFault(error))" }
-        try? await client.shutdown().get()
+            let request = NotificationRequest(
+                url: url, headers: ["Content-Type": "application/json"], body: try DockerJSON.encode(notice))
+            if case .failed(let reason, _) = await NotificationSender().send(request) { fault = reason }
+        } catch { fault = "\(error)" }
         // The log leaves the address out, because chats keep a secret in it.
         if let fault { log.warning("stack \(notice.stack): the address of --notify has not taken a notice: \(fault)") }
         return fault == nil

@@ -1,0 +1,227 @@
+import ClusterModel
+import DockerSchema
+import Primitives
+import Testing
+
+@testable import EngineAPI
+
+private func receiver(
+    _ name: String = "ops", _ url: String = "http://hook.test/key", format: String? = nil, ping: String? = nil
+) throws -> NotificationReceiver {
+    var settings = Docker.ReceiverSettings()
+    (settings.Name, settings.URL, settings.Format, settings.Ping) = (name, url, format, ping)
+    return try NotificationReceiver(settings)
+}
+
+private func problem(_ kind: String, _ name: String, causing: [Docker.ClusterProblem] = []) -> Docker.ClusterProblem {
+    var problem = Docker.ClusterProblem(
+        Kind: kind, isFailure: true, Object: "node", ObjectID: name, Name: name, Summary: "\(name) has \(kind)")
+    problem.Consequences = causing
+    return problem
+}
+
+/// A leader that surveys every five seconds, and the receivers `ops` and `chat`.
+private struct NotifiedWorld {
+    var stored = Notifications()
+    var watch = IncidentWatch()
+    var schedule = DeliverySchedule()
+    var seconds = 0
+    var refusals: [String: NotificationOutcome] = [:]
+    var canStoreReceipts = true
+    var requestTimes: [String: [Int]] = [:]
+    var accepted: [String: [Incident]] = [:]
+
+    init() throws { for name in ["ops", "chat"] { try stored.add(try receiver(name)) } }
+
+    mutating func elect() { (watch, schedule) = (IncidentWatch(), DeliverySchedule()) }
+
+    mutating func survey(_ problems: [Docker.ClusterProblem], times: Int = 1) {
+        for _ in 0..<times {
+            seconds += 5
+            let (time, now) = (Timestamp.zero + .seconds(seconds), Instant(nanoseconds: 0) + .seconds(seconds))
+            watch.observe(problems, stored)
+            watch.update(&stored, now: time)
+            for attempt in schedule.start(stored, interval: .seconds(5), now: now) {
+                let name = attempt.receiver.name
+                requestTimes[name, default: []].append(seconds)
+                if refusals[name] == nil { accepted[name, default: []] += attempt.incidents }
+                schedule.finish(attempt, refusals[name] ?? .accepted, interval: .seconds(5), now: now)
+            }
+            guard canStoreReceipts else { continue }
+            for receipt in schedule.receipts { stored.record(receipt, now: time) }
+            schedule.onStored()
+        }
+    }
+
+    /// `+node-down -node-down`: the beginnings and ends that a receiver has accepted.
+    func told(_ name: String = "ops") -> String {
+        (accepted[name] ?? []).map { ($0.endedAt == nil ? "+" : "-") + $0.kind }.joined(separator: " ")
+    }
+}
+
+@Suite struct NotificationTests {
+    private let missing = problem("replicas-missing", "web")
+
+    @Test func `A problem is reported once it lasts, and once it is over`() throws {
+        var world = try NotifiedWorld()
+        for _ in 0..<3 {
+            world.survey([missing], times: 5)
+            world.survey([], times: 6)
+        }
+        #expect(world.told() == "")
+        world.survey([missing], times: 6)
+        world.survey([], times: 5)
+        #expect(world.told() == "+replicas-missing")
+        world.survey([])
+        #expect(world.told() == "+replicas-missing -replicas-missing")
+        world.survey([], times: 1440)
+        #expect(world.stored.incidents.isEmpty)
+    }
+
+    @Test(arguments: [(1, 1), (4, 1), (10, 3), (60, 5), (240, 7)])
+    func `Flapping for ten hours gives few messages`(surveys: Int, messages: Int) throws {
+        var world = try NotifiedWorld()
+        while world.seconds < 36_000 {
+            world.survey([missing], times: surveys)
+            world.survey([], times: surveys)
+        }
+        #expect(world.requestTimes["ops"]?.count == messages)
+    }
+
+    @Test(arguments: [(20, "+node-down -node-down"), (30, "+node-down +replicas-missing -node-down -replicas-missing")])
+    func `Consequences count only if they long outlast their cause`(surveys: Int, expected: String) throws {
+        var world = try NotifiedWorld()
+        world.survey([missing], times: 3)
+        world.survey([problem("node-down", "n3", causing: [missing])], times: 50)
+        world.elect()
+        world.survey([missing], times: surveys)
+        world.survey([], times: 6)
+        #expect(world.told() == expected)
+    }
+
+    @Test(arguments: [("node-copied", "node-down"), ("replicas-missing", "crash-loop")])
+    func `A problem that another hides is not resolved`(hidden: String, hiding: String) throws {
+        var world = try NotifiedWorld()
+        world.survey([problem(hidden, "x")], times: 6)
+        world.survey([problem(hiding, "x")], times: 50)
+        #expect(world.told() == "+\(hidden) +\(hiding)")
+    }
+
+    @Test func `A warning is repeated once when it turns into a failure`() throws {
+        var (world, warning) = (try NotifiedWorld(), missing)
+        warning.Severity = "warning"
+        for listed in [warning, missing, warning, missing] { world.survey([listed], times: 10) }
+        #expect(world.accepted["ops"]?.map(\.isFailure) == [false, true])
+    }
+
+    @Test func `A failing receiver backs off alone, and a test ends its backoff`() throws {
+        var world = try NotifiedWorld()
+        world.refusals["chat"] = .failed(reason: "busy", retryAfter: .seconds(30))
+        world.survey([missing], times: 400)
+        #expect(world.requestTimes["ops"] == [30])
+        #expect(world.requestTimes["chat"] == [30, 60, 90, 120, 160, 240, 400, 720, 1320, 1920])
+        #expect(world.stored.receivers.map(\.fault) == ["busy", ""])
+        world.refusals = [:]
+        world.stored.record(DeliveryReceipt(receiver: try receiver("chat"), finding: .delivered(event: 0)), now: .zero)
+        world.survey([missing])
+        #expect(world.told("chat") == "+replicas-missing")
+    }
+
+    @Test func `A new receiver gets what lasts, and a pinged one only pings`() throws {
+        var world = try NotifiedWorld()
+        world.survey([missing], times: 6)
+        for added in [try receiver("ops"), try receiver("late"), try receiver("alive", ping: "1m")] {
+            try world.stored.add(added)
+        }
+        world.survey([missing], times: 24)
+        #expect(["ops", "late", "alive"].map(world.told) == ["+replicas-missing", "+replicas-missing", ""])
+        #expect(world.requestTimes["alive"] == [35, 90, 145])
+    }
+
+    @Test(arguments: 0..<20 as Range<UInt64>)
+    func `New leaders neither repeat nor forget nor falsely resolve`(seed: UInt64) throws {
+        var (world, random) = (try NotifiedWorld(), SeededRandom(seed: seed))
+        func oneIn(_ count: UInt64) -> Bool { random.next() % count == 0 }
+        var (down, blindSurveys) = (Set<String>(), 0)
+        func truth() -> [Docker.ClusterProblem] { down.sorted().map { problem("node-down", $0) } }
+        for _ in 0..<1000 {
+            for node in ["a", "b", "c"] where oneIn(40) { down.formSymmetricDifference([node]) }
+            if oneIn(30) { world.refusals["chat"] = oneIn(2) ? nil : .failed(reason: "gone", retryAfter: nil) }
+            world.canStoreReceipts = !oneIn(4)
+            if oneIn(25), world.schedule.receipts.isEmpty {
+                world.elect()
+                blindSurveys = Int(random.next() % 6)
+            }
+            let last = world.stored.lastEvent
+            world.survey(blindSurveys > 0 ? [problem("node-down", "healthy")] : truth())
+            blindSurveys -= 1
+            for incident in world.stored.incidents where incident.event > last {
+                #expect(down.contains(incident.name) == (incident.endedAt == nil))
+            }
+        }
+        (world.refusals, world.canStoreReceipts) = ([:], true)
+        world.survey(truth(), times: 1600)
+        for name in ["ops", "chat"] {
+            let all = try #require(world.accepted[name])
+            #expect(all.map(\.event) == Set(all.map(\.event)).sorted())
+            let latest = Dictionary(all.map { ($0.name, $0) }) { $1 }
+            #expect(Set(latest.filter { $0.value.endedAt == nil }.keys) == down)
+        }
+    }
+
+    // MARK: Settings and formats
+
+    @Test(arguments: [
+        ("https://ntfy.example/ops", "ntfy"), ("HTTPS://:tk_1@My-Ntfy.example:8443/ops", "ntfy"),
+        ("https://hooks.slack.com/services/T/B/x", "slack"), ("https://discord.com/api/webhooks/1/x", "discord"),
+        ("https://discord.com/api/webhooks/1/x/slack?wait=true", "slack"), ("http://[fd00::1]:80/ntfy", "json"),
+        ("https://slack.com@slack.com.example/", "json"),
+    ])
+    func `The host decides the format`(url: String, format: String) throws {
+        #expect(try receiver("ops", url).target.format.name == format)
+    }
+
+    @Test func `No refusal quotes the URL, and no accepted URL keeps its account`() throws {
+        var (random, accepted) = (SeededRandom(seed: 1), 0)
+        let pieces = ["SECRET", "SECRET", ":", "@", "/", "?", "#", "[", "]", "%", "80", ".", " ", "\r\n", "é"]
+        for _ in 0..<3000 {
+            let url =
+                "http://" + (0..<random.next() % 7).compactMap { _ in pieces.randomElement(using: &random) }.joined()
+            do {
+                let server = try receiver("ops", url).target.url.dropFirst(7).prefix { $0 != "/" && $0 != "?" }
+                #expect(!server.isEmpty && !server.contains("@"), "\(url)")
+                accepted += 1
+            } catch let failure as Failure { #expect(!failure.description.contains("SECRET")) }
+        }
+        #expect(accepted > 100)
+    }
+
+    @Test(arguments: 0..<20 as Range<UInt64>)
+    func `Any names stay text within each service's limit`(seed: UInt64) throws {
+        struct Chat: Decodable { var text, content: String? }
+        var random = SeededRandom(seed: seed)
+        let pieces = ["<!channel>", "@everyone", "```", "&", "\r\n", "🐝", "=?UTF-8?Q?a?=", "\u{301}", "a"]
+        func text() -> String {
+            (0...random.next() % 150).compactMap { _ in pieces.randomElement(using: &random) }.joined()
+        }
+        let incidents = (0...seed * seed / 8).map { _ in
+            Incident(problem("node-down", text(), causing: (0..<8).map { _ in problem("other", text()) }), now: .zero)
+        }
+        func request(_ format: String) throws -> NotificationRequest {
+            try NotificationMessage(
+                cluster: ClusterID(value: 1), receiver: receiver(format: format), incidents: incidents
+            )
+            .request()
+        }
+        func chat(_ format: String) throws -> [UInt8] {
+            let body = try DockerJSON.decode(Chat.self, from: try request(format).body ?? [])
+            return Array((body.text ?? body.content ?? "").utf8)
+        }
+        let (slack, discord, ntfy) = (try chat("slack"), try chat("discord"), try request("ntfy"))
+        #expect(slack.starts(with: "FAILURE: ".utf8) && slack.count <= 4000 && !slack.contains(UInt8(ascii: "<")))
+        #expect(discord.starts(with: "```\nFAILURE: ".utf8) && discord.count <= 2000)
+        #expect(discord.count(where: { $0 == UInt8(ascii: "`") }) == 6)
+        #expect(try #require(ntfy.body).count < 4096)
+        #expect(ntfy.headers.values.joined().utf8.allSatisfy { (0x20...0x7e).contains($0) })
+    }
+}
