@@ -243,7 +243,9 @@ let drivers: [Target] = [
     module("DockerSchema", ["Primitives", "ClusterModel"]),
     module("AccessSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
     module("SourceSchema", ["Primitives", "ClusterModel", "DockerSchema"], for: .size),
-    module("Following", ["Primitives", "ClusterModel", "ClusterState", "Access", "SourceSchema"], for: .size),
+    module(
+        "Following", ["Primitives", "ClusterModel", "ClusterState", "Orchestration", "Access", "SourceSchema"],
+        for: .size),
     tests("Following", ["Primitives", "ClusterModel", "ClusterState", "SourceSchema"]),
     module("TreeSync", ["Primitives", "LinuxSystem", "CLinux", "CSodium"]),
     tests("TreeSync", ["Primitives", "LinuxSystem"]),

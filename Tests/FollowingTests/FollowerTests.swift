@@ -223,6 +223,21 @@ import Testing
         #expect(ids.map { Follower.isDuty(of: $0, isLeader: $0 == ids[0], in: world.tables) } == [true, false])
     }
 
+    @Test(arguments: [false, true]) mutating func aLabelledManagerWithASoundDiskComesFirst(areAllFull: Bool) {
+        let ids = [NodeID(value: 1), NodeID(value: 2)]
+        for (index, id) in ids.enumerated() {
+            var description = NodeDescription(
+                hostname: "m\(index)", resources: Resources(), engineVersion: EngineVersion.current.description)
+            if index == 0 || areAllFull { description.conditions = [NodeCondition(kind: .disk)] }
+            var node = Node(
+                id: id, spec: NodeSpec(labels: [Follower.builderLabel: "true"], role: .manager),
+                description: description, status: NodeStatus(state: .ready))
+            node.manager = ManagerStatus(raftID: UInt64(index + 1), address: "192.0.2.\(index + 1):2377")
+            _ = world.apply([.create(.node(node))])
+        }
+        #expect(ids.map { Follower.isDuty(of: $0, isLeader: false, in: world.tables) } == [areAllFull, !areAllFull])
+    }
+
     /// The leader may change before and after each write, poll and child, and writes may be lost or arrive late.
     @Test(arguments: 0..<200 as Range<UInt64>)
     mutating func changesOfLeaderAtEveryStepEndWithAWholeStack(seed: UInt64) throws {

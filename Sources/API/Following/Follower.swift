@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Orchestration
 public import Primitives
 public import SourceSchema
 
@@ -85,15 +86,18 @@ public struct Follower: Sendable {
     }
 
     /// Whether a manager follows the repositories: the first labelled one that is not down, or else the leader.
+    ///
+    /// Labelled managers with a sound disk come first. Memory does not count: a build may use it up, and would then be
+    /// handed from manager to manager.
     public static func isDuty(of manager: NodeID, isLeader: Bool, in tables: ClusterTables) -> Bool {
-        var builder: NodeID?
+        var builders: [(Handicap, NodeID)] = []
         tables.nodes.forEachUnordered { node in
             guard node.manager != nil, node.spec.role == .manager, node.status.state != .down,
                 node.spec.labels[builderLabel] == "true"
             else { return }
-            builder = min(builder ?? node.id, node.id)
+            builders.append((Handicap.ofDisk(of: node), node.id))
         }
-        return builder.map { $0 == manager } ?? isLeader
+        return builders.min { $0 < $1 }.map { $0.1 == manager } ?? isLeader
     }
 
     // MARK: Events
