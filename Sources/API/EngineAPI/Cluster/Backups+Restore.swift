@@ -260,11 +260,12 @@ extension BackupRequests {
         }
         let fit = free.filter { tables.services(naming: name, barredFrom: $0).isEmpty }
         // A task needs all its volumes on one node. A standby copy stays untouched if another node will do.
-        func rank(_ node: Node) -> (Int, Int, Int) {
+        func rank(_ node: Node) -> (Int, Int, Handicap, Int) {
             let own = tables.ownVolumes(of: node)
             return (
                 backup.companions.contains { own.named($0) != nil } ? 0 : 1,
-                node.description?.volumes?.named(name) == nil ? 0 : 1, node.hostname == backup.host ? 0 : 1
+                node.description?.volumes?.named(name) == nil ? 0 : 1,
+                tables.handicap(of: node, usingOverlay: true), node.hostname == backup.host ? 0 : 1
             )
         }
         guard let node = fit.min(by: { rank($0) < rank($1) }) else {
