@@ -16,8 +16,14 @@ extension Simulation {
             } else if let agent = agentOfSuccessor, chance.percent(10) {
                 infect(agent, with: .firewall)
             }
+            if sickness.ailments.values.contains(where: \.rejectsTasks), chance.percent(20) { runJobAgain() }
             planSickness()
         }
+    }
+
+    private func runJobAgain() {
+        guard let leader, let job = chance.pick(leader.tables.services.sorted.filter(\.spec.mode.isJob)) else { return }
+        propose(update(job) { $0.task.forceUpdate += 1 }, through: leader)
     }
 
     /// The machine of a task that is about to take over from a serving one.

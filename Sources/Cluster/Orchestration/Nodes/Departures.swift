@@ -90,7 +90,8 @@ struct Departures {
         let successors = isFirstLook ? others.map(\.meta.createdAt).filter { $0 > task.meta.createdAt } : []
         let since = min(now, former[slot] ?? successors.max() ?? now)
         var end = since + OrchestrationLimits.drainHandoverTimeout
-        for other in others where other.status.isServing && isSuccessor(other, of: task) && !tables.isStranded(other) {
+        for other in others
+        where other.status.isServing && tables.isSuccessor(other, of: task) && !tables.isStranded(other) {
             end = min(end, other.status.timestamp.past(at: now) + service.spec.update.monitor)
         }
         for other in others where other.awaitsPredecessor {
@@ -114,9 +115,11 @@ struct Departures {
         wakeAt = min(end, wakeAt ?? end)
         return true
     }
+}
 
+extension ClusterTables {
     /// Whether `other` takes over from `task`. If `other` is leaving its node too, only if it is the newer one.
-    private func isSuccessor(_ other: ClusterTask, of task: ClusterTask) -> Bool {
-        !tables.isLeaving(other) || (other.meta.createdAt, other.id) > (task.meta.createdAt, task.id)
+    func isSuccessor(_ other: ClusterTask, of task: ClusterTask) -> Bool {
+        !isLeaving(other) || (other.meta.createdAt, other.id) > (task.meta.createdAt, task.id)
     }
 }

@@ -12,12 +12,14 @@ extension ClusterTables {
     func servingPredecessor(of task: ClusterTask) -> ClusterTask? {
         if isMutant("UNREACHED_SUCCESSOR_ACCEPTED") { return nil }
         guard task.slot > 0, !task.isOfJob, task.isActive, usesOverlay(task.spec, ports: task.ports),
-            let service = services[task.serviceID], !isLeaving(task)
+            let service = services[task.serviceID], transfer(moving: task) == nil
         else { return nil }
         func isOutdated(_ task: ClusterTask) -> Bool { service.isOutdated(task, on: task.nodeID.flatMap { nodes[$0] }) }
         let found = tasks(in: TaskSlot(of: task)).filter { old in
             guard old.id != task.id, old.isActive, isServingOnReadyNode(old) else { return false }
-            if isLeaving(old), service.spec.update.order == .startFirst { return transfer(moving: old) == nil }
+            if isLeaving(old), service.spec.update.order == .startFirst {
+                return transfer(moving: old) == nil && isSuccessor(task, of: old)
+            }
             return (service.updateConfig.order == .startFirst || task.isCanary) && isOutdated(old) && !isOutdated(task)
         }
         return found.isEmpty || volumeTie(of: service) == .firm ? nil : found.min { $0.id < $1.id }
