@@ -80,7 +80,7 @@ private struct ProblemScene {
         var scene = ProblemScene()
         scene.next(.running, at: 0)
         for kind in NodeCondition.Kind.known + [.init(name: "future")] {
-            scene.nodes[0].description?.conditions = [NodeCondition(kind: kind, silentPeers: [scene.nodes[1].id])]
+            scene.nodes[0].description?.conditions = [NodeCondition(kind: kind, silentPeers: [NodeID(value: 2)])]
             #expect(scene.kinds(at: 5) == "node-\(kind)")
             #expect(scene.kinds(at: 5, for: viewer) == "")
         }
