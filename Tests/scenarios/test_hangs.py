@@ -135,9 +135,9 @@ class NoHangs(HangCase):
 
     def await_two_hangs(self, node: str) -> None:
         """Waits twice as long as swarmd needs on this machine to find a real hang."""
-        for count in (1, 2):
-            os.kill(self.pair(node, "swarm-network")[1], signal.SIGSTOP)
-            self.becomes(lambda count=count: self.hangs(node) >= count, True)
+        # The log has a repeated message only once.
+        for _ in range(2):
+            self.stop(node, "swarm-network", 1)
 
     def test_paused_machine_whose_daemon_resumes_first(self) -> None:
         before = self.programs_of("n2")
@@ -166,6 +166,8 @@ class NoHangs(HangCase):
         # These use up the group's millisecond per second.
         rivals = [self.spawn(["sh", "-c", f"echo 0 >{group}/cgroup.procs && while :; do :; done"]) for _ in range(8)]
         try:
+            pids = {str(rival.pid) for rival in rivals}
+            self.becomes(lambda: pids <= set((group / "cgroup.procs").read_text().split()), True)
             yield
             self.assertEqual({rival.poll() for rival in rivals}, {None})
         finally:
@@ -176,6 +178,8 @@ class NoHangs(HangCase):
     def test_starting_daemon_waits_for_a_process_that_gets_no_cpu(self) -> None:
         before = self.pair("n6", "swarm-network")
         self.kill("n6")
+        # The keeper would otherwise preempt its rivals, and it needs less than a millisecond to answer.
+        os.sched_setscheduler(before[0], os.SCHED_IDLE, os.sched_param(0))
         with self.starving(before[0]):
             start = self.spawn([str(self.lab.swarmctl), "lab", "start", "--dir", str(self.lab.folder), "n6"])
             time.sleep(STARVED_SECONDS)
@@ -198,4 +202,4 @@ class NoHangs(HangCase):
         self.kill("n4")
         self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n4")
         self.await_two_hangs("n4")
-        self.assertEqual((self.pair("n4", "haproxy")[0], self.hangs("n4")), (master, 2))
+        self.assertEqual((self.pair("n4", "haproxy")[0], self.hangs("n4")), (master, 1))
