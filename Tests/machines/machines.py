@@ -193,6 +193,19 @@ def first_cluster():
         expect_nodes(lab, package.version, "abc", "d")
         expect_tidy(lab)
         from_the_laptop(lab)
+        without_the_first_manager(lab)
+
+
+def without_the_first_manager(lab):
+    lab["a"].sh("systemctl stop swarmd")
+    has(lab.swarmctl("service", "ls"), "using the manager ssh://root@", "site_web")
+    # The laptop's ssh accepts new keys, but must not for a host that swarmctl has chosen.
+    known_hosts = lab.folder / "known_hosts"
+    for name in "bc":
+        run("ssh-keygen", "-f", known_hosts, "-R", lab[name].address)
+    keys = known_hosts.read_text()
+    has(lab.swarmctl("service", "ls", status=4), "ssh://root@b cannot replace", "does not trust the host's key")
+    assert known_hosts.read_text() == keys
 
 
 def from_the_laptop(lab):
@@ -396,6 +409,58 @@ def bad_day():
         expect_nodes(lab, new.version, "a", "bc")
 
 
+def other_systems():
+    """a has a read-only /usr. b has the versions of Ubuntu 22.04, and another apt is updating its lists."""
+    package = today()
+    with Lab(options.programs, "ab") as lab:
+        lab["a"].sh("rm /usr/sbin/haproxy /usr/bin/restic; mkdir /opt && mount -o remount,bind,ro /usr")
+        output = lab.swarmctl("init", "--package", package.archive, "root@a")
+        has(output, "root@a: note: haproxy is not installed", "root@a: note: restic is not installed")
+        expect_nodes(lab, package.version, "a")
+        # As on a colleague's laptop, whose first command needs a second login.
+        shutil.rmtree(lab.home / ".docker/swarmctl-paths")
+        has(lab.swarmctl("node", "ls"), "not found", "Leader")
+        expect_nodes(lab, package.version, "a")
+
+        for path, text in (("sbin/haproxy", "HAProxy version 2.4.24-0ubuntu0"), ("bin/restic", "restic 0.12.1")):
+            lab["b"].sh(f"cd /usr/local; printf '#!/bin/sh\\necho {text}' >{path}; chmod +x {path}")
+        lab["b"].sh("""echo 'APT::Update::Pre-Invoke {"touch /run/updated";};' >/etc/apt/apt.conf.d/mark""")
+        hold = 'import fcntl, os, time; fcntl.lockf(os.open("/var/lib/apt/lists/lock", os.O_CREAT | os.O_RDWR), 2)'
+        lab["b"].sh(f"systemd-run --unit holder /usr/bin/python3 -c '{hold}; time.sleep({COMMAND_SECONDS})'")
+        wait_for("the lists are locked", lambda: lab["b"].attempt("apt-get update").returncode)
+        lab["b"].sh("rm -f /run/updated")
+        adding = lab.spawn("node", "add", "--package", package.deb, "root@b")
+        wait_for("apt waits", lambda: lab["b"].attempt("grep lock /var/cache/swarmctl-package/apt-errors").stdout)
+        lab["b"].sh("test ! -e /run/updated && systemctl stop holder")
+        output = adding.communicate(timeout=COMMAND_SECONDS)[0]
+        has(output, "haproxy has the version 2.4", "ppa:", "restic has the version 0.12", "ready, as the worker b")
+        lab["b"].sh("test -e /run/updated")
+
+
+def lost_managers():
+    with Lab(options.programs, "abc") as lab:
+        lab.swarmctl("init", "--package", today().deb, *THREE)
+        run("ip", "link", "set", "p-a", "down")
+        has(lab.swarmctl("config", "create", "kept", "-", stdin="text"), "using the manager")
+        run("ip", "link", "set", "p-a", "up")
+        wait_for("a is back", lambda: "using the manager" not in lab.swarmctl("node", "ls"))
+
+        # The key is also root's, whose logins are stored.
+        lab.swarmctl("user", "add", "ada", "--view", "*", "--ssh-key", lab.folder / "key.pub")
+        lab.swarmctl("context", "create", "ada", "--host", "ssh://swarm-git@a")
+        has(lab.swarmctl("--context", "ada", "whoami"), "ada: view")
+        lab.swarmctl("node", "demote", "a")
+        wait_for("a is a worker", lambda: "not a working manager" in lab.swarmctl("node", "ls"))
+        has(lab.swarmctl("--context", "ada", "whoami"), "using the manager ssh://swarm-git@", "ada: view")
+
+        # A worker still serves what it has itself.
+        run("deploy/examples/web/image.sh", lab.home)
+        lab.swarmctl("import", "web.tar", "box:1")
+        lab.swarmctl("run", "-d", "--name", "plain", "box:1", "sleep", "999")
+        assert lab.swarmctl("exec", "plain", "echo", "here") == "here\n"
+        assert "using the manager" not in lab.swarmctl("network", "ls")
+
+
 def converse(lab, arguments, answers):
     """Runs swarmctl on a terminal, and answers each (prompt, line) in turn. Returns its status and the screen."""
     terminal, other = os.openpty()
@@ -466,7 +531,7 @@ def push_speed():
 
 QUICK = [first_cluster, upgrade_under_load, git_push]
 LONG = [refusals, killed_installations, killed_upgrade, ways_back, bad_day, on_a_terminal, own_package, tutorial]
-LONG += [twenty_pushes]
+LONG += [twenty_pushes, other_systems, lost_managers]
 BENCHMARKS = [push_speed]
 
 
