@@ -67,6 +67,7 @@ class Registry(contextlib.ExitStack):
     # The headers of a 429 for counted requests; None while there is quota.
     limit: dict[str, str] | None = None
     patch_status, patch_has_location = 202, True
+    put_status = 201
     has_head = has_digest_header = True
 
     def __init__(self, lab: Lab, port: int) -> None:
@@ -75,6 +76,8 @@ class Registry(contextlib.ExitStack):
         self.requests: list[Request] = []
         # By tag, digest or the id of an upload.
         self.content: dict[str, bytes] = {}
+        # Answers that replace the usual ones, by a part of the path.
+        self.fixed: dict[str, Answer] = {}
         with ThreadPoolExecutor(1) as thread:
             servers = list(thread.map(lambda node: self.listen(lab.daemon(node), port), lab.nodes))
         for server in servers:
@@ -96,6 +99,9 @@ class Registry(contextlib.ExitStack):
 
     def answer(self, request: Request, sent: bytes) -> Answer:
         self.requests.append(request)
+        for part, answer in self.fixed.items():
+            if part in request.path:
+                return answer
         if self.expired_status:
             return error(self.expired_status, "the token has expired")
         if self.needs_account and request.authorization != ACCOUNT:
@@ -121,7 +127,7 @@ class Registry(contextlib.ExitStack):
             self.content[name] = sent
             return self.patch_status, b"", {"Location": path} if self.patch_has_location else {}
         self.store(name, sent or self.content[name])
-        return 201, b"", {}
+        return self.put_status, b"", {}
 
     def store(self, name: str, body: bytes) -> None:
         self.content[name] = self.content[digest(body)] = body

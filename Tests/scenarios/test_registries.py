@@ -146,6 +146,27 @@ class Registries(RegistryCase):
         self.registry.patch_has_location = False
         self.assertEqual(self.publish(), self.pull())
 
+    def test_push_that_is_answered_with_200_must_have_stored_the_image(self) -> None:
+        self.registry.put_status = 200
+        self.assertEqual(self.publish(), self.pull())
+        self.registry.fixed["/"] = 200, b"<h1>Sign in</h1>", {}
+        self.assertIn("has not stored the manifest", self.swarmctl("push", self.image, must_succeed=False).stderr)
+
+    def test_storage_of_a_registry_cannot_ask_for_the_password(self) -> None:
+        self.publish()
+        storage = self.start_registry()
+        storage.fixed["/"] = 401, b"", {"WWW-Authenticate": f'Bearer realm="http://{storage.host}/token"'}
+        self.registry.fixed["/blobs/"] = 307, b"", {"Location": f"http://{storage.host}/blob"}
+        self.swarmctl("pull", "--username", USER, self.image, must_succeed=False, **SECRET)
+        self.assertEqual({(request.path, request.authorization) for request in storage.requests}, {("/blob", None)})
+
+    def test_token_may_have_any_lifetime(self) -> None:
+        self.registry.fixed["/v2/"] = 401, b"", {"WWW-Authenticate": f'Bearer realm="http://{self.registry.host}/key"'}
+        for seconds in (2**63 - 1, -(2**63)):
+            self.registry.fixed["/key"] = 200, json.dumps({"token": str(seconds), "expires_in": seconds}).encode(), {}
+            self.assertIn("401", self.swarmctl("pull", self.image, must_succeed=False).stderr)
+            self.assertEqual(self.registry.requests[-1].authorization, f"Bearer {seconds}")
+
     def test_images_count_their_containers_since_api_1_51(self) -> None:
         self.assertEqual(self.publish(), self.pull())
 
@@ -218,6 +239,7 @@ class Mirrors(RegistryCase):
         missing = self.swarmctl("pull", f"{self.image}0", must_succeed=False)
         self.assertIn(f"mirror http://{mirror.host}: unknown", missing.stderr)
         self.assertEqual({request.authorization for request in closed.requests + mirror.requests}, {None})
+        self.assertEqual({request.path.partition("?")[2] for request in mirror.requests}, {f"ns={self.registry.host}"})
         self.assertEqual(of_hub.requests, [])
 
         has_proxy = f"HTTPS_PROXY={self.proxy}".encode() in Path(f"/proc/{self.lab.daemon('n1')}/environ").read_bytes()
