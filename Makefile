@@ -159,7 +159,7 @@ test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under
 
 .PHONY: year-deps
 year-deps: test-deps ## Install what `make test-year` needs.
-	@Tests/scripts/install.sh "to move the daemons' clocks" libfaketime
+	@Tests/scripts/install.sh "to move the daemons' clocks" gcc libc6-dev
 
 .PHONY: test-year
 test-year: year-deps build ## Take three managers through a year in YEAR_MINUTES (20), and fail if anything keeps growing.

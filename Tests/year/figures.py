@@ -9,6 +9,8 @@ from pathlib import Path
 from harness import Testbed, run
 
 STATE = "/var/lib/swarm"
+# The test's own file there.
+FILLER = "filler"
 LISTS = ("services", "tasks", "secrets", "configs", "networks", "sources", "images/json")
 
 
@@ -42,11 +44,11 @@ def of_processes(daemon: int, cgroup: str) -> Counter[str]:
 
 def of_disk(root: Path) -> Counter[str]:
     """Counts each folder by itself, because the collector would hide its growth by removing more images."""
-    state = Path(f"{root}{STATE}")
+    entries = [path for path in Path(f"{root}{STATE}").iterdir() if path.name != FILLER]
     found: Counter[str] = Counter()
     for kind, option in (("disk", "--block-size=1"), ("files", "--inodes")):
         # du fails if a file goes meanwhile, and still prints the sums.
-        sums = run("du", "-sx", option, *state.iterdir(), root / "run/swarm", must_succeed=False).stdout
+        sums = run("du", "-sx", option, *entries, root / "run/swarm", must_succeed=False).stdout
         for size, path in re.findall(r"^(\d+)\t(.*)", sums, re.MULTILINE):
             found[f"{kind} {Path(path).name if STATE in path else 'run'}"] = int(size)
     return found

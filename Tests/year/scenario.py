@@ -1,7 +1,9 @@
 """A year of three managers with small disks, in minutes. The daemons run throughout, so that their leaks add up."""
 
+import ctypes
 import itertools
 import json
+import mmap
 import operator
 import os
 import shlex
@@ -11,9 +13,9 @@ from datetime import datetime
 from functools import partial
 from pathlib import Path
 
-from figures import STATE, measure, metrics
+from figures import FILLER, STATE, measure, metrics
 from growth import MIB, growing
-from harness import IMAGE, ROOT, LabCase, eventually
+from harness import IMAGE, ROOT, LabCase, eventually, run
 from harness.forge import Repository
 
 FULL_MINUTES = 20
@@ -34,6 +36,7 @@ STACKS = {"shop": 8081, "blog": 8082, "wiki": 8083}
 REVISIONS = 10
 # Each revision has 1 MiB, packed and unpacked. The rest is for the base image, shipped folders and the live preview.
 HISTORY_BYTES = (len(STACKS) * REVISIONS * 2 + 15) * MIB
+COMPILE = ("gcc", "-shared", "-fPIC", "-O2", "-o")
 SERVER = {"command": "httpd -f -v -h /www", "stop_signal": "KILL"}
 
 
@@ -50,36 +53,23 @@ class Year(LabCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
-        if not library:
-            raise RuntimeError("libfaketime is missing: make year-deps")
         super().setUpClass()
         cls.forge = cls.start_forge()
-        cls.set_clocks(0)
         # `lab start --clock-offset` would need restarts, which hide leaks.
-        daemon = cls.bed.work / "swarmd"
-        daemon.write_text(
-            "#!/bin/sh\nunset SWARM_CHECK_INVARIANTS\n"
-            f"export LD_PRELOAD={library} FAKETIME_TIMESTAMP_FILE={cls.bed.work}/clock FAKETIME_CACHE_DURATION=1\n"
-            "export FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1\n"
-            # The library adds a variable in its first process, after which Swift would not find the arguments.
-            f'exec env {shlex.quote(str(cls.programs))}/swarmd "$@"\n'
-        )
+        offset, library, daemon = (cls.bed.work / name for name in ("offset", "clock.so", "swarmd"))
+        offset.write_bytes(bytes(8))
+        with offset.open("r+b") as file:
+            cls.clock_offset = ctypes.c_int64.from_buffer(mmap.mmap(file.fileno(), 0))
+        run(*COMPILE, library, f'-DOFFSET_FILE="{offset}"', Path(__file__).with_name("clock.c"))
+        program = shlex.quote(f"{cls.programs}/swarmd")
+        daemon.write_text(f'#!/bin/sh\nexec env -u SWARM_CHECK_INVARIANTS LD_PRELOAD={library} {program} "$@"\n')
         daemon.chmod(0o755)
         for node in cls.nodes:
             cls.bed.control("kill", node)
-            # libfaketime leaves files there.
-            cls.bed.on(node, "mount", "-t", "tmpfs", "tmpfs", "/dev/shm")
             mount = f"mount -t tmpfs -o size={DISK_BYTES},mode=700 tmpfs {STATE}"
             cls.bed.on(node, "sh", "-ec", f"{mount}; cp -a --sparse=never {cls.lab.folder}/{node}/lib/. {STATE}")
             cls.bed.control("start", "--swarmd", str(daemon), node, "--", *DAEMON_OPTIONS)
         cls.bed.wait_for_nodes()
-        cls.library = library
-
-    @classmethod
-    def set_clocks(cls, seconds: int) -> None:
-        (cls.bed.work / "clock.new").write_text(f"+{seconds}\n")
-        (cls.bed.work / "clock.new").replace(cls.bed.work / "clock")
 
     def settle_in(self) -> None:
         self.pages: dict[str, list[str]] = {stack: [] for stack in STACKS}
@@ -166,11 +156,11 @@ class Year(LabCase):
     def advance_clocks(self, seconds: int) -> None:
         """Waits until the nightly job has run at the new date, and the certificates outlast the next jumps."""
         now = time.time() + seconds
-        self.set_clocks(seconds)
+        self.clock_offset.value = seconds
 
         def check() -> None:
             runs = self.bed.get("/tasks", filters={"service": ["nightly"]})
-            done = [datetime.fromisoformat(run["CreatedAt"]) for run in runs if run["Status"]["State"] == "complete"]
+            done = [datetime.fromisoformat(one["CreatedAt"]) for one in runs if one["Status"]["State"] == "complete"]
             self.assertTrue(done and max(done).timestamp() >= now, f"the nightly job has completed at {done}")
             for node in self.nodes:
                 expiry = metrics(self.bed, node)["swarm_node_certificate_expiry_seconds"]
@@ -194,7 +184,7 @@ class Year(LabCase):
         for node in self.nodes:
             blocks, size = map(int, self.on(node, "stat", "-f", "-c", "%a %S", STATE).text.split())
             if (spare := blocks * size - DISK_BYTES * 15 // 100) > 0:
-                self.on(node, "fallocate", "-l", spare, f"{STATE}/filler")
+                self.on(node, "fallocate", "-l", spare, f"{STATE}/{FILLER}")
 
     def live(self) -> None:
         began = time.monotonic()
@@ -234,7 +224,9 @@ class Year(LabCase):
             self.becomes(partial(self.page, port=port), self.pages[stack][-REVISIONS])
 
     def test_daemon_does_not_start_without_its_arguments(self) -> None:
-        command = ("env", f"LD_PRELOAD={self.library}", self.programs / "swarmd", "--version")
+        source = '#include <stdlib.h>\n__attribute__((constructor)) void begin(void) { setenv("ADDED", "1", 1); }'
+        self.execute(*COMPILE, "adds.so", self.write("adds.c", source))
+        command = ("env", f"LD_PRELOAD={self.folder}/adds.so", self.programs / "swarmd", "--version")
         self.assertRegex(self.on("n1", *command, must_succeed=False).output, r"cannot read its options|swarmd version")
 
     def test_year(self) -> None:
@@ -250,5 +242,5 @@ class Year(LabCase):
         eventually(self.check_remains)
         self.check_histories()
         for node in self.nodes:
-            self.on(node, "rm", "-f", f"{STATE}/filler")
+            self.on(node, "rm", "-f", f"{STATE}/{FILLER}")
         eventually(lambda: self.swarmctl("status"))
