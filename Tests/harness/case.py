@@ -21,6 +21,7 @@ from typing import Any
 from .commands import TIMEOUT_SECONDS, Fault, eventually, run
 from .forge import Forge
 from .lab import ROOT, Lab, add_libraries
+from .networks import NetworkProfile
 from .testbed import MANAGER, Testbed
 
 # Busybox, with "hello" in /www/index.html. With the host's /usr mounted, it also runs PYTHON.
@@ -66,6 +67,8 @@ class LabCase(unittest.TestCase):
     at_once = 1
     # For `swarmctl lab up`.
     lab_options: tuple[str, ...] = ()
+    # The network in which the cluster is formed; by default a flat one.
+    profile: NetworkProfile | None = None
     # The address at which nodes and containers reach a server of the test.
     host_address = f"{PREFIX}.1"
     # Set by the runner.
@@ -85,6 +88,8 @@ class LabCase(unittest.TestCase):
         cls.lab = cls.enterClassContext(lab)
         cls.bed, cls.nodes = Testbed(lab, work), lab.nodes
         cls.addClassCleanup(cls.bed.check_for_crashes)
+        if cls.profile:
+            cls.profile.apply(cls.bed)
 
         def extend(archive: str) -> None:
             with tarfile.open(archive, "a") as image:
