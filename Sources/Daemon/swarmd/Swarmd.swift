@@ -113,8 +113,10 @@ struct Swarmd: AsyncParsableCommand {
 
     func run() async throws {
         // Swift finds no arguments once a preloaded library has added to the environment.
-        guard !CommandLine.arguments.isEmpty else {
-            throw ValidationError("swarmd cannot read its options: start it with /proc mounted, and without LD_PRELOAD")
+        if CommandLine.arguments.isEmpty, let given = try? File.readText("/proc/self/cmdline"),
+            given.utf8.split(separator: 0).count > 1
+        {
+            throw ValidationError("swarmd cannot read its options: start it without LD_PRELOAD")
         }
         signal(SIGPIPE, SIG_IGN)
         CurrentProcess.tuneHeaps(Swarmd.heaps, trimBytes: Swarmd.trimBytes, mappedBytes: Swarmd.mappedBytes)
