@@ -20,7 +20,7 @@ enum CommandScope: Hashable {
     private static let clusterCommands: [any ParsableCommand.Type] = [
         StackCommand.self, ServiceCommand.self, NodeCommand.self, SecretCommand.self, ConfigCommand.self,
         GitCommand.self, HTTPCommand.self, UserCommand.self, AuthorityCommand.self, RepositoryCommand.self,
-        RegistryList.self, StatusCommand.self, WhoAmICommand.self, AuditCommand.self,
+        RegistryList.self, StatusCommand.self, WhoAmICommand.self, AuditCommand.self, NotifyCommand.self,
         DashboardCommand.self, TokenCommand.self, UpdateCommand.self, UnlockKeyCommand.self, BackupCommand.self,
         VolumeUseCommand.self, VolumeMoveCommand.self,
         VolumeBackupCommand.self, VolumeRestoreCommand.self,
