@@ -294,6 +294,7 @@ def return_node(cluster: Testbed) -> None:
     cluster.lost = set()
     cluster.control("heal")
     cluster.wait_for_nodes()
+    cluster.wait_for_overlay(LOST)
 
 
 def stop_daemon(cluster: Testbed) -> None:

@@ -80,6 +80,19 @@ class Testbed(harness.Testbed):
             self.start_daemon(node)
         self.wait_for_nodes()
 
+    def wait_for_overlay(self, node: str) -> None:
+        """New tasks avoid a node for some seconds after its partition has ended."""
+
+        def is_reached() -> None:
+            # A node is ready before it reports its conditions, so the managers' view is not enough.
+            log = Path(self.lab.folder, node, "swarmd.log").read_text(errors="replace")
+            is_noted = log.rfind("node has the condition overlay") > log.rfind("no longer has the condition overlay")
+            stored = self.get(f"/nodes/{node}")["Status"].get("Conditions", [])
+            if is_noted or any(condition["Kind"] == "overlay" for condition in stored):
+                raise Fault(f"{node} still has the condition overlay")
+
+        eventually(is_reached)
+
     def managers(self, asked: str = MANAGER) -> dict[str, JSON]:
         nodes = self.get("/nodes", node=asked)
         return {node["Description"]["Hostname"]: node["ManagerStatus"] for node in nodes if node.get("ManagerStatus")}
