@@ -44,7 +44,9 @@ struct RegistrySourceTests {
             (store) async throws in
             #expect(try await store.pull(app, credentials: credentials).manifest == content.digest)
         }
-        #expect(mirror.requests.map(\.uri) == ["/cache/v2/app/manifests/1", "/token?scope=repository%3Aapp%3Apull"])
+        let origin: String = registry.host.split(separator: ":").joined(separator: "%3A")
+        let manifest = "/cache/v2/app/manifests/1?ns=\(origin)"
+        #expect(mirror.requests.map(\.uri) == [manifest, "/token?scope=repository%3Aapp%3Apull"])
         #expect(mirror.requests.allSatisfy { $0.headers["authorization"].isEmpty && $0.body.isEmpty })
         try await mirror.stop()
         try await registry.stop()
