@@ -87,7 +87,8 @@ class APIVersions(VersionCase):
         self.run_container("--network=near")
         self.swarmctl("create", "--network=near", "--ip=10.77.0.9", *SLEEPER)
         self.swarmctl("service", "create", "--detach", "--network=far", "--replicas=2", *SLEEPER)
-        self.becomes(lambda: counts("near") + counts("far"), [(5, 11), (6, 10)])
+        # The service has two tasks and two virtual IPs.
+        self.becomes(lambda: counts("near") + counts("far"), [(5, 11), (7, 9)])
         self.assertNotIn("Status", self.bed.get("/v1.51/networks/near"))
 
     def test_lists_have_health_annotations_and_manifests(self) -> None:
