@@ -235,5 +235,11 @@ cgroup2)
 *) echo "test.sh: there is no part $part, only: lab unit simulation cgroup2" >&2; exit 2 ;;
 esac
 
+# Readers of a long run often get only the end of its output.
+for result in "$work"/*.result; do
+    [ -e "$result" ] && read -r _ status <"$result" && [ "$status" != 0 ] || continue
+    echo "failed: $(basename "$result" .result)"
+    grep -E '✘|Error|^not ok' "${result%.result}.log" | cut -c 1-300 | head -4
+done
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ]
