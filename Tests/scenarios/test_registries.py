@@ -157,7 +157,8 @@ class Registries(RegistryCase):
         storage = self.start_registry()
         storage.fixed["/"] = 401, b"", {"WWW-Authenticate": f'Bearer realm="http://{storage.host}/token"'}
         self.registry.fixed["/blobs/"] = 307, b"", {"Location": f"http://{storage.host}/blob"}
-        self.swarmctl("pull", "--username", USER, self.image, must_succeed=False, **SECRET)
+        # n1 keeps a removed image's blobs while it stores the image of another test.
+        self.swarmctl("pull", "--username", USER, self.image, node="n2", must_succeed=False, **SECRET)
         self.assertEqual({(request.path, request.authorization) for request in storage.requests}, {("/blob", None)})
 
     def test_token_may_have_any_lifetime(self) -> None:
