@@ -18,6 +18,45 @@ extension Docker {
             }
         }
 
+        /// The overlay's path from the checked node to another one.
+        public struct Path: Codable, Hashable, Sendable {
+            /// The values of ``State``. Later versions may have more.
+            public enum Kind: String, Sendable {
+                case direct, relayed
+                /// The other node has not answered for some seconds. It may be down.
+                case silent
+                /// There is no result yet, as in the first moments after a join.
+                case untested
+            }
+
+            public var NodeID: String
+            /// The node's id if its name is unknown.
+            public var Hostname: String
+            /// The other node's `ADDRESS:PORT` for UDP.
+            public var Address: String
+            public var State: String
+            /// The host name of the relaying node.
+            public var Relay: String?
+            /// In nanoseconds. This and the following figures are nil unless they were measured.
+            public var RoundTrip: Int64?
+            /// The number of recent probes, of which ``Lost`` got no answer.
+            public var Probes: Int?
+            public var Lost: Int?
+            /// The largest IP packet that arrived, in bytes. Only sizes that the node's networks need are tried.
+            public var MTU: Int?
+            /// Whether the networks need more than ``MTU``, so that the node splits their large packets.
+            public var Narrow: Bool?
+
+            public init(NodeID: String, Hostname: String, Address: String, kind: Kind) {
+                self.NodeID = NodeID
+                self.Hostname = Hostname
+                self.Address = Address
+                State = kind.rawValue
+            }
+
+            public var kind: Kind? { Kind(rawValue: State) }
+        }
+
         public var NodeID: String
         public var Hostname: String
         /// One sentence for each deviation of the node's kernel from the managers' desired state; empty if there is
@@ -29,6 +68,8 @@ extension Docker {
         public var SendFailures: UInt64?
         /// Oldest first.
         public var Repairs: [Repair]?
+        /// Sorted by host name; nil from releases up to 0.5.0.
+        public var Paths: [Path]?
 
         public init(NodeID: String, Hostname: String, Differences: [String]) {
             self.NodeID = NodeID
