@@ -58,6 +58,8 @@ public struct AgentHeartbeat: StructMessage {
     public var routes: NodeRoutes?
     /// All conditions of the node; nil if unchanged since the last report of this session, or not measured yet.
     public var conditions: [NodeCondition]?
+    /// The number of a ``ManagerMessage/reachQuestion(number:)`` whose round trip has succeeded; 0 if there is none.
+    public var reachAnswer: UInt64 = 0
 
     public init(
         usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, removedVolumes: [VolumeIdentity] = [],
@@ -83,6 +85,7 @@ public struct AgentHeartbeat: StructMessage {
         var faults = conditions.map { ListMessage($0) }
         try coder.field(5, "conditions", &faults)
         conditions = faults?.elements
+        try coder.field(30, "reach_answer", &reachAnswer)
         try coder.list(60, "removed_volumes", &removedVolumes)
         try coder.field(61, "routes", &routes)
     }
@@ -183,6 +186,14 @@ private struct LeaderTime: StructMessage {
     mutating func fields(_ coder: inout MessageCoder) throws(MessageError) { try coder.field(1, "time", &time) }
 }
 
+private struct ReachQuestion: StructMessage {
+    var number: UInt64
+
+    static let blank = ReachQuestion(number: 0)
+
+    mutating func fields(_ coder: inout MessageCoder) throws(MessageError) { try coder.field(1, "number", &number) }
+}
+
 /// A message from a manager to an agent.
 public indirect enum ManagerMessage: ChoiceMessage {
     case assignments(AssignmentMessage)
@@ -190,12 +201,15 @@ public indirect enum ManagerMessage: ChoiceMessage {
     /// Sent for each heartbeat. An agent that receives none tries another manager. `time` is the leader's clock,
     /// or zero from a leader older than 0.6.0.
     case heartbeatAnswer(time: Timestamp)
+    /// Asks the node for a round trip through the overlay. It answers only if that succeeds.
+    case reachQuestion(number: UInt64)
 
     public func writeCase(to coder: inout MessageCoder) {
         switch self {
         case .assignments(let message): coder.write(1, message)
         case .end(let end): coder.write(2, end)
         case .heartbeatAnswer(let time): coder.write(3, LeaderTime(time: time))
+        case .reachQuestion(let number): coder.write(9, ReachQuestion(number: number))
         }
     }
 
@@ -206,6 +220,9 @@ public indirect enum ManagerMessage: ChoiceMessage {
         case 3:
             let answer: LeaderTime = try coder.next("heartbeat_answer")
             return .heartbeatAnswer(time: answer.time)
+        case 9:
+            let question: ReachQuestion = try coder.next("reach_question")
+            return .reachQuestion(number: question.number)
         default: return nil
         }
     }

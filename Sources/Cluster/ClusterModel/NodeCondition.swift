@@ -38,6 +38,8 @@ public struct NodeCondition: Hashable, Sendable {
     public var measured: String
     /// For ``Kind/overlay``: the peers that do not answer, sorted.
     public var silentPeers: [NodeID]
+    /// Whether the network or the process answers again. The condition is still listed, in case the fault returns.
+    public var isRecovering = false
 
     public init(kind: Kind, since: Timestamp = .zero, measured: String = "", silentPeers: [NodeID] = []) {
         self.kind = kind
@@ -55,6 +57,7 @@ extension NodeCondition: StructMessage {
         try coder.field(2, "since", &since)
         try coder.field(3, "measured", &measured)
         try coder.list(4, "silent_peers", &silentPeers)
+        try coder.field(5, "is_recovering", &isRecovering)
     }
 }
 

@@ -162,7 +162,7 @@ public struct ManagerSession: Sendable {
                         worker.onLeaderTime(time)
                         // Not earlier: after an election the managers are busy enough with new connections.
                         connections.dropSessionClients { $0 != address }
-                    case nil: continue
+                    case .reachQuestion, nil: continue
                     }
                 }
             }

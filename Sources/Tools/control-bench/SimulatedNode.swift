@@ -136,7 +136,7 @@ final class SimulatedNode: Sendable {
                 case .assignments(let message): take(message)
                 case .end(let end): return .redirected(leader: end.leaderAddress)
                 case .heartbeatAnswer: connections.dropSessionClients { $0 != address }
-                case nil: continue
+                case .reachQuestion, nil: continue
                 }
             }
             return .lost
