@@ -2,6 +2,7 @@
 #include "overlay_io.h"
 
 #include <arpa/inet.h>
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/filter.h>
@@ -171,7 +172,29 @@ int overlay_udp_send(int fd, const struct overlay_send *items, int count) {
     return sent < 0 ? -errno : sent;
 }
 
+union source {
+    struct sockaddr_in in;
+    struct sockaddr_in6 in6;
+};
+
+static void read_source(const union source *source, struct overlay_receive *slot) {
+    if (source->in.sin_family == AF_INET) {
+        slot->source_port = ntohs(source->in.sin_port);
+        slot->source_is_ipv6 = 0;
+        slot->source_high = 0;
+        slot->source_low = ntohl(source->in.sin_addr.s_addr);
+        return;
+    }
+    uint64_t halves[2];
+    memcpy(halves, &source->in6.sin6_addr, sizeof halves);
+    slot->source_port = ntohs(source->in6.sin6_port);
+    slot->source_is_ipv6 = !IN6_IS_ADDR_V4MAPPED(&source->in6.sin6_addr);
+    slot->source_high = be64toh(halves[0]);
+    slot->source_low = be64toh(halves[1]);
+}
+
 int overlay_udp_receive(int fd, struct overlay_receive *slots, int count) {
+    union source sources[BATCH];
     struct mmsghdr messages[BATCH];
     struct iovec pieces[BATCH];
     union {
@@ -183,6 +206,8 @@ int overlay_udp_receive(int fd, struct overlay_receive *slots, int count) {
     for (int i = 0; i < count; i++) {
         pieces[i] = (struct iovec){slots[i].base, slots[i].capacity};
         struct msghdr *header = &messages[i].msg_hdr;
+        header->msg_name = &sources[i];
+        header->msg_namelen = sizeof sources[i];
         header->msg_iov = &pieces[i];
         header->msg_iovlen = 1;
         header->msg_control = controls[i].bytes;
@@ -197,6 +222,7 @@ int overlay_udp_receive(int fd, struct overlay_receive *slots, int count) {
         slots[i].length = messages[i].msg_len;
         slots[i].truncated = (header->msg_flags & MSG_TRUNC) != 0;
         slots[i].segment_bytes = 0;
+        read_source(&sources[i], &slots[i]);
         for (struct cmsghdr *c = CMSG_FIRSTHDR(header); c; c = CMSG_NXTHDR(header, c)) {
             if (c->cmsg_level != SOL_UDP || c->cmsg_type != UDP_GRO) continue;
             int segment;

@@ -341,6 +341,12 @@ public struct OverlayPeer: Hashable, Sendable {
     public var key: [UInt8]
     /// `ADDRESS:PORT` for overlay datagrams.
     public var endpoint: String
+    /// Endpoints to try if `endpoint` does not answer, such as a public address, in order of preference.
+    public var fallbackEndpoints: [String] = []
+    /// Whether the node forwards datagrams between nodes that have no direct route.
+    public var isRelay = false
+    /// Whether the node's version is too old to answer route checks, so that only `endpoint` is used.
+    public var hasFixedRoute = false
 
     public init(node: NodeID, key: [UInt8], endpoint: String) {
         self.node = node
@@ -356,5 +362,8 @@ extension OverlayPeer: StructMessage {
         try coder.field(1, "node", &node)
         try coder.field(2, "key", &key)
         try coder.field(3, "endpoint", &endpoint)
+        try coder.list(4, "fallback_endpoints", &fallbackEndpoints)
+        try coder.field(5, "is_relay", &isRelay)
+        try coder.field(6, "has_fixed_route", &hasFixedRoute)
     }
 }

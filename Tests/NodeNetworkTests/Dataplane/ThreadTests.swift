@@ -60,7 +60,7 @@ import Testing
                 return buffer.withUnsafeMutableBytes { memory in
                     var slot = overlay_receive(
                         base: memory.baseAddress, capacity: UInt32(memory.count), length: 0, segment_bytes: 0,
-                        truncated: 0)
+                        truncated: 0, source_port: 0, source_is_ipv6: 0, source_high: 0, source_low: 0)
                     var count = 0
                     while overlay_udp_receive(socket, &slot, 1) == 1 { count += 1 }
                     return count

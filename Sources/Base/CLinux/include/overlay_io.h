@@ -56,6 +56,11 @@ struct overlay_receive {
     uint32_t segment_bytes;
     /// Set if the datagram was longer than the buffer.
     uint32_t truncated;
+    /// The sender, in host order. An IPv4 address, also a mapped one, is the lower half of `source_low`.
+    uint16_t source_port;
+    uint16_t source_is_ipv6;
+    uint64_t source_high;
+    uint64_t source_low;
 };
 
 /// Receives into up to 64 slots in one call; returns how many were filled, -EAGAIN when there is nothing.

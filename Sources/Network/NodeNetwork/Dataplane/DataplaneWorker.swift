@@ -49,9 +49,9 @@ struct DataplaneWorker: ~Copyable {
         slots = .allocate(capacity: DataplaneLimits.receiveSlots)
         for index in 0..<DataplaneLimits.receiveSlots {
             let base = receiveBuffer.baseAddress.map { $0 + index * DataplaneLimits.receiveSlotBytes }
-            slots[index] = overlay_receive(
-                base: base, capacity: UInt32(DataplaneLimits.receiveSlotBytes), length: 0, segment_bytes: 0,
-                truncated: 0)
+            slots[index] = overlay_receive()
+            slots[index].base = base
+            slots[index].capacity = UInt32(DataplaneLimits.receiveSlotBytes)
         }
     }
 
