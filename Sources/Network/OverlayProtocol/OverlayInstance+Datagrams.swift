@@ -34,28 +34,47 @@ extension OverlayInstance {
             counters.drop(reason)
             return .nothing
         }
-        peers[peer].lastReceivedAt = now
-        peers[peer].unansweredSince = nil
-        if slot == .next { confirmNext(peer: peer, now: now) }
         let end = datagram.count - OverlayLimits.tagBytes
-        if end == OverlayLimits.headerBytes { return .nothing }
-        if peers[peer].owesKeepaliveSince == nil { peers[peer].owesKeepaliveSince = now }
         let content = UnsafeRawBufferPointer(rebasing: datagram[OverlayLimits.headerBytes..<end])
+        // Path probes bypass the peer's kernel, so they do not show that its networks work.
+        let isPathProbe = header.kind == .pathProbe || header.kind == .pathAnswer
+        if !isPathProbe {
+            peers[peer].lastReceivedAt = now
+            peers[peer].unansweredSince = nil
+        }
+        if slot == .next { confirmNext(peer: peer, now: now) }
+        if isPathProbe {
+            onPathProbe(content, isAnswer: header.kind == .pathAnswer, peer: peer, now: now)
+            return .nothing
+        }
+        if content.isEmpty { return .nothing }
+        if peers[peer].owesKeepaliveSince == nil { peers[peer].owesKeepaliveSince = now }
+        if header.kind == .piece {
+            onPiece(content, header: header, peer: peer, now: now)
+            return .nothing
+        }
+        guard let vni = admitFrame(content, peer: peer, now: now) else { return .nothing }
+        return .frame(
+            OverlayLimits.frontBytes..<end, vni: vni, checksum: header.kind == .uncheckedFrame ? .pending : .complete)
+    }
+
+    /// Checks and counts a VXLAN header with its frame. Returns the VNI, or nil if the frame is dropped.
+    @inline(__always)
+    mutating func admitFrame(_ content: UnsafeRawBufferPointer, peer: Int, now: Instant) -> UInt32? {
         guard let vxlan = VXLANHeader(content) else {
             counters.drop(.malformed)
-            return .nothing
+            return nil
         }
-        let frame = UnsafeRawBufferPointer(rebasing: datagram[OverlayLimits.frontBytes..<end])
+        let frame = UnsafeRawBufferPointer(rebasing: content[OverlayLimits.vxlanHeaderBytes...])
         if let reason = plan.admit(frame, vni: vxlan.vni, from: peer) {
             counters.drop(reason)
-            return .nothing
+            return nil
         }
         if isProbeReply(frame, vni: vxlan.vni, from: peers[peer].node) { peers[peer].lastRoundTripAt = now }
+        peers[peer].use.onFrame(isMarked: content[PathLimits.markOffset] & 1 != 0, now: now)
         counters.framesOpened += 1
         counters.bytesOpened += UInt64(frame.count)
-        return .frame(
-            OverlayLimits.frontBytes..<end, vni: vxlan.vni,
-            checksum: header.kind == .uncheckedFrame ? .pending : .complete)
+        return vxlan.vni
     }
 
     /// The initiator has used the keys: from now on this node sends with them too.

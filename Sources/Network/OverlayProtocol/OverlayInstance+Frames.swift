@@ -24,7 +24,7 @@ extension OverlayInstance {
     /// bytes of room.
     ///
     /// Returns the datagram's length, or nil if there is no usable session or the frame is too large. The frame was
-    /// then queued or dropped, and nothing in `datagram` may be sent.
+    /// then queued, dropped or split into directives, and nothing in `datagram` may be sent.
     public mutating func seal(
         _ datagram: UnsafeMutableRawBufferPointer, frameLength: Int, vni: UInt32, checksum: InnerChecksum,
         to peer: Int, now: Instant
@@ -46,19 +46,27 @@ extension OverlayInstance {
         header.write(to: datagram, at: OverlayLimits.headerBytes)
         let exact = UnsafeMutableRawBufferPointer(start: base, count: length)
         let kind: DatagramHeader.Kind = checksum == .pending ? .uncheckedFrame : .frame
-        guard peers[peer].sessions.seal(exact, kind: kind, now: now) else {
+        exact[OverlayLimits.headerBytes + PathLimits.markOffset] = 1
+        let isWhole = length <= peers[peer].datagramLimit
+        let isSealed =
+            isWhole
+            ? peers[peer].sessions.seal(exact, kind: kind, now: now)
+            : sendPieces(of: exact, checksum: checksum, peer: peer, now: now)
+        guard isSealed else {
             counters.drop(.noSession)
             return nil
         }
         counters.framesSealed += 1
         counters.bytesSealed += UInt64(frameLength)
+        peers[peer].use.frameAt = now
+        if length > PathLimits.smallestDatagramBytes { peers[peer].use.largeSentAt = now }
         peers[peer].hasSentData = true
         peers[peer].owesKeepaliveSince = nil
         // If the reply to a probe awaited an answer, two nodes would probe each other for ever.
         if isReply { return length }
         peers[peer].lastSentAt = now
         if peers[peer].unansweredSince == nil { peers[peer].unansweredSince = now }
-        return length
+        return isWhole ? length : nil
     }
 
     /// Handles a copy of one frame from the TAP of `vni`.

@@ -14,7 +14,7 @@ extension OverlayInstance {
             switch header.kind {
             case .initiation: try answer(header, bytes, now: now, using: &random)
             case .response: try finish(header, bytes, now: now)
-            case .frame, .uncheckedFrame: counters.drop(.malformed)
+            case .frame, .uncheckedFrame, .pathProbe, .pathAnswer, .piece: counters.drop(.malformed)
             }
         } catch {
             counters.drop(error == .wrongLength ? .malformed : .handshakeRefused)

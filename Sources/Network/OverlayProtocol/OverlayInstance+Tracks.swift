@@ -10,6 +10,8 @@ public struct TrackMessage: Sendable {
         case confirmed(UInt32)
         /// To track 0: the keys with this id need to be replaced.
         case call(UInt32)
+        /// From track 0: datagrams of more bytes must be split.
+        case datagramLimit(Int)
     }
 
     let node: NodeID
@@ -47,6 +49,7 @@ extension OverlayInstance {
         guard let peer = indexByNode[message.node], peers[peer].publicKey == message.publicKey else { return }
         switch message.content {
         case .agreed(let agreed): if track > 0 { adopt(agreed, peer: peer, now: now) }
+        case .datagramLimit(let bytes): peers[peer].datagramLimit = bytes
         case .confirmed(let keyID):
             if peers[peer].sessions.next?.localKeyID == keyID {
                 confirmNext(peer: peer, now: now)

@@ -13,7 +13,7 @@ public enum OpenedDatagram: Hashable, Sendable {
     case frame(Range<Int>, vni: UInt32, checksum: InnerChecksum)
     /// A handshake message, to be passed to `onHandshake`.
     case handshake
-    /// A keepalive, or dropped and counted.
+    /// A keepalive, a probe or a piece, which may have caused directives; or dropped and counted.
     case nothing
 }
 
@@ -157,6 +157,7 @@ public struct OverlayInstance: Sendable {
             if case .awaiting(let pending) = peer.handshake, peer.sessions.current == nil {
                 (status.sentAt, status.unansweredSince) = (pending.firstAttemptAt, pending.firstAttemptAt)
             }
+            (status.use, status.figures) = (peer.use, peer.meter.figures)
             return status
         }
     }
@@ -182,6 +183,9 @@ public struct OverlayPeerStatus: Hashable, Sendable {
     public var unansweredSince: Instant?
     /// Whether the peer is probed even without traffic.
     public var isMonitored = false
+    /// Nil unless the path is being measured.
+    public var figures: PathFigures?
+    var use = PathUse()
 }
 
 extension OverlayInstance {
@@ -221,6 +225,7 @@ extension OverlayInstance {
     }
 
     private mutating func expire(peer: Int, now: Instant) {
+        peers[peer].assembly.dropStale(at: now)
         let stale = peers[peer].queue.dropStale(at: now)
         if stale > 0 { counters.drop(.noSession, UInt64(stale)) }
         let former = peers[peer].keyIDs

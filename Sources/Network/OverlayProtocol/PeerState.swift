@@ -28,6 +28,12 @@ struct PeerState: Sendable {
     var hasSentData = false
     var isMonitored = false
     var queue = FrameQueue()
+    var use = PathUse()
+    /// Used only on track 0.
+    var meter = PathMeter()
+    /// The meter's limit, which all tracks know.
+    var datagramLimit = Int.max
+    var assembly = FrameAssembly()
 
     init(_ peer: PeerEntry) {
         node = peer.node

@@ -100,6 +100,7 @@ struct DataplaneWorker: ~Copyable {
         if now >= nextTick || path.instance.needsTick {
             nextTick = now + OverlayLimits.tickTime
             path.tick(now: now, wall: Clock.wallTime)
+            if isFirst { path.measurePaths(threads.flatMap { $0.peers() }, silent: watch.silentPeers, now: Clock.now) }
         }
         if now >= nextWatch { watchPeers(now: now) }
         path.flush()

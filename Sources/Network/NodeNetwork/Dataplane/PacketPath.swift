@@ -1,4 +1,5 @@
 import CLinux
+import ClusterModel
 package import OverlayProtocol
 package import Primitives
 
@@ -94,6 +95,20 @@ package struct PacketPath: ~Copyable {
     mutating func call(_ peers: [PeerCall], now: Instant) {
         for peer in peers { instance.call(peer, now: now) }
         perform(instance.takeDirectives())
+    }
+
+    mutating func measurePaths(_ statuses: [OverlayPeerStatus], silent: Set<NodeID>, now: Instant) {
+        guard let largest = networks.values.map(\.largestFrameBytes).max() else { return }
+        let frameBytes = min(largest, DataplaneLimits.bytesPerItem - OverlayLimits.overheadBytes)
+        instance.measurePaths(statuses, silent: silent, frameBytes: frameBytes, now: now)
+        // Tell the other tracks about new limits, even if no probe is due.
+        perform([])
+        for probe in instance.takeDirectives() {
+            // Send each probe alone, because virtual links pass or drop a segmented send as a whole.
+            batch.flush()
+            perform([probe])
+        }
+        batch.flush()
     }
 
     private mutating func perform(_ directives: [OverlayDirective]) {
@@ -204,13 +219,13 @@ package struct PacketPath: ~Copyable {
             .copyMemory(from: UnsafeRawBufferPointer(frame))
         let length = instance.seal(
             room, frameLength: frame.count, vni: network.vni, checksum: checksum, to: peer, now: now)
-        if let length { batch.commit(length, peer: peer) }
+        if let length { batch.commit(length, peer: peer) } else { perform(instance.takeDirectives()) }
     }
 
     private mutating func sendSegments(
         _ frame: UnsafeRawBufferPointer, _ header: VirtioHeader, _ network: NetworkTAP, peer: Int, now: Instant
     ) {
-        if let plan = SuperFrame(header, frame) {
+        if let plan = SuperFrame(header, frame, pathFrameBytes: instance.largestWholeFrame(toPeer: peer)) {
             send(plan, of: frame, network, peer: peer, now: now)
         } else if let plan = IPv6SuperFrame(header, frame) {
             send(plan, of: frame, network, peer: peer, now: now)
@@ -235,7 +250,7 @@ package struct PacketPath: ~Copyable {
             let segment = plan.write(index, of: frame, to: output)
             let length = instance.seal(
                 room, frameLength: segment, vni: network.vni, checksum: plan.checksum, to: peer, now: now)
-            if let length { batch.commit(length, peer: peer) }
+            if let length { batch.commit(length, peer: peer) } else { perform(instance.takeDirectives()) }
         }
     }
 
@@ -252,7 +267,8 @@ package struct PacketPath: ~Copyable {
         }
         figures.datagramsReceived += 1
         switch instance.open(datagram, now: now) {
-        case .nothing: return
+        // A frame that was joined from pieces must not fall behind the next ones.
+        case .nothing: perform(instance.takeDirectives())
         case .handshake: instance.onHandshake(Array(datagram), now: now, using: &random)
         case .frame(let range, let vni, let checksum):
             guard let network = networks[vni] else {

@@ -23,7 +23,9 @@ struct SuperFrame: SegmentedFrame {
     let count: Int
 
     /// Returns nil if the frame does not match its virtio header.
-    init?(_ header: VirtioHeader, _ frame: UnsafeRawBufferPointer) {
+    ///
+    /// - Parameter pathFrameBytes: TCP segments are cut to fit this size, which is cheaper than sending pieces.
+    init?(_ header: VirtioHeader, _ frame: UnsafeRawBufferPointer, pathFrameBytes: Int = .max) {
         guard let layout = IPv4Layout(frame, isSuperFrame: true), header.segmentPayload > 0, layout.payloadBytes > 0
         else { return nil }
         switch header.segmentation {
@@ -32,7 +34,8 @@ struct SuperFrame: SegmentedFrame {
         case .none: return nil
         }
         self.layout = layout
-        segmentPayload = header.segmentPayload
+        let room = header.segmentation == .tcp4 ? pathFrameBytes - layout.headerBytes : .max
+        segmentPayload = min(header.segmentPayload, room)
         count = (layout.payloadBytes + segmentPayload - 1) / segmentPayload
     }
 
