@@ -152,6 +152,7 @@ import Testing
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
             "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
             "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer",
+            "AttendRequest", "ReachRequest", "CallTicket",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
     }

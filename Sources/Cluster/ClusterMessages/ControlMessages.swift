@@ -64,11 +64,14 @@ public struct ImageLocation: StructMessage {
         public var address: String
         /// For messages. Older managers leave it empty.
         public var hostname: String
+        /// See ``NodeContact/privateAddress``.
+        public var privateAddress: String
 
-        public init(node: NodeID, address: String, hostname: String = "") {
+        public init(node: NodeID, address: String, hostname: String = "", privateAddress: String = "") {
             self.node = node
             self.address = address
             self.hostname = hostname
+            self.privateAddress = privateAddress
         }
 
         public static let blank = Holder(node: NodeID(value: 0), address: "")
@@ -77,6 +80,7 @@ public struct ImageLocation: StructMessage {
             try coder.field(1, "node", &node)
             try coder.field(2, "address", &address)
             try coder.field(3, "hostname", &hostname)
+            try coder.field(4, "private_address", &privateAddress)
         }
     }
 

@@ -152,6 +152,8 @@ public struct AssignmentMessage: Hashable, Sendable {
     public var protections: Protections?
     /// The private subnets that any node has a route to; nil if unchanged in this session, which begins with none.
     public var routes: NodeRoutes?
+    /// Whether the session arrives from another address than the node's own, so that calls may not reach the node.
+    public var isBehindNAT = false
 
     public init(
         kind: Kind, sequence: UInt64, isLast: Bool = true, updates: [AssignmentItem], removals: [AssignmentKey] = [],
@@ -210,6 +212,7 @@ extension AssignmentMessage: StructMessage {
         try coder.list(14, "kept", &kept)
         try coder.field(15, "protections", &protections)
         try coder.field(20, "routes", &routes)
+        try coder.field(30, "is_behind_nat", &isBehindNAT)
     }
 }
 

@@ -38,6 +38,8 @@ public struct TransferOrder: Hashable, Sendable {
     public var peerName: String
     /// `HOST:PORT` of the other node's listener; empty if unknown.
     public var peerAddress: String
+    /// See ``NodeContact/privateAddress``.
+    public var peerPrivateAddress = ""
     /// For the target of a standby copy: stand-ins for the tasks that would start there, with only their images and
     /// registry accounts.
     public var standIns: [ClusterTask] = []
@@ -49,6 +51,11 @@ public struct TransferOrder: Hashable, Sendable {
         self.peerName = peerName
         self.peerAddress = peerAddress
     }
+
+    /// - Parameter peer: the transfer's other node.
+    public func contact(of peer: NodeID) -> NodeContact {
+        NodeContact(node: peer, address: peerAddress, privateAddress: peerPrivateAddress)
+    }
 }
 
 extension TransferOrder: StructMessage {
@@ -58,6 +65,7 @@ extension TransferOrder: StructMessage {
         try coder.field(1, "transfer", &transfer)
         try coder.field(2, "peer_name", &peerName)
         try coder.field(3, "peer_address", &peerAddress)
+        try coder.field(4, "peer_private_address", &peerPrivateAddress)
         try coder.list(40, "stand_ins", &standIns)
         try coder.list(41, "marks", &marks)
     }

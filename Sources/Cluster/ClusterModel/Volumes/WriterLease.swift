@@ -111,10 +111,17 @@ public struct LeaseOrder: StructMessage, Hashable {
     public var lease: WriterLease
     /// `HOST:PORT` of the grantor's listener; empty if there is none.
     public var grantorAddress: String
+    /// See ``NodeContact/privateAddress``.
+    public var grantorPrivateAddress: String
 
-    public init(lease: WriterLease, grantorAddress: String = "") {
+    public init(lease: WriterLease, grantorAddress: String = "", grantorPrivateAddress: String = "") {
         self.lease = lease
         self.grantorAddress = grantorAddress
+        self.grantorPrivateAddress = grantorPrivateAddress
+    }
+
+    public var grantor: NodeContact? {
+        lease.grantor.map { NodeContact(node: $0, address: grantorAddress, privateAddress: grantorPrivateAddress) }
     }
 
     public static let blank = LeaseOrder(lease: .blank)
@@ -122,5 +129,6 @@ public struct LeaseOrder: StructMessage, Hashable {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "lease", &lease)
         try coder.field(2, "grantor_address", &grantorAddress)
+        try coder.field(3, "grantor_private_address", &grantorPrivateAddress)
     }
 }

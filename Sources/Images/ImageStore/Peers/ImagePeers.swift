@@ -41,10 +41,13 @@ public struct ImageHolder: Hashable, Sendable {
     public var address: String
     /// For messages; empty if unknown.
     public var hostname: String
+    /// `HOST:PORT` behind NAT, or empty.
+    public var privateAddress: String
 
-    public init(node: String, address: String, hostname: String = "") {
+    public init(node: String, address: String, hostname: String = "", privateAddress: String = "") {
         self.hostname = hostname
         self.node = node
         self.address = address
+        self.privateAddress = privateAddress
     }
 }
