@@ -350,6 +350,8 @@ public struct OverlayPeer: Hashable, Sendable {
     public var isRelay = false
     /// Whether the node's version is too old to answer route checks, so that only `endpoint` is used.
     public var hasFixedRoute = false
+    /// Empty from a leader older than 0.6.0.
+    public var hostname = ""
 
     public init(node: NodeID, key: [UInt8], endpoint: String) {
         self.node = node
@@ -368,5 +370,6 @@ extension OverlayPeer: StructMessage {
         try coder.list(4, "fallback_endpoints", &fallbackEndpoints)
         try coder.field(5, "is_relay", &isRelay)
         try coder.field(6, "has_fixed_route", &hasFixedRoute)
+        try coder.field(7, "hostname", &hostname)
     }
 }
