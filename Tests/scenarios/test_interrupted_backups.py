@@ -8,14 +8,12 @@ from pathlib import Path
 
 from harness import IMAGE, LabCase, slow, wait_for
 
-# Holds a node's next backup before it reads, and again once it has saved its snapshot.
+# Holds a node's next backup until it is interrupted, and keeps what it could have read last.
 HELD_RESTIC = """#!/bin/sh
-case " $* " in *" backup "*) mkdir {folder}/began 2>/dev/null && held=1 ;; esac
-[ "$held" ] || exec {folder}/restic "$@"
-until [ -e {folder}/read ]; do sleep 0.1; done
-{folder}/restic "$@" || exit
-touch {folder}/saved
-until [ -e {folder}/exit ]; do sleep 0.1; done
+case " $* " in *" backup "*) ;; *) exec {folder}/restic "$@" ;; esac
+mkdir {folder}/began 2>/dev/null || exec {folder}/restic "$@"
+trap 'cp {rows} {folder}/rows-at-the-end; exit 130' INT
+while :; do sleep 0.1; done
 """
 
 
@@ -53,7 +51,8 @@ class InterruptedBackups(LabCase):
         """Starts the backup of an unused volume, and returns its client."""
         restic = shutil.which("restic")
         shutil.copy(restic, self.folder)
-        wrapper = self.write("held", HELD_RESTIC.format(folder=self.folder))
+        rows = f"/var/lib/swarm/volumes/{self.name}/_data/rows"
+        wrapper = self.write("held", HELD_RESTIC.format(folder=self.folder, rows=rows))
         wrapper.chmod(0o755)
         self.on("n1", "mount", "--bind", wrapper, restic)
         self.addCleanup(self.on, "n1", "umount", "--lazy", restic)
@@ -64,28 +63,21 @@ class InterruptedBackups(LabCase):
         self.becomes((self.folder / "began").exists, True)
         return client
 
-    def write_during_backup(self) -> None:
-        self.swarmctl("run", "-d", "--name", self.name, f"--volume={self.name}:/d", IMAGE, "sleep", "999")
-        self.swarmctl("exec", self.name, "sh", "-c", "echo half >/d/rows")
-        self.write("read", "")
-        self.becomes((self.folder / "saved").exists, True)
-        self.swarmctl("exec", self.name, "sh", "-c", "echo whole >/d/rows")
-
-    def test_an_interrupted_backup_that_saw_writes_is_discarded(self) -> None:
+    def test_a_backup_ends_before_a_container_can_write_and_is_repeated(self) -> None:
         client = self.hold_backup()
-        self.write_during_backup()
+        self.swarmctl("run", "-d", f"--volume={self.name}:/d", IMAGE, "sh", "-c", "echo new >/d/rows; exec sleep 999")
+        self.becomes(client.poll, 0)
+        self.assertEqual((self.folder / "rows-at-the-end").read_text(), "old")
         self.assertEqual(self.backups(self.name), 1)
-        client.kill()
-        self.becomes(lambda: self.backups(self.name), 0)
 
     def test_a_backup_is_repeated_after_a_writer_that_came_and_went(self) -> None:
         client = self.hold_backup()
-        self.write_during_backup()
-        self.swarmctl("rm", "--force", self.name)
-        self.write("exit", "")
+        self.swarmctl("run", "--rm", f"--volume={self.name}:/d", IMAGE, "touch", "/d/other")
         self.becomes(client.poll, 0)
+        self.assertEqual(self.backups(self.name), 1)
+        (self.volumes / self.name / "_data/rows").unlink()
         self.swarmctl("volume", "restore", self.name)
-        self.assertEqual((self.volumes / self.name / "_data/rows").read_text(), "whole\n")
+        self.assertEqual((self.volumes / self.name / "_data/rows").read_text(), "old")
 
     def test_a_long_backup_ends_when_its_client_goes(self) -> None:
         self.hold_backup().kill()

@@ -18,6 +18,9 @@ enum BackupLimits {
     static let abandonedTimeout = Duration.seconds(10)
     /// Timeout of each run of restic that discards a cancelled backup's inconsistent snapshots.
     static let cleanupTimeout = Duration.seconds(20)
+    /// How long a container's start waits for the backup of its unused volume to end, and how often it looks.
+    static let interruptionTimeout = Duration.seconds(2)
+    static let interruptionInterval = Duration.milliseconds(20)
     /// Progress messages that wait for a slow caller; older ones are dropped.
     static let progressMessages = 16
     static let recordBytes = 64 << 10

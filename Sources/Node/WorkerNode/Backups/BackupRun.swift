@@ -147,19 +147,23 @@ struct BackupRun: Sendable {
         }
     }
 
-    /// - Returns: nil if a container uses the volumes, or has written to them while they were read.
+    /// - Returns: nil if a container uses the volumes, or has mounted them while they were read.
     private func saveUnused(_ sources: [BackupSource]) async throws -> Saved? {
         let (start, time) = (Clock.now, Clock.wallTime)
         if await isInUse(sources) { return nil }
+        @Sendable func wasUsed() -> Bool {
+            sources.contains { tasks.volumes.identities.wasMounted($0.name, since: start) }
+        }
         func isTorn() async -> Bool {
-            let wasUsed = sources.contains { tasks.volumes.identities.wasMounted($0.name, since: start) }
-            guard await isInUse(sources) || wasUsed else { return false }
+            guard await isInUse(sources) || wasUsed() else { return false }
             return await hasChanged(sources, since: time)
         }
         do {
-            let saved = try await read(sources)
-            guard await isTorn() else { return saved }
-            await discard(saved.ids, of: sources)
+            let saved = try await tasks.volumes.unusedReads.run(of: sources.map(\.name)) { () -> Saved? in
+                wasUsed() ? nil : try await read(sources)
+            }
+            if let saved, await !isTorn() { return saved }
+            await discardAll(of: sources)
             return nil
         } catch {
             if await isTorn() { await discardAll(of: sources) }

@@ -156,6 +156,7 @@ extension NodeVolumes {
             } else {
                 bound.withLock { _ = $0.insert(BoundFolder(user: user.id, target: claim.target)) }
                 identities.noteMount(of: volume.name, by: user.id)
+                try await unusedReads.interrupt(volume.name)
             }
             report("mount", volume, attributes, of: user)
             return data

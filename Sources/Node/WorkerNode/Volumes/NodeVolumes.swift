@@ -17,6 +17,7 @@ public final class NodeVolumes: Sendable {
     let catalog: VolumeCatalog
     let writes = VolumeWrites()
     let identities: VolumeIdentities
+    let unusedReads = UnusedReads()
     let removals: RemovedVolumes
     /// The directories that ``discover()`` has examined.
     let discovered = Mutex<Set<String>>([])
