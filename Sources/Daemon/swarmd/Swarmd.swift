@@ -101,8 +101,9 @@ struct Swarmd: AsyncParsableCommand {
     private static let trimBytes: Int32 = 8 << 20
 
     /// Free blocks per size in each thread's lock-free malloc cache. A batch of writes exhausts the default of seven at
-    /// once, and a manager then spends a tenth of its time in the arenas.
-    private static let blocksKept = 200
+    /// once, and a manager then spends a tenth of its time in the arenas. Over time the cache of every busy thread fills
+    /// up, with 34 KB for each block of this count.
+    private static let blocksKept = 32
 
     static func main() async {
         CurrentProcess.configureInvariants()
