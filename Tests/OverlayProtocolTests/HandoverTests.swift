@@ -104,7 +104,7 @@ import Testing
             #expect(throws: DecodeError.self) { try PeerHandover(wiping: &cut) }
         }
         var newer = whole
-        newer[1] = 3
+        newer[1] = 4
         #expect(throws: DecodeError.self) { try PeerHandover(wiping: &newer) }
     }
 }

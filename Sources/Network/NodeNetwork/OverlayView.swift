@@ -40,7 +40,10 @@ extension OverlayTables {
             guard let key = PublicKey(bytes: peer.key), let endpoint = UnderlayEndpoint(text: peer.endpoint) else {
                 return nil
             }
-            return PeerEntry(node: peer.node, publicKey: key, endpoint: endpoint)
+            var entry = PeerEntry(node: peer.node, publicKey: key, endpoint: endpoint)
+            entry.fallbacks = peer.fallbackEndpoints.compactMap { UnderlayEndpoint(text: $0) }
+            (entry.isRelay, entry.hasFixedRoute) = (peer.isRelay, peer.hasFixedRoute)
+            return entry
         }
         self.init(peers: peers, networks: networks, endpoints: endpoints, nodeAddresses: nodeAddresses)
     }

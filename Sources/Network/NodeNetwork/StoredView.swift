@@ -22,8 +22,9 @@ enum StoredView {
         for network in view.networks { write(network, isolates: view.isolatesIngress, to: &writer) }
         writer.write(UInt32(view.endpoints.count))
         for endpoint in view.endpoints { write(endpoint, to: &writer) }
-        writer.write(UInt32(view.peers.count))
-        for peer in view.peers {
+        let records = view.peers.flatMap(\.records)
+        writer.write(UInt32(records.count))
+        for peer in records {
             write(peer.node, to: &writer)
             writer.writePrefixed(bytes: peer.key)
             writer.writePrefixed(string: peer.endpoint)
@@ -45,8 +46,8 @@ enum StoredView {
         }
         for _ in 0..<(try reader.readUInt32()) { view.endpoints.append(try endpoint(&reader, version)) }
         for _ in 0..<(try reader.readUInt32()) {
-            view.peers.append(
-                OverlayPeer(
+            view.peers.add(
+                record: OverlayPeer(
                     node: try identifier(&reader), key: Array(try reader.readPrefixedBytes(maximum: 64)),
                     endpoint: try reader.readPrefixedString(maximum: greatestTextBytes)))
         }
@@ -218,5 +219,38 @@ enum StoredView {
             endpoint.isLost = flags & 2 != 0
         }
         return endpoint
+    }
+}
+
+/// A field of a peer that release 0.5.0 does not have. It follows the peer as a record of the same shape, with this
+/// byte as its key and the value as its endpoint. Older programs skip a peer with such a key, so they can still read
+/// the view after a downgrade.
+private enum PeerDetail: UInt8 {
+    case fallbackEndpoint = 1
+    case isRelay = 2
+    case hasFixedRoute = 3
+    case hostname = 4
+}
+
+extension OverlayPeer {
+    fileprivate var records: [OverlayPeer] {
+        var details = fallbackEndpoints.map { (PeerDetail.fallbackEndpoint, $0) }
+        if isRelay { details.append((.isRelay, "")) }
+        if hasFixedRoute { details.append((.hasFixedRoute, "")) }
+        if !hostname.isEmpty { details.append((.hostname, hostname)) }
+        return [self] + details.map { OverlayPeer(node: node, key: [$0.rawValue], endpoint: $1) }
+    }
+}
+
+extension [OverlayPeer] {
+    fileprivate mutating func add(record: OverlayPeer) {
+        guard record.key.count == 1, last?.node == record.node else { return append(record) }
+        switch PeerDetail(rawValue: record.key[0]) {
+        case .fallbackEndpoint: self[count - 1].fallbackEndpoints.append(record.endpoint)
+        case .isRelay: self[count - 1].isRelay = true
+        case .hasFixedRoute: self[count - 1].hasFixedRoute = true
+        case .hostname: self[count - 1].hostname = record.endpoint
+        case nil: break
+        }
     }
 }

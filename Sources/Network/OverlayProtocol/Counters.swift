@@ -24,6 +24,8 @@ public enum DropReason: String, CaseIterable, Hashable, Sendable {
     case replayed
     case notOwnedByPeer = "not_owned_by_peer"
     case notForThisNode = "not_for_this_node"
+    /// This node is the datagram's relay, and has reached ``OverlayLimits/relayedDatagramsPerSecond``.
+    case relayLimit = "relay_limit"
     // Handshakes.
     /// Not sent by a member, or corrupted in transit.
     case handshakeCodeInvalid = "handshake_code_invalid"

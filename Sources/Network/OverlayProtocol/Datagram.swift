@@ -15,6 +15,9 @@ struct DatagramHeader: Hashable, Sendable {
         case frame = 3
         /// A sealed IPv4 frame whose TCP or UDP checksum was offloaded and is not computed yet.
         case uncheckedFrame = 4
+        /// A sealed ``RouteCheck``.
+        case routeCheck = 5
+        case routeAnswer = 6
         /// A sealed ``PathProbe``.
         case pathProbe = 8
         case pathAnswer = 9

@@ -105,6 +105,35 @@ public enum OverlayLimits {
     /// Maximum interval between calls of `onTick`.
     public static let tickTime: Duration = .milliseconds(250)
 
+    // MARK: Routes
+
+    /// Interval of the checks that hold a route. Routers keep an idle UDP mapping for 30 s or longer.
+    static let holdInterval: Duration = .seconds(10)
+    /// Wait after the first two unanswered rounds of checks; doubled for further ones, up to 4 s.
+    static let checkRetryTime: Duration = .milliseconds(250)
+    static let checkRetryDoublings = 4
+    /// A later answer to a check is ignored.
+    static let checkTimeout: Duration = .seconds(3)
+    /// Time that the current route has to answer before worse ones are checked.
+    static let narrowSearchTime: Duration = .milliseconds(500)
+    /// A route is presumed to work for this long after an answer.
+    static let freshRouteTime: Duration = .seconds(1)
+    /// If no route answers for this long, the peer's own endpoint is used again.
+    static let searchTime: Duration = .seconds(30)
+    /// After this many unanswered rounds, which take 2 s, a held peer is assumed to have lost its keys.
+    static let roundsBeforeHandshake = 4
+    /// Rate limit for changes of a peer's source, each of which may cause a round of checks.
+    static let sourceChangesPerSecond: UInt64 = 20
+    static let sourceChangeBurst: UInt64 = 40
+
+    // MARK: Relays
+
+    public static let relayTrailerBytes = 20
+    static let relaysPerSearch = 7
+    /// Rate limit for all that a manager forwards: 1.7 Gb/s in full datagrams. It leaves processor time for Raft.
+    static let relayedDatagramsPerSecond: UInt64 = 150_000
+    static let relayedDatagramBurst: UInt64 = 15_000
+
     // MARK: Frames that wait for a session
 
     static let queuedFramesPerPeer = 128

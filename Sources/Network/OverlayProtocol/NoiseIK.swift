@@ -75,7 +75,7 @@ enum NoiseIK {
             remoteStatic: remoteStatic, payload: payload, symmetric: symmetric, remoteEphemeral: remoteEphemeral)
     }
 
-    fileprivate static func agree(_ local: KeyPair, _ remote: PublicKey) throws(HandshakeError) -> SecretBytes {
+    static func agree(_ local: KeyPair, _ remote: PublicKey) throws(HandshakeError) -> SecretBytes {
         try SecretBytes { (output) throws(HandshakeError) in
             let status = local.secret.withBytes { crypto_scalarmult(output, $0, remote.bytes) }
             guard status == 0 else { throw .badKeyAgreement }

@@ -3,7 +3,11 @@ public import Primitives
 /// From the UDP socket to the TAPs.
 extension OverlayInstance {
     /// Decrypts a datagram in place. If the result is `.nothing`, its content is undefined.
-    public mutating func open(_ datagram: UnsafeMutableRawBufferPointer, now: Instant) -> OpenedDatagram {
+    ///
+    /// - Parameter source: as `receive` returned it.
+    public mutating func open(_ datagram: UnsafeMutableRawBufferPointer, over source: PeerRoute? = nil, now: Instant)
+        -> OpenedDatagram
+    {
         let header: DatagramHeader
         do {
             header = try DatagramHeader(UnsafeRawBufferPointer(datagram))
@@ -16,11 +20,11 @@ extension OverlayInstance {
             counters.drop(.malformed)
             return .nothing
         }
-        return isHandshake ? .handshake : openFrame(datagram, header, now: now)
+        return isHandshake ? .handshake : openFrame(datagram, header, over: source, now: now)
     }
 
     private mutating func openFrame(
-        _ datagram: UnsafeMutableRawBufferPointer, _ header: DatagramHeader, now: Instant
+        _ datagram: UnsafeMutableRawBufferPointer, _ header: DatagramHeader, over source: PeerRoute?, now: Instant
     ) -> OpenedDatagram {
         guard datagram.count >= OverlayLimits.headerBytes + OverlayLimits.tagBytes else {
             counters.drop(.truncated)
@@ -39,6 +43,15 @@ extension OverlayInstance {
         // Path probes bypass the peer's kernel, so they do not show that its networks work.
         let isPathProbe = header.kind == .pathProbe || header.kind == .pathAnswer
         if !isPathProbe {
+            if header.kind == .routeCheck || header.kind == .routeAnswer {
+                // A peer that cannot receive sends checks too, so they are no sign that it answers.
+                if slot == .next { confirmNext(peer: peer, now: now) }
+                let content = datagram[OverlayLimits.headerBytes..<(datagram.count - OverlayLimits.tagBytes)]
+                onRouteMessage(
+                    header.kind, UnsafeRawBufferPointer(rebasing: content), from: peer, over: source, now: now)
+                return .nothing
+            }
+            noteSource(source, ofPeer: peer, now: now)
             peers[peer].lastReceivedAt = now
             peers[peer].unansweredSince = nil
         }
@@ -88,17 +101,26 @@ extension OverlayInstance {
             messages.append(tell(.confirmed(keyID), ofPeer: peer))
         }
         peers[peer].hasSentData = false
+        peers[peer].response = nil
+        resumeSearch(peer: peer, now: now)
         releaseQueue(peer: peer, now: now)
     }
 
     /// Handles a copy of one datagram from the UDP socket. `wall` is the node's wall clock.
     public mutating func onDatagram(
-        _ bytes: [UInt8], now: Instant, wall: Timestamp, using random: inout some RandomNumberGenerator
+        _ bytes: [UInt8], from endpoint: UnderlayEndpoint? = nil, now: Instant, wall: Timestamp,
+        using random: inout some RandomNumberGenerator
     ) -> [OverlayDirective] {
         var datagram = bytes
-        switch datagram.withUnsafeMutableBytes({ open($0, now: now) }) {
+        var source: PeerRoute?
+        switch datagram.withUnsafeMutableBytes({ receive($0, from: endpoint, now: now) }) {
+        case .nothing: return takeDirectives()
+        case .forward(let peer): return takeDirectives() + [.sendDatagram(datagram, to: peers[peer].endpoint)]
+        case .own(let length, let route): (datagram, source) = (Array(datagram[..<length]), route)
+        }
+        switch datagram.withUnsafeMutableBytes({ open($0, over: source, now: now) }) {
         case .nothing: break
-        case .handshake: onHandshake(bytes, now: now, using: &random)
+        case .handshake: onHandshake(datagram, over: source, now: now, using: &random)
         case .frame(let range, let vni, let checksum):
             directives.append(.writeFrame(Array(datagram[range]), vni: vni, checksum: checksum))
         }

@@ -87,7 +87,7 @@ extension OverlayInstance {
         let length = datagram.withUnsafeMutableBytes {
             seal($0, frameLength: frame.count, vni: vni, checksum: checksum, to: peer, now: now)
         }
-        if length != nil { directives.append(.sendDatagram(datagram, to: peers[peer].endpoint)) }
+        if length != nil { send(datagram, to: peer) }
     }
 
     private mutating func enqueue(
@@ -129,6 +129,6 @@ extension OverlayInstance {
         guard sealed else { return }
         counters.keepalives += 1
         peers[peer].owesKeepaliveSince = nil
-        directives.append(.sendDatagram(datagram, to: peers[peer].endpoint))
+        send(datagram, to: peer)
     }
 }

@@ -12,6 +12,8 @@ extension OverlayInstance {
             peers = []
             indexByNode = [:]
             indexByKeyID = [:]
+            indexByLabel = [:]
+            relays = []
             plan = ForwardingPlan()
         }
         // Skip a peer whose latest handshake agreed on too few tracks to include this one.
@@ -28,6 +30,7 @@ extension OverlayInstance {
         if let former = inherited.removeValue(forKey: peer.node), former.publicKey == peer.publicKey {
             state.greatestTimestamp = former.greatestTimestamp
             state.hasSentData = former.hasSentData
+            state.route = former.route ?? state.route
             state.tracks = former.tracks
             state.sessions = SessionSet(former, aes: aes, now: now)
         }

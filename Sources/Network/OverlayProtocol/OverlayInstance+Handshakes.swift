@@ -4,7 +4,7 @@ public import Primitives
 extension OverlayInstance {
     /// Handles a datagram for which `open` returned `.handshake`. The bytes must be unchanged.
     public mutating func onHandshake(
-        _ bytes: [UInt8], now: Instant, using random: inout some RandomNumberGenerator
+        _ bytes: [UInt8], over source: PeerRoute? = nil, now: Instant, using random: inout some RandomNumberGenerator
     ) {
         guard let header = bytes.withUnsafeBytes({ try? DatagramHeader($0) }) else {
             counters.drop(.malformed)
@@ -12,9 +12,10 @@ extension OverlayInstance {
         }
         do {
             switch header.kind {
-            case .initiation: try answer(header, bytes, now: now, using: &random)
-            case .response: try finish(header, bytes, now: now)
-            case .frame, .uncheckedFrame, .pathProbe, .pathAnswer, .piece: counters.drop(.malformed)
+            case .initiation: try answer(header, bytes, over: source, now: now, using: &random)
+            case .response: try finish(header, bytes, over: source, now: now)
+            case .frame, .uncheckedFrame, .routeCheck, .routeAnswer, .pathProbe, .pathAnswer, .piece:
+                counters.drop(.malformed)
             }
         } catch {
             counters.drop(error == .wrongLength ? .malformed : .handshakeRefused)
@@ -62,11 +63,13 @@ extension OverlayInstance {
         counters.initiationsSent += 1
         let coded = header + HandshakeMessage.bytes(of: identity.node.value) + message
         let code = HandshakeCode(cluster: identity.cluster, responder: peers[peer].publicKey).code(of: coded)
-        directives.append(.sendDatagram(coded + code, to: peers[peer].endpoint))
+        for route in routesOfInitiation(peer: peer, attempt: attempt, now: now) {
+            send(coded + code, to: peer, over: route)
+        }
     }
 
     private mutating func finish(
-        _ header: DatagramHeader, _ bytes: [UInt8], now: Instant
+        _ header: DatagramHeader, _ bytes: [UInt8], over source: PeerRoute?, now: Instant
     ) throws(HandshakeError) {
         guard bytes.count == HandshakeMessage.responseBytes, header.counter == 0 else { throw .wrongLength }
         guard let peer = indexByKeyID[header.keyID], case .awaiting(let pending) = peers[peer].handshake,
@@ -81,8 +84,9 @@ extension OverlayInstance {
         let agreed = AgreedKeys(
             transport: keys, tracks: response.tracks, role: .initiator, suite: response.suite,
             localKeyID: pending.keyID, remoteKeyID: response.keyID, createdAt: now)
-        try take(agreed, peer: peer, now: now)
+        try take(agreed, peer: peer, over: source, now: now)
         counters.sessionsInitiated += 1
+        resumeSearch(peer: peer, now: now)
         let sent = directives.count
         releaseQueue(peer: peer, now: now)
         // The responder sends nothing with the new keys before it has seen them used.
@@ -90,11 +94,19 @@ extension OverlayInstance {
     }
 
     /// Installs new keys for this track, and distributes them to the other tracks.
-    private mutating func take(_ agreed: AgreedKeys, peer: Int, now: Instant) throws(HandshakeError) {
+    private mutating func take(_ agreed: AgreedKeys, peer: Int, over source: PeerRoute?, now: Instant)
+        throws(HandshakeError)
+    {
         guard let session = TransportSession(agreed, track: track, aes: aes) else { throw .cryptographyUnavailable }
         install(session, peer: peer, now: now)
         peers[peer].tracks = agreed.tracks
         if tracks > 1 { messages.append(tell(.agreed(agreed), ofPeer: peer)) }
+        // A track that inherited no session has not inherited the route either.
+        if tracks > 1, peers[peer].route != peers[peer].firstRoute {
+            messages.append(tell(.moved(peers[peer].route), ofPeer: peer))
+        }
+        peers[peer].lastSource = nil
+        noteSource(source, ofPeer: peer, now: now)
     }
 
     // MARK: Responder
@@ -104,7 +116,9 @@ extension OverlayInstance {
     ///
     /// The checks are cheap, and their order matters: an outsider's or a replayed initiation uses up no rate limit, and
     /// a member's forgery only that of the peer that it names.
-    private mutating func admittedPeer(_ bytes: [UInt8], timestamp: Int64, now: Instant) -> Int? {
+    private mutating func admittedPeer(_ bytes: [UInt8], timestamp: Int64, over source: PeerRoute?, now: Instant)
+        -> Int?
+    {
         guard ownCode.isValid(bytes) else {
             counters.drop(.handshakeCodeInvalid)
             return nil
@@ -116,6 +130,10 @@ extension OverlayInstance {
         }
         guard timestamp > peers[peer].greatestTimestamp else {
             counters.drop(.handshakeReplayed)
+            // The direct copy comes first even if the direct route back is broken.
+            if source?.relay != nil, timestamp == peers[peer].greatestTimestamp, let response = peers[peer].response {
+                send(response, to: peer, over: source)
+            }
             callBack(peer: peer, now: now)
             return nil
         }
@@ -138,11 +156,12 @@ extension OverlayInstance {
     }
 
     private mutating func answer(
-        _ header: DatagramHeader, _ bytes: [UInt8], now: Instant, using random: inout some RandomNumberGenerator
+        _ header: DatagramHeader, _ bytes: [UInt8], over source: PeerRoute?, now: Instant,
+        using random: inout some RandomNumberGenerator
     ) throws(HandshakeError) {
         guard bytes.count == HandshakeMessage.initiationBytes else { throw .wrongLength }
         let timestamp = Int64(bitPattern: header.counter)
-        guard let peer = admittedPeer(bytes, timestamp: timestamp, now: now) else { return }
+        guard let peer = admittedPeer(bytes, timestamp: timestamp, over: source, now: now) else { return }
         let prologue = HandshakeMessage.prologue(
             cluster: identity.cluster, initiator: peers[peer].node, responder: identity.node,
             header: Array(bytes[..<OverlayLimits.headerBytes]))
@@ -167,9 +186,10 @@ extension OverlayInstance {
         let agreed = AgreedKeys(
             transport: keys, tracks: common, role: .responder, suite: suite, localKeyID: keyID,
             remoteKeyID: header.keyID, createdAt: now)
-        try take(agreed, peer: peer, now: now)
+        try take(agreed, peer: peer, over: source, now: now)
         let datagram = DatagramHeader(kind: .response, keyID: header.keyID).encoded + message
-        directives.append(.sendDatagram(datagram, to: peers[peer].endpoint))
+        peers[peer].response = datagram
+        for route in peers[peer].routesOfReply(to: source) { send(datagram, to: peer, over: route) }
     }
 
     // MARK: Choices

@@ -10,6 +10,10 @@ public struct TrackMessage: Sendable {
         case confirmed(UInt32)
         /// To track 0: the keys with this id need to be replaced.
         case call(UInt32)
+        /// To track 0: an authentic datagram took this route.
+        case heard(PeerRoute)
+        /// From track 0: the peer has a new route.
+        case moved(PeerRoute)
         /// From track 0: datagrams of more bytes must be split.
         case datagramLimit(Int)
     }
@@ -50,6 +54,8 @@ extension OverlayInstance {
         switch message.content {
         case .agreed(let agreed): if track > 0 { adopt(agreed, peer: peer, now: now) }
         case .datagramLimit(let bytes): peers[peer].datagramLimit = bytes
+        case .heard(let source): if track == 0 { consider(source, forPeer: peer, now: now) }
+        case .moved(let route): if track > 0 { setRoute(route, ofPeer: peer) }
         case .confirmed(let keyID):
             if peers[peer].sessions.next?.localKeyID == keyID {
                 confirmNext(peer: peer, now: now)

@@ -53,6 +53,12 @@ public struct OverlayInstance: Sendable {
     var peers: [PeerState] = []
     var indexByNode: [NodeID: Int] = [:]
     var indexByKeyID: [UInt32: Int] = [:]
+    /// The peers by their ``RelayEnvelope/label(of:)``.
+    var indexByLabel: [UInt64: Int] = [:]
+    /// The indexes of the peers that relay.
+    var relays: [Int] = []
+    var relayLimit = TokenBucket(
+        perSecond: OverlayLimits.relayedDatagramsPerSecond, burst: OverlayLimits.relayedDatagramBurst)
     var plan = ForwardingPlan()
     var nodeAddresses: IngressAddresses?
     /// The timestamp of this node's newest initiation. The next one is greater, even if the wall clock goes back.
@@ -64,7 +70,9 @@ public struct OverlayInstance: Sendable {
     var hasHandedOver = false
 
     public internal(set) var counters = OverlayCounters()
-    /// A handshake waits to be started: call `onTick` soon.
+    /// Grows whenever the result of ``endpoint(ofPeer:)`` changes.
+    public internal(set) var endpointChanges: UInt64 = 0
+    /// A handshake or a route check waits to be started: call `onTick` soon.
     public internal(set) var needsTick = false
 
     /// - Parameters:
@@ -106,7 +114,8 @@ public struct OverlayInstance: Sendable {
             guard indexByNode[peer.node] == nil else { continue }
             indexByNode[peer.node] = peers.count
             if var state = former.removeValue(forKey: peer.node), state.publicKey == peer.publicKey {
-                state.endpoint = peer.endpoint
+                if state.entry.endpoint != peer.endpoint { state.route = .direct(peer.endpoint) }
+                state.entry = peer
                 peers.append(state)
             } else {
                 peers.append(admit(peer, now: now, using: &random))
@@ -114,6 +123,9 @@ public struct OverlayInstance: Sendable {
         }
         if !peers.isEmpty { inherited = [:] }
         rebuildKeyIDs()
+        indexByLabel = Dictionary(peers.indices.map { (RelayEnvelope.label(of: peers[$0].node), $0) }) { $1 }
+        relays = peers.indices.filter { peers[$0].entry.isRelay }
+        for index in peers.indices { setRoute(peers[index].route, ofPeer: index) }
         plan = ForwardingPlan(tables, localNode: identity.node, peerIndex: indexByNode)
         counters.endpointsRefused = plan.refusedEndpoints
         nodeAddresses = tables.nodeAddresses
@@ -121,7 +133,7 @@ public struct OverlayInstance: Sendable {
         for index in peers.indices { peers[index].isMonitored = monitored.contains(peers[index].node) }
     }
 
-    /// Where the datagrams for a peer go.
+    /// Where the datagrams for a peer go, unless they are relayed.
     public func endpoint(ofPeer index: Int) -> UnderlayEndpoint { peers[index].endpoint }
 
     public var peerCount: Int { peers.count }
@@ -148,6 +160,7 @@ public struct OverlayInstance: Sendable {
             var status = OverlayPeerStatus(
                 node: peer.node, endpoint: peer.endpoint, sessionSince: peer.sessions.current?.createdAt,
                 suite: peer.sessions.current?.suite, queuedFrames: peer.queue.entries.count)
+            status.relay = peer.route.relay
             status.heardAt = peer.lastReceivedAt
             status.isMonitored = peer.isMonitored && track == 0
             // The handshake will be a probe.
@@ -166,11 +179,14 @@ public struct OverlayInstance: Sendable {
 /// The state of the encrypted link to one peer.
 public struct OverlayPeerStatus: Hashable, Sendable {
     public var node: NodeID
+    /// The endpoint in use, or the last one before the relay.
     public var endpoint: UnderlayEndpoint
     /// When the current sending session was created; nil if there is none.
     public var sessionSince: Instant?
     public var suite: CipherSuite?
     public var queuedFrames: Int
+    /// The node through which this one sends to the peer; nil on a direct route.
+    public var relay: NodeID?
     /// When data or a handshake response was last received.
     public var heardAt: Instant?
     /// When the peer last started a handshake.
@@ -206,6 +222,7 @@ extension OverlayInstance {
         for index in peers.indices {
             expire(peer: index, now: now)
             keepAlive(peer: index, now: now)
+            checkRoutes(peer: index, now: now, using: &random)
             scheduleHandshake(peer: index, now: now)
             guard initiations < OverlayLimits.initiationsPerTick, isCallDue(peer: index, now: now) else { continue }
             initiations += 1

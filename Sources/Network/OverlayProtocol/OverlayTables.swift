@@ -27,7 +27,12 @@ public struct UnderlayEndpoint: Hashable, Sendable, CustomStringConvertible {
 public struct PeerEntry: Hashable, Sendable {
     public var node: NodeID
     public var publicKey: PublicKey
+    /// The endpoint that the peer has bound, which is preferred.
     public var endpoint: UnderlayEndpoint
+    /// See the fields of `OverlayPeer`.
+    public var fallbacks: [UnderlayEndpoint] = []
+    public var isRelay = false
+    public var hasFixedRoute = false
 
     public init(node: NodeID, publicKey: PublicKey, endpoint: UnderlayEndpoint) {
         self.node = node

@@ -1,11 +1,27 @@
 import ClusterModel
 import Primitives
+import Sealing
 
 /// This node's state for one peer.
 struct PeerState: Sendable {
     let node: NodeID
     let publicKey: PublicKey
+    var entry: PeerEntry
+    /// Only `setRoute` changes the route and the two fields that follow from it.
+    var route: PeerRoute
+    /// The endpoint of the latest direct route.
     var endpoint: UnderlayEndpoint
+    /// The peer index of the route's relay.
+    var relayIndex: Int?
+    var search = RouteSearch()
+    /// The route of the latest authentic datagram on this track.
+    var lastSource: PeerRoute?
+    var sourceLimit = TokenBucket(
+        perSecond: OverlayLimits.sourceChangesPerSecond, burst: OverlayLimits.sourceChangeBurst)
+    /// The key of ``RelayEnvelope``s to and from this peer, derived at its first use.
+    var relayKey: SecretBytes?
+    /// The response to the newest initiation, for copies of it that come through relays.
+    var response: [UInt8]?
     var sessions = SessionSet()
     /// The number of tracks that both nodes have, as of the last handshake.
     var tracks = 1
@@ -38,6 +54,8 @@ struct PeerState: Sendable {
     init(_ peer: PeerEntry) {
         node = peer.node
         publicKey = peer.publicKey
+        entry = peer
+        route = .direct(peer.endpoint)
         endpoint = peer.endpoint
     }
 

@@ -24,15 +24,18 @@ struct SessionHandover: Sendable {
 /// key would reuse nonces.
 public struct PeerHandover: Sendable {
     /// Other versions are rejected, and new sessions are negotiated. A peer with one track uses version 1, which
-    /// processes without track support can read.
-    static let versions: ClosedRange<UInt16> = 1...2
+    /// processes without track support can read. Only a peer with a ``route`` needs version 3.
+    static let versions: ClosedRange<UInt16> = 1...3
     private static let greatestBytes =
-        2 + 2 + 16 + OverlayLimits.keyBytes + 8 + 8 + 1 + 3 * (1 + SessionHandover.encodedBytes)
+        2 + 2 + PeerRoute.encodedBytes + 16 + OverlayLimits.keyBytes + 8 + 8 + 1 + 3
+        * (1 + SessionHandover.encodedBytes)
 
     public let node: NodeID
     let track: Int
     /// The number of tracks that both nodes have.
     let tracks: Int
+    /// Nil if the peer is reached at the endpoint that it has bound.
+    let route: PeerRoute?
     let publicKey: PublicKey
     /// The timestamps of this node's newest initiation and of the peer's.
     let ownTimestamp: Int64
@@ -46,6 +49,7 @@ public struct PeerHandover: Sendable {
         node = peer.node
         self.track = track
         tracks = peer.tracks
+        route = peer.route == peer.firstRoute ? nil : peer.route
         publicKey = peer.publicKey
         self.ownTimestamp = ownTimestamp
         greatestTimestamp = peer.greatestTimestamp
@@ -77,10 +81,11 @@ public struct PeerHandover: Sendable {
             (track, tracks) = (0, 1)
         } else {
             (track, tracks) = (Int(try reader.readUInt8()), Int(try reader.readUInt8()))
-            guard (2...OverlayLimits.greatestTracks).contains(tracks), track < tracks else {
+            guard tracks > 1 || version > 2, tracks <= OverlayLimits.greatestTracks, track < tracks else {
                 throw DecodeError("track \(track) of \(tracks)", offset: 2)
             }
         }
+        route = version > 2 ? try PeerRoute(from: &reader) : nil
         let high = try reader.readUInt64()
         node = NodeID(value: UInt128(high) << 64 | UInt128(try reader.readUInt64()))
         guard let key = PublicKey(bytes: try reader.readBytes(OverlayLimits.keyBytes)) else {
@@ -107,11 +112,13 @@ public struct PeerHandover: Sendable {
     private func encoded() -> [UInt8] {
         // Reserve the full size, because a reallocation would leave an unwiped copy.
         var writer = ByteWriter(reserving: PeerHandover.greatestBytes)
-        writer.write(UInt16(tracks > 1 ? 2 : 1))
-        if tracks > 1 {
+        let version: UInt16 = if route != nil { 3 } else if tracks > 1 { 2 } else { 1 }
+        writer.write(version)
+        if version > 1 {
             writer.write(UInt8(track))
             writer.write(UInt8(tracks))
         }
+        route?.write(to: &writer)
         writer.write(UInt64(truncatingIfNeeded: node.value >> 64))
         writer.write(UInt64(truncatingIfNeeded: node.value))
         writer.write(bytes: publicKey.bytes)

@@ -83,7 +83,7 @@ import Testing
     @Test func `A parcel holds packets in order, up to its capacity`() {
         let parcel = Parcel()
         let packet = [UInt8](repeating: 1, count: 60_000)
-        let added = (0..<6).count { _ in packet.withUnsafeBytes { parcel.add($0, .datagram) } }
+        let added = (0..<6).count { _ in packet.withUnsafeBytes { parcel.add($0, .datagram(from: nil)) } }
         #expect(added == 4 && parcel.count == 4)
         #expect([2, 3].withUnsafeBytes { parcel.add($0, .frame(vni: 7)) })
         var lengths: [Int] = []

@@ -13,7 +13,7 @@ public struct DataplaneCounters: Hashable, Sendable {
     public var joinedSegments: UInt64 = 0
     public var datagramsSent: UInt64 = 0
     public var sendCalls: UInt64 = 0
-    /// Datagrams that were not sent: refused by the kernel, too large, or for an unknown endpoint.
+    /// Datagrams that were not sent: refused by the kernel or too large.
     public var sendFailures: UInt64 = 0
     public var datagramsReceived: UInt64 = 0
     public var receiveCalls: UInt64 = 0

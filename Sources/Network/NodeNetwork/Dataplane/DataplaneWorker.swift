@@ -206,11 +206,20 @@ struct DataplaneWorker: ~Copyable {
         }
         let length = Int(slot.length)
         let step = slot.segment_bytes > 0 ? Int(slot.segment_bytes) : length
+        let source = slot.source
         var offset = 0
         while offset < length {
             let bytes = min(step, length - offset)
-            path.open(UnsafeMutableRawBufferPointer(start: base + offset, count: bytes), now: now)
+            path.open(UnsafeMutableRawBufferPointer(start: base + offset, count: bytes), from: source, now: now)
             offset += bytes
         }
+    }
+}
+
+extension overlay_receive {
+    fileprivate var source: UnderlayEndpoint {
+        source_is_ipv6 == 0
+            ? UnderlayEndpoint(IPv4Address(value: UInt32(truncatingIfNeeded: source_low)), port: source_port)
+            : UnderlayEndpoint(address: .v6(IPv6Address(high: source_high, low: source_low)), port: source_port)
     }
 }

@@ -37,6 +37,8 @@ package struct PacketPath: ~Copyable {
     var figures = DataplaneCounters()
     private var random = SystemRandomNumberGenerator()
     private var batch: SendBatch
+    /// The instance's count of changes when `batch` got its endpoints.
+    private var endpointChanges: UInt64 = 0
     private var coalescer = Coalescer()
     /// All threads of the node by track, including this one.
     private let threads: [DataplaneShared]
@@ -80,6 +82,11 @@ package struct PacketPath: ~Copyable {
     package mutating func update(_ tables: OverlayTables, now: Instant) {
         batch.flush()
         instance.onTables(tables, now: now, using: &random)
+        loadEndpoints()
+    }
+
+    private mutating func loadEndpoints() {
+        endpointChanges = instance.endpointChanges
         batch.setEndpoints((0..<instance.peerCount).map { instance.endpoint(ofPeer: $0) })
     }
 
@@ -117,6 +124,7 @@ package struct PacketPath: ~Copyable {
             let isFirst = instance.track == 0
             for (track, thread) in threads.enumerated() where (track == 0) != isFirst { thread.post(.message(message)) }
         }
+        if endpointChanges != instance.endpointChanges { loadEndpoints() }
         for directive in directives {
             switch directive {
             case .sendDatagram(let bytes, let endpoint): batch.append(bytes, to: endpoint)
@@ -162,7 +170,7 @@ package struct PacketPath: ~Copyable {
                 } else {
                     instance.countDrop(.unknownNetwork)
                 }
-            case .datagram: open(packet, now: now)
+            case .datagram(let source): open(packet, from: source, now: now)
             }
         }
         endReception()
@@ -214,12 +222,12 @@ package struct PacketPath: ~Copyable {
                 return
             }
         }
-        let room = batch.room(frame.count + OverlayLimits.overheadBytes)
+        let room = batch.room(frame.count + OverlayLimits.overheadBytes + OverlayLimits.relayTrailerBytes)
         UnsafeMutableRawBufferPointer(rebasing: room[OverlayLimits.frontBytes...])
             .copyMemory(from: UnsafeRawBufferPointer(frame))
         let length = instance.seal(
             room, frameLength: frame.count, vni: network.vni, checksum: checksum, to: peer, now: now)
-        if let length { batch.commit(length, peer: peer) } else { perform(instance.takeDirectives()) }
+        if let length { commit(room, length: length, peer: peer) } else { perform(instance.takeDirectives()) }
     }
 
     private mutating func sendSegments(
@@ -245,31 +253,51 @@ package struct PacketPath: ~Copyable {
         }
         figures.superFrames += 1
         for index in 0..<plan.count {
-            let room = batch.room(plan.largestSegmentBytes + OverlayLimits.overheadBytes)
+            let room = batch.room(
+                plan.largestSegmentBytes + OverlayLimits.overheadBytes + OverlayLimits.relayTrailerBytes)
             let output = UnsafeMutableRawBufferPointer(rebasing: room[OverlayLimits.frontBytes...])
             let segment = plan.write(index, of: frame, to: output)
             let length = instance.seal(
                 room, frameLength: segment, vni: network.vni, checksum: plan.checksum, to: peer, now: now)
-            if let length { batch.commit(length, peer: peer) } else { perform(instance.takeDirectives()) }
+            if let length { commit(room, length: length, peer: peer) } else { perform(instance.takeDirectives()) }
         }
+    }
+
+    @inline(__always)
+    private mutating func commit(_ room: UnsafeMutableRawBufferPointer, length: Int, peer: Int) {
+        if let next = instance.address(room, length: length, to: peer) { batch.commit(next.length, peer: next.peer) }
     }
 
     // MARK: Peers to TAP
 
-    /// Decrypts a datagram in place. Its memory must stay valid until ``endReception()``.
-    package mutating func open(_ datagram: UnsafeMutableRawBufferPointer, now: Instant) {
+    /// Decrypts a datagram in place, or relays it. Its memory must stay valid until ``endReception()``.
+    package mutating func open(
+        _ datagram: UnsafeMutableRawBufferPointer, from endpoint: UnderlayEndpoint? = nil, now: Instant
+    ) {
         // The kernel steers datagrams to their threads, except for those queued before steering was set up, and those
         // that it coalesced with another track's.
         if threads.count > 1, let track = OverlayInstance.track(of: UnsafeRawBufferPointer(datagram)),
             track != instance.track, track < threads.count
         {
-            return pass(UnsafeRawBufferPointer(datagram), .datagram, to: track)
+            return pass(UnsafeRawBufferPointer(datagram), .datagram(from: endpoint), to: track)
         }
         figures.datagramsReceived += 1
-        switch instance.open(datagram, now: now) {
+        switch instance.receive(datagram, from: endpoint, now: now) {
+        case .nothing: return
+        case .forward(let peer):
+            batch.room(datagram.count).copyMemory(from: UnsafeRawBufferPointer(datagram))
+            batch.commit(datagram.count, peer: peer)
+        case .own(let length, let source):
+            openOwn(UnsafeMutableRawBufferPointer(rebasing: datagram[..<length]), over: source, now: now)
+        }
+    }
+
+    @inline(__always)
+    private mutating func openOwn(_ datagram: UnsafeMutableRawBufferPointer, over source: PeerRoute?, now: Instant) {
+        switch instance.open(datagram, over: source, now: now) {
         // A frame that was joined from pieces must not fall behind the next ones.
         case .nothing: perform(instance.takeDirectives())
-        case .handshake: instance.onHandshake(Array(datagram), now: now, using: &random)
+        case .handshake: instance.onHandshake(Array(datagram), over: source, now: now, using: &random)
         case .frame(let range, let vni, let checksum):
             guard let network = networks[vni] else {
                 instance.countDrop(.unknownNetwork)

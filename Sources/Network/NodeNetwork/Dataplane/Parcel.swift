@@ -1,3 +1,5 @@
+import OverlayProtocol
+
 /// Packets for another thread, stored contiguously.
 ///
 // @unchecked: the filling thread hands it over once, and only the receiving thread accesses it afterwards.
@@ -5,7 +7,7 @@ final class Parcel: @unchecked Sendable {
     enum Kind: Sendable {
         /// As read from a TAP, with its virtio header.
         case frame(vni: UInt32)
-        case datagram
+        case datagram(from: UnderlayEndpoint?)
     }
 
     private let memory = UnsafeMutableRawBufferPointer.allocate(

@@ -20,7 +20,8 @@ struct SendBatch: ~Copyable {
     private let arena: UnsafeMutableRawBufferPointer
     private let raw: UnsafeMutablePointer<overlay_send>
     private var addresses: UnsafeMutableRawBufferPointer
-    private var addressBytes: [UInt32] = []
+    /// The length of each slot's address. The last slot is for endpoints that no peer uses yet.
+    private var addressBytes: [UInt32] = [0]
     private var slots: [UnderlayEndpoint: Int] = [:]
     private var items: [Item] = []
     private var used = 0
@@ -50,19 +51,20 @@ struct SendBatch: ~Copyable {
     mutating func setEndpoints(_ endpoints: [UnderlayEndpoint]) {
         flush()
         addresses.deallocate()
-        addresses = .allocate(
-            byteCount: max(1, endpoints.count) * DataplaneLimits.addressSlotBytes, alignment: 8)
-        addressBytes.removeAll(keepingCapacity: true)
+        addresses = .allocate(byteCount: (endpoints.count + 1) * DataplaneLimits.addressSlotBytes, alignment: 8)
+        addressBytes = Array(repeating: 0, count: endpoints.count + 1)
         slots.removeAll(keepingCapacity: true)
         for (index, endpoint) in endpoints.enumerated() {
-            let storage = UnsafeMutableRawBufferPointer(
-                rebasing: addresses[
-                    index * DataplaneLimits.addressSlotBytes..<(index + 1) * DataplaneLimits.addressSlotBytes])
-            let bytes = endpoint.addressBytes
-            let length = overlay_udp_address(family, bytes, Int32(bytes.count), endpoint.port, storage.baseAddress)
-            addressBytes.append(UInt32(max(0, length)))
+            store(endpoint, in: index)
             slots[endpoint] = index
         }
+    }
+
+    private mutating func store(_ endpoint: UnderlayEndpoint, in slot: Int) {
+        let storage = addresses.baseAddress.map { $0 + slot * DataplaneLimits.addressSlotBytes }
+        let bytes = endpoint.addressBytes
+        let length = overlay_udp_address(family, bytes, Int32(bytes.count), endpoint.port, storage)
+        addressBytes[slot] = UInt32(max(0, length))
     }
 
     /// Returns a buffer for a datagram of `length` bytes, flushing first if the batch is full.
@@ -92,14 +94,17 @@ struct SendBatch: ~Copyable {
             Item(offset: offset, length: length, segmentBytes: length, count: 1, lastBytes: length, slot: slot))
     }
 
-    /// Queues a copy of a finished datagram for a known endpoint.
+    /// Queues a copy of a finished datagram.
     mutating func append(_ datagram: [UInt8], to endpoint: UnderlayEndpoint) {
-        guard let slot = slots[endpoint], datagram.count <= DataplaneLimits.bytesPerItem else {
+        guard datagram.count <= DataplaneLimits.bytesPerItem else {
             failedDatagrams += 1
             return
         }
         room(datagram.count).copyBytes(from: datagram)
-        commit(datagram.count, peer: slot)
+        if let slot = slots[endpoint] { return commit(datagram.count, peer: slot) }
+        store(endpoint, in: addressBytes.count - 1)
+        commit(datagram.count, peer: addressBytes.count - 1)
+        flush()
     }
 
     /// Sends everything, waiting a short while when the kernel's buffer is full.
