@@ -115,7 +115,7 @@ extension OverlayInstance {
         var datagram = [UInt8](repeating: 0, count: end + OverlayLimits.tagBytes)
         datagram.replaceSubrange(OverlayLimits.headerBytes..<end, with: content)
         let isSealed = datagram.withUnsafeMutableBytes { peers[peer].sessions.seal($0, kind: kind, now: now) }
-        if isSealed { directives.append(.sendDatagram(datagram, to: peers[peer].endpoint)) }
+        if isSealed { send(datagram, to: peer) }
         return isSealed
     }
 }

@@ -73,6 +73,7 @@ extension OverlayInstance {
     private mutating func move(peer: Int, to route: PeerRoute) {
         if route == peers[peer].route { return }
         setRoute(route, ofPeer: peer)
+        peers[peer].meter.suspend()
         if tracks > 1 { messages.append(tell(.moved(route), ofPeer: peer)) }
     }
 
