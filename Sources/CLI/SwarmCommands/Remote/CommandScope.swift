@@ -1,7 +1,7 @@
 import ArgumentParser
 import DockerSchema
 
-/// What a command acts on, which decides whether another manager may serve it. A command that is not named here stays
+/// The target of a command, which decides whether another manager may serve it. A command that is not named here stays
 /// with its context's own host: `leave` or `volume rm` must never reach another machine.
 enum CommandScope: Hashable {
     case node

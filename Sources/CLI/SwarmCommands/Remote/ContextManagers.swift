@@ -1,6 +1,6 @@
 import DockerSchema
 
-/// What a context has learned about its cluster, in order to reach it without its own host. Pure.
+/// The managers of a context's cluster, by which it is reached without the context's own host. Pure.
 struct ContextManagers: Codable, Hashable, Sendable {
     struct Manager: Codable, Hashable, Sendable {
         var node: String
