@@ -143,6 +143,14 @@ class APIVersions(VersionCase):
             with self.assertRaisesRegex(Fault, "501 .*several platforms"):
                 self.bed.call(method, f"/v1.52/images/{path}?platform=linux/amd64&platform=linux/arm64")
 
+    def test_a_request_without_a_version_meets_no_new_refusal(self) -> None:
+        container = {"Image": IMAGE, "Cmd": ["true"], "HostConfig": {"Umask": 0o77}}
+        self.assertIn("Umask", str(self.bed.call("POST", "/containers/create", container)["Warnings"]))
+        own = self.bed.get(f"/images/{IMAGE}/json")["Architecture"]
+        url = f"http://localhost/images/{IMAGE}/get?platform=linux/{own}&platform=linux/s390x&platform=linux/{own}"
+        socket = f"{self.lab.folder}/n1/swarm.sock"
+        self.execute("curl", "-fsS", "--noproxy", "*", "--unix-socket", socket, "-o", self.folder / "image.tar", url)
+
     def test_swap_survives_a_client_that_adopts_the_servers_version(self) -> None:
         limits = ["--replicas=0", "--limit-memory=64M", "--memory-swap=32M"]
         self.swarmctl("service", "create", "--detach", "--name", self.name, *limits, *SLEEPER)

@@ -12,7 +12,8 @@ extension EngineAPI {
         definition.forget(whatIsNewFor: exchange.target)
         try definition.moveHardwareAddress()
         try definition.check()
-        if !exchange.target.isOlder(thanMinor: 56), try body.reread(as: UmaskRequest.self).hostConfig?.umask != nil {
+        if exchange.target.namesVersion(fromMinor: 56), try body.reread(as: UmaskRequest.self).hostConfig?.umask != nil
+        {
             throw Failure(
                 .invalidArgument,
                 "HostConfig.Umask is not supported: programs start with 0022, so call umask in the entrypoint")

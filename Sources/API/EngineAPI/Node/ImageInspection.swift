@@ -57,7 +57,7 @@ extension Docker.Descriptor {
 extension RequestTarget {
     /// The platform to save or load. Since API 1.52 a request may name several, which the store cannot do.
     func archivePlatform() throws(Failure) -> APIImagePlatform? {
-        guard isOlder(thanMinor: 52) || Set(query.all("platform")).count <= 1 else {
+        guard !namesVersion(fromMinor: 52) || Set(query.all("platform")).count <= 1 else {
             throw Failure(
                 .unimplemented, "saving or loading several platforms at once is not supported: name one at a time")
         }

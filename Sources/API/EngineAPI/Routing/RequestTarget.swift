@@ -41,6 +41,10 @@ struct RequestTarget: Sendable {
     func isOlder(thanMinor minor: Int) -> Bool {
         version.map { $0 < APIVersion(major: 1, minor: minor) } ?? false
     }
+
+    /// Whether the path names this version or a newer one. New refusals ask this, so that scripts without a version
+    /// keep working.
+    func namesVersion(fromMinor minor: Int) -> Bool { version != nil && !isOlder(thanMinor: minor) }
 }
 
 extension RequestTarget {
