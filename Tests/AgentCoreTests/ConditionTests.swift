@@ -54,6 +54,20 @@ import Testing
         #expect(counts == [1, 0, 1])
     }
 
+    @Test func `A condition of the network recovers with the first answer, and can return`() {
+        var tracker = ConditionTracker(now: Self.time(0))
+        let samples: [ConditionSample] = [
+            .sick("silent"), .well, .sick("silent"),
+            .process("it", unresponsiveSince: Self.time(0), lastHang: Self.time(0), now: Self.time(0)),
+            .process("it", unresponsiveSince: nil, lastHang: Self.time(0), now: Self.time(0)),
+        ]
+        let course = samples.map { sample -> Bool? in
+            _ = tracker.onSamples([.networkProcess: sample], now: Self.time(0))
+            return tracker.conditions?.first?.isRecovering
+        }
+        #expect(course == [false, true, false, false, true])
+    }
+
     @Test func `Delayed answers and older leaders do not make a clock wrong`() {
         var clocks = ClockComparison()
         let time = Timestamp.zero + .seconds(1000)

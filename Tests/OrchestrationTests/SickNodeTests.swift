@@ -17,12 +17,13 @@ import Testing
         try test.apply([.create(.network(Network(id: Self.network, spec: NetworkSpec(name: "net"))))])
     }
 
-    private mutating func report(_ kinds: [NodeCondition.Kind], on indexes: Int...) throws {
+    private mutating func report(_ kinds: [NodeCondition.Kind], on indexes: Int..., isRecovering: Bool = false) throws {
         for index in indexes {
             let node = try test.node(index)
             let peers = test.ids.filter { $0 != node.id }
             var description = node.description
             description?.conditions = kinds.map { NodeCondition(kind: $0, silentPeers: peers) }
+            for place in kinds.indices { description?.conditions[place].isRecovering = isRecovering }
             try test.apply([.observeNode(node.id, node.status, description)])
         }
     }
@@ -106,8 +107,8 @@ import Testing
         #expect(places(job) == [1])
     }
 
-    @Test(arguments: Handover.allCases)
-    mutating func aSuccessorWhoseNodeIsCutOffIsPlacedAnew(handover: Handover) throws {
+    /// Begins to move a task from the first node to the second.
+    private mutating func begin(_ handover: Handover) throws -> Service {
         for index in [1, 2] { try test.set(index, .pause) }
         let web = try deploy(.replicated(handover == .rebalance ? 2 : 1))
         for index in [1, 2] { try test.set(index, .active) }
@@ -121,6 +122,54 @@ import Testing
         }
         try test.play(for: 1)
         try #require(Set(places(web)) == [0, 1])
+        return web
+    }
+
+    @Test(arguments: Handover.allCases)
+    mutating func aHandoverWaitsForARoundTripOfTheSuccessorsNode(handover: Handover) throws {
+        test.schedule.reach = ReachChecks(isEnabled: true)
+        let web = try begin(handover)
+        let (both, ids) = (places(web), test.ids)
+        try test.play(for: 20)
+        let now = test.world.now
+        let questions = test.schedule.reach.takeQuestions(now: now)
+        try #require(questions.map(\.node) == [ids[1]])
+        test.schedule.reach.onAnswer(questions[0].number, of: ids[0])
+        test.schedule.reach.onAnswer(questions[0].number - 1, of: ids[1])
+        try test.play()
+        #expect(places(web) == both)
+        test.schedule.reach.onAnswer(questions[0].number, of: ids[1])
+        try test.play()
+        #expect(places(web) == Array(both.dropFirst()))
+    }
+
+    @Test(arguments: [Handover.update, .drain])
+    mutating func noTimeLimitGivesUpATaskWhoseSuccessorFitsOnlyANodeThatIsCutOff(handover: Handover) throws {
+        let web = try deploy { $0.update.failureAction = .continue }
+        try test.set(2, .pause)
+        try report([.overlay], on: 1)
+        try test.set(0, handover == .drain ? .drain : .pause)
+        if handover == .update { try update(web, seconds: 0) }
+        try test.play(for: 300, step: 10)
+        let errors = test.world.active(web).map(\.status.error).joined()
+        #expect(errors.hasSuffix("; the old task runs on"))
+        #expect(places(web) == [0])
+        try report([], on: 1)
+        try test.play(for: 1)
+        #expect(places(web) == [0, 1])
+        try test.play(for: 10)
+        #expect(places(web) == [1])
+    }
+
+    @Test mutating func aNodeThatAnswersAgainGetsItsShareAtOnce() throws {
+        try report([.networkProcess, .overlay], on: 0, isRecovering: true)
+        let web = try deploy(.replicated(3))
+        #expect(places(web) == [0, 1, 2])
+    }
+
+    @Test(arguments: Handover.allCases)
+    mutating func aSuccessorWhoseNodeIsCutOffIsPlacedAnew(handover: Handover) throws {
+        let web = try begin(handover)
         try report([.overlay], on: 1)
         try test.play(for: 20)
         let expected = handover == .rebalance ? [0, 2] : [2]

@@ -24,7 +24,7 @@ struct TransferWorld {
     /// The volumes that tasks have created, and those kept under another name, as `HOST/NAME`.
     private(set) var created: [String] = []
     private(set) var keptAside: [String] = []
-    private var schedule = LoopSchedule(hostRoutes: [], mtu: 1398)
+    var schedule = LoopSchedule(hostRoutes: [], mtu: 1398)
     /// How far the leader's wall clock has jumped ahead of its monotonic one.
     private var jumps = Duration.zero
 
@@ -138,7 +138,7 @@ struct TransferWorld {
             if jumps != .zero { return }
             for kind in [ControlLoopKind.volumes, .nodes, .replicas, .restarts, .scheduling] {
                 var copy = world
-                let left = try copy.run(kind).transactions.count
+                let left = try copy.run(kind, reach: schedule.reach).transactions.count
                 #expect(left == 0, "a fresh \(kind) loop finds work")
             }
             return

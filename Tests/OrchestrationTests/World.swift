@@ -105,8 +105,12 @@ struct World {
 
     /// Runs a fresh loop once and applies its transactions.
     @discardableResult
-    mutating func run(_ kind: ControlLoopKind) throws -> LoopOutput {
+    mutating func run(_ kind: ControlLoopKind, reach: ReachChecks = ReachChecks()) throws -> LoopOutput {
         var loop = kind.makeLoop(hostRoutes: [], mtu: 1398)
+        if var handing = loop as? any HandoverLoop {
+            handing.reach = reach
+            loop = handing
+        }
         let output = loop.run(tables, changes: nil, now: now, random: &random)
         for transaction in output.transactions { try apply(transaction.changes) }
         return output

@@ -18,7 +18,7 @@ import Testing
                 id: TaskID(value: UInt128(number)), serviceID: ServiceID(value: 1), slot: 1, name: "web.1",
                 serviceName: "web", serviceVersion: 1, spec: TaskSpec(container: ContainerSpec(image: "web")))
             let status = TaskStatus(state: .failed, timestamp: Timestamp(nanoseconds: Int64(number)))
-            try records.save(TaskRecord(task: task, phase: .ended, status: status))
+            records.note(TaskRecord(task: task, phase: .ended, status: status))
             try records.save(image: ContentDigest(hashing: [UInt8(number)]), mounted: [], of: task.id)
             #expect(records.lastEnded.map(\.task.id) == [task.id])
         }

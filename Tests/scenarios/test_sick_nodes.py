@@ -62,9 +62,33 @@ class TwoNodes(SickNodeCase):
     def test_an_update_stays_on_its_node_if_the_two_do_not_reach_each_other(self) -> None:
         self.serve_on_first_node()
         self.on("n2", "nft", WALL)
-        self.becomes(lambda: ["overlay" in self.conditions(node) for node in self.nodes], [True, True])
-        self.update()
-        self.assertEqual((self.places(), self.page("/hostname")), (["n1"], "n1"))
+        # The first update begins before the conditions are known.
+        for _ in range(2):
+            self.update()
+            self.assertEqual((self.places(), self.page("/hostname")), (["n1"], "n1"))
+            self.becomes(lambda: ["overlay" in self.conditions(node) for node in self.nodes], [True, True])
+
+
+@slow
+class HungRecord(SickNodeCase):
+    managers, workers, budget_seconds = 1, 1, 90
+
+    def test_a_node_keeps_its_tasks_and_rejects_new_ones_while_a_write_hangs(self) -> None:
+        there = ("--constraint", "node.hostname==n2", IMAGE, "sleep", "1d")
+        for name in (self.name, "other"):
+            self.create(name, *there)
+        (kept,), (other,) = self.tasks(self.name), self.tasks("other")
+        # Opening a pipe blocks until it has a reader.
+        pipe = f"{STATE}/records/{other['ID']}.new"
+        self.on("n2", "mkfifo", pipe)
+        self.swarmctl("service", "update", "--detach", "--no-resolve-image", "--force", "other")
+        self.becomes(lambda: [task["ID"] for task in self.tasks("other")].count(other["ID"]), 0)
+        self.create("late", "--detach", *there)
+        reason = "disk has not answered"
+        eventually(lambda: self.assertIn(reason, self.swarmctl("service", "ps", "--no-trunc", "late").text))
+        self.on("n2", "cp", pipe, "/dev/null")
+        self.becomes(lambda: len(self.tasks("late")), 1)
+        self.assertEqual([task["ID"] for task in self.tasks(self.name)], [kept["ID"]])
 
 
 @slow
@@ -94,6 +118,27 @@ class ThreeNodes(SickNodeCase):
         self.set_availability("active", "n2")
         self.cut_off("n3")
         self.becomes(self.places, ["n1", "n2"])
+
+    def test_a_drain_that_begins_with_the_cut_keeps_its_task_until_the_path_is_back(self) -> None:
+        self.serve_on_first_node()
+        self.set_availability("pause", "n2")
+        self.addCleanup(self.set_availability, "active", "n1")
+        self.on("n3", "nft", WALL)
+        self.set_availability("drain", "n1")
+        self.cut_off("n3")
+        self.becomes(self.places, ["n1"])
+        self.assertEqual(self.page("/hostname"), "n1")
+        self.reconnect("n3")
+        self.becomes(self.places, ["n3"])
+
+    def test_a_node_gets_its_share_as_soon_as_it_is_reached_again(self) -> None:
+        self.serve_on_first_node()
+        self.cut_off("n3")
+        self.on("n3", "nft", "flush table ip wall")
+        self.becomes(lambda: self.page("/hostname", node="n3"), "n1")
+        self.create(f"{self.name}-all", "--mode", "global", IMAGE, "sleep", "1d")
+        self.swarmctl("service", "scale", f"{self.name}=3")
+        self.assertEqual(self.places(), ["n1", "n2", "n3"])
 
     def test_a_drain_avoids_a_node_that_is_cut_off_and_a_task_without_the_overlay_does_not(self) -> None:
         self.serve_on_first_node("--replicas", 2)

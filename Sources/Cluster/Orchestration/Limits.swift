@@ -27,6 +27,12 @@ public enum OrchestrationLimits {
     static let rejectionWindow = Duration.seconds(3600)
     /// How often the tasks of a node that is cut off from the overlay are checked for successors to withdraw.
     static let cutOffNodeInterval = Duration.seconds(5)
+    /// How often a node is asked for the round trip that a handover waits for.
+    static let reachQuestionInterval = Duration.seconds(1)
+    /// How long that question and its answer are kept after a loop last needed them.
+    static let reachRetention = Duration.seconds(10)
+    /// How long the handover waits at most. A node that reports no condition by then gets answers to its regular probes.
+    static let reachTimeout = Duration.seconds(120)
     /// Nodes that are asked first whether a task would find room, before the tasks of all nodes are counted.
     static let sampledNodes = 16
     /// The assumed usage of a task without reservations, when nodes are compared by free resources.

@@ -44,6 +44,7 @@ public struct LoopSchedule: Sendable {
     public private(set) var isUnderWay = false
     /// Takes its turn before ``VolumesLoop``. It is no ``ControlLoop``, because it needs the monotonic clock.
     public var leases = LeaseKeeper()
+    public var reach = ReachChecks()
 
     /// Creates the loops for a term of leadership; each starts with a full scan.
     ///
@@ -84,6 +85,12 @@ public struct LoopSchedule: Sendable {
             loop.steadySince = time
             entries[index].loop = loop
         }
+    }
+
+    private mutating func swapReach(withLoopAt index: Int) {
+        guard var loop = entries[index].loop as? any HandoverLoop else { return }
+        swap(&loop.reach, &reach)
+        entries[index].loop = loop
     }
 
     /// Passes task resource usage to the autoscaling loop.
@@ -154,8 +161,10 @@ public struct LoopSchedule: Sendable {
                 return Work(kind: .volumes, transactions: [transaction], index: index)
             }
             guard entries[index].isDue(now, instant) else { continue }
+            swapReach(withLoopAt: index)
             let output = entries[index].loop.run(
                 tables, changes: entries[index].pending, now: now, random: &random)
+            swapReach(withLoopAt: index)
             entries[index].pending = []
             entries[index].wakeAt = output.wakeAt
             if output.transactions.isEmpty { continue }

@@ -36,6 +36,9 @@ enum NetworkLimits {
     static let silenceSeconds = 5
     /// tcpmux (RFC 1078), which nothing in a node's namespace serves.
     static let unservedPort: UInt16 = 1
+    /// How long a node waits for the round trip that a handover needs, and how often it looks for the answer.
+    static let roundTripTimeout = Duration.seconds(3)
+    static let roundTripPoll = Duration.milliseconds(5)
     /// Maximum number of reconciliation rounds. Each round performs the steps that the previous one made possible.
     static let reconcileRounds = 6
     static let storedViewBytes = 64 << 20

@@ -13,12 +13,7 @@ extension NodeNetwork {
         if suspects.isEmpty { return }
         isCallingNodes = true
         defer { isCallingNodes = false }
-        guard
-            let calls = try? await threads.thread.run({
-                let kernel = try threads.kernel.open()
-                return try threads.thread.inside(kernel.namespace) { NodeCalls(suspects) }
-            })
-        else { return }
+        guard let calls = try? await threads.call(suspects) else { return }
         for _ in 0..<NetworkLimits.silenceSeconds where !calls.unanswered.isEmpty {
             try? await Task.sleep(for: .seconds(1))
         }
@@ -51,8 +46,14 @@ extension NodeNetwork.Part {
     }
 }
 
+extension NodeNetwork.Threads {
+    func call(_ nodes: [NodeID: IPv4Address]) async throws -> OverlayCalls {
+        try await thread.run { try thread.inside(kernel.open().namespace) { OverlayCalls(nodes) } }
+    }
+}
+
 /// Probes other nodes through the overlay by connecting to an unused TCP port. A live node refuses the connection.
-private struct NodeCalls: Sendable {
+struct OverlayCalls: Sendable {
     private let sockets: [NodeID: SharedDescriptor]
 
     /// Opens the sockets in the calling thread's namespace, which must be the node's.
@@ -61,6 +62,15 @@ private struct NodeCalls: Sendable {
         // error, because this node's own data path answers ARP.
         sockets = nodes.compactMapValues { address in
             try? SharedDescriptor(InternetSocket.connectTCP("\(address)", port: NetworkLimits.unservedPort))
+        }
+    }
+
+    /// Whether a node has refused its connection since the last call. Other errors come from this machine.
+    func takeRefusal() -> Bool {
+        sockets.values.contains { socket in
+            var (error, size) = (Int32(0), socklen_t(MemoryLayout<Int32>.size))
+            return getsockopt(socket.descriptor.number, SOL_SOCKET, SO_ERROR, &error, &size) == 0
+                && error == ECONNREFUSED
         }
     }
 

@@ -29,7 +29,7 @@ package final class BlockingPool: Sendable {
     }
 
     /// Submits work without waiting for it.
-    func give(_ work: @escaping @Sendable () -> Void) {
+    package func give(_ work: @escaping @Sendable () -> Void) {
         jobs.withLock { $0.append(work) }
         waiting.signal()
     }

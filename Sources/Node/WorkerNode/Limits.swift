@@ -1,6 +1,12 @@
 enum WorkerLimits {
     /// Delay between attempts to open a session with a manager.
     static let sessionBackoff = Duration.milliseconds(250)
+    /// How long the agent stands still for the write of a task's record.
+    static let recordWaitMilliseconds: Int32 = 1_000
+    /// Interval between checks whether an overdue write has returned.
+    static let diskPoll = Duration.milliseconds(200)
+    /// The age of that write from which new tasks are rejected.
+    static let hungDiskSeconds = 15
     /// Interval between checks for an unresponsive manager.
     static let silenceCheck = Duration.milliseconds(200)
     /// Retry delay after a manager has rejected this node: it may be readmitted, or its clone may be gone.

@@ -162,7 +162,8 @@ public struct ManagerSession: Sendable {
                         worker.onLeaderTime(time)
                         // Not earlier: after an election the managers are busy enough with new connections.
                         connections.dropSessionClients { $0 != address }
-                    case .reachQuestion, nil: continue
+                    case .reachQuestion(let number): await worker.answerReach(number)
+                    case nil: continue
                     }
                 }
             }
@@ -235,6 +236,10 @@ extension AgentMessage {
         case .routes(let routes):
             var heartbeat = AgentHeartbeat()
             heartbeat.routes = routes
+            self = .heartbeat(heartbeat)
+        case .reachAnswer(let number):
+            var heartbeat = AgentHeartbeat()
+            heartbeat.reachAnswer = number
             self = .heartbeat(heartbeat)
         case .farewell: self = .farewell
         case .statuses(let statuses): self = .statuses(statuses.map { TaskReport(task: $0.task, status: $0.status) })

@@ -4,6 +4,7 @@ import DockerSchema
 import LaunchProtocol
 import LinuxSystem
 public import Logging
+import NodeNetwork
 public import Primitives
 import Synchronization
 
@@ -70,6 +71,7 @@ public actor Worker {
         case conditions([NodeCondition])
         case traffic(DoorTraffic)
         case routes(NodeRoutes)
+        case reachAnswer(UInt64)
         /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
         case answer(UInt64)
         /// The machine is shutting down.
@@ -152,6 +154,7 @@ public actor Worker {
         (unanswered, sessionCount, toldVolumes, toldDoor) = (nil, sessionCount + 1, volumes, door)
         (toldRemovals, toldConditions) = ([], nil)
         perform(agent.onSession())
+        reportConditions()
         return stream
     }
 
@@ -196,6 +199,13 @@ public actor Worker {
         guard let conditions, conditions != toldConditions else { return }
         toldConditions = conditions
         report(.conditions(conditions))
+    }
+
+    /// Answers the leader's question if a round trip through the overlay succeeds.
+    func answerReach(_ number: UInt64) {
+        Task { [asker = sessionCount] in
+            if await runtime.network.makesRoundTrip(), asker == sessionCount { report(.reachAnswer(number)) }
+        }
     }
 
     nonisolated func onLeaderTime(_ time: Timestamp) {
@@ -410,6 +420,7 @@ public actor Worker {
         case .remove(let id):
             run { [runtime, log] in
                 do {
+                    try await self.awaitRecord(of: id)
                     try await runtime.remove(id)
                     await self.note { agent, _ in agent.onRemoved(id) }
                 } catch {
@@ -427,12 +438,33 @@ public actor Worker {
     private func save(_ record: TaskRecord) {
         let id = record.task.id
         do {
-            try runtime.save(record)
-            if unsaved.remove(id) != nil, unsaved.isEmpty { saveBackoff.reset() }
+            if try runtime.save(record) {
+                if unsaved.remove(id) != nil, unsaved.isEmpty { saveBackoff.reset() }
+            } else {
+                unsaved.insert(id)
+                saveAlarm.set(for: Clock.now + WorkerLimits.diskPoll) { [weak self] in await self?.retrySaving() }
+            }
         } catch {
             if unsaved.insert(id).inserted { log.error("task \(id): \(error); trying again") }
             if saveBackoff.retryAt == nil { saveBackoff.onFailure(now: Clock.now) }
             saveAlarm.set(for: saveBackoff.retryAt) { [weak self] in await self?.retrySaving() }
+        }
+    }
+
+    /// Waits for an overdue write, so that a task's record is written before its container is made, started or removed.
+    ///
+    /// - Throws: if the disk hangs, so that the managers give the task to another node.
+    private func awaitRecord(of id: TaskID) async throws {
+        while true {
+            if unsaved.contains(id), let record = agent[id], record.phase != .removing, !isStopped { save(record) }
+            guard let since = runtime.writer.busySince else { return }
+            guard Clock.now < since + .seconds(WorkerLimits.hungDiskSeconds) else {
+                throw Failure(
+                    .unavailable,
+                    "cannot write the task's record: the node's disk has not answered for "
+                        + "\(WorkerLimits.hungDiskSeconds) s; look for its errors with dmesg")
+            }
+            try await Task.sleep(for: WorkerLimits.diskPoll)
         }
     }
 
@@ -455,6 +487,7 @@ public actor Worker {
         work[task.id] = Task { [runtime] in
             let result: Result<PreparedContainer, TaskFailure>
             do {
+                try await self.awaitRecord(of: task.id)
                 result = .success(try await runtime.prepare(task, secrets: secrets, configs: configs, steps))
             } catch { result = .failure(await runtime.diagnose(error, of: task.id)) }
             self.prepared(task.id, result)
@@ -489,6 +522,7 @@ public actor Worker {
         run { [runtime] in
             let result: Result<ContainerStatus, TaskFailure>
             do {
+                try await self.awaitRecord(of: id)
                 try self.leases.cover(id)
                 result = .success(try await runtime.start(id))
             } catch { result = .failure(await runtime.diagnose(error, of: id)) }

@@ -136,11 +136,18 @@ final class SimulatedNode: Sendable {
                 case .assignments(let message): take(message)
                 case .end(let end): return .redirected(leader: end.leaderAddress)
                 case .heartbeatAnswer: connections.dropSessionClients { $0 != address }
-                case .reachQuestion, nil: continue
+                case .reachQuestion(let number): answerReach(number)
+                case nil: continue
                 }
             }
             return .lost
         }
+    }
+
+    private func answerReach(_ number: UInt64) {
+        var heartbeat = AgentHeartbeat()
+        heartbeat.reachAnswer = number
+        state.withLock { $0.outgoing }?.yield(.heartbeat(heartbeat))
     }
 
     private func registration() -> AgentMessage {

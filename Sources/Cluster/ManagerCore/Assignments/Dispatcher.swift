@@ -86,6 +86,7 @@ public struct Dispatcher: Sendable {
     public var sessionCount: Int { sessions.count }
 
     public func node(of id: SessionID) -> NodeID? { sessions[id]?.node }
+    func session(of node: NodeID) -> SessionID? { sessionOfNode[node] }
 
     /// Asserts that a node has at most one session, and that a node with a session has a heartbeat deadline.
     func assertSound(_ node: NodeID) {

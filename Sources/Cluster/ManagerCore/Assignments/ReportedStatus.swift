@@ -42,10 +42,12 @@ extension [NodeCondition] {
     var bounded: [NodeCondition] {
         var kinds: Set<NodeCondition.Kind> = []
         return prefix(AssignmentLimits.conditionsPerNode).map {
-            NodeCondition(
+            var condition = NodeCondition(
                 kind: NodeCondition.Kind(name: $0.kind.name.cut(to: AssignmentLimits.causeBytes)),
                 measured: $0.measured.cut(to: AssignmentLimits.statusTextBytes),
                 silentPeers: $0.silentPeers.prefix(AssignmentLimits.silentPeersPerCondition).sorted())
+            condition.isRecovering = $0.isRecovering
+            return condition
         }
         .filter { kinds.insert($0.kind).inserted }.sorted { $0.kind < $1.kind }
     }

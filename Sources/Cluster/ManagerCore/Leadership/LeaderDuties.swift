@@ -38,19 +38,23 @@ public struct LeaderDuties: Sendable {
     private var withheld = WithheldFacts()
     /// Task resource usage that nodes have reported since the last pass.
     private var usage: [NodeID: [TaskUsage]] = [:]
+    /// The latest question that each node has answered since the last pass.
+    private var reachAnswers: [NodeID: UInt64] = [:]
     public private(set) var hasEnded = false
 
     /// - Parameters:
     ///   - ownRoutes: the routes that this machine had when the manager started.
     ///   - mtu: the network MTU that this manager's underlay allows.
+    ///   - checksReach: whether the shell passes on ``takeReachQuestions(wallClock:)`` and their answers.
     ///   - zones: time zones for scheduled jobs.
     public init(
-        hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], mtu: UInt16,
+        hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], mtu: UInt16, checksReach: Bool = false,
         zones: @escaping TimeZones = { _ in .utc }
     ) {
         schedule = LoopSchedule(hostRoutes: hostRoutes, mtu: mtu, zones: zones)
         underlays = UnderlaySurvey(own: mtu)
         routes = RouteSurvey(initial: ownRoutes)
+        schedule?.reach = ReachChecks(isEnabled: checksReach)
     }
 
     /// - Parameter tables: the initial state; the caller must report every later change.
@@ -98,7 +102,9 @@ public struct LeaderDuties: Sendable {
         directives += settleRoutes(tables)
         // A registration has both the MTU and the routes, so a new leader waits for them together.
         let routed = mtu == nil ? nil : routes.all
+        let answers = exchange(&reachAnswers, with: [:])
         withSchedule { schedule in
+            for (node, number) in answers { schedule.reach.onAnswer(number, of: node) }
             schedule.give(mtu: mtu)
             schedule.give(routes: routed)
             schedule.take(usage, at: wallClock)
@@ -254,6 +260,17 @@ public struct LeaderDuties: Sendable {
         guard let node = dispatcher.node(of: id) else { return [] }
         let readable = withheld.readable(conditions: conditions.bounded, of: node, tables)
         return follow(dispatcher.onConditions(readable, of: node, tables: tables, wallClock: wallClock))
+    }
+
+    /// The questions for round trips that handovers wait for. Call it at the end of each pass.
+    public mutating func takeReachQuestions(wallClock: Timestamp) -> [(session: SessionID, number: UInt64)] {
+        let questions = withSchedule { $0.reach.takeQuestions(now: wallClock) }
+        return questions.compactMap { node, number in dispatcher.session(of: node).map { ($0, number) } }
+    }
+
+    /// Records a node's round trip. Begin a pass afterwards.
+    public mutating func onReachAnswer(_ id: SessionID, number: UInt64) {
+        if let node = dispatcher.node(of: id) { reachAnswers[node] = max(number, reachAnswers[node] ?? 0) }
     }
 
     /// Records that the node now routes clients according to all messages up to `sequence`.

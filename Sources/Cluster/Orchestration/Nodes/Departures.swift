@@ -43,6 +43,7 @@ struct Departures {
         private var ties: [ServiceID: VolumeTie] = [:]
         /// Whether any node matches the tasks of a version, whatever its load.
         private var hasMatch: [ServiceVersion: Bool] = [:]
+        private var hasCutOffRoom: [ServiceVersion: Bool] = [:]
 
         init(from nodes: [NodeID], _ tables: ClusterTables, now: Timestamp) {
             (self.nodes, self.tables, self.now) = (nodes, tables, now)
@@ -54,6 +55,15 @@ struct Departures {
             let tie = mayHaveVolumes ? tables.volumeTie(of: service) : service.spec.volumeTie
             ties[service.id] = tie
             return tie
+        }
+
+        /// Whether a successor without a node would have room on one that is cut off.
+        fileprivate mutating func fitsCutOffNode(_ task: ClusterTask) -> Bool {
+            guard tables.isUnplacedSuccessor(task) else { return false }
+            let version = ServiceVersion(of: task)
+            let known = hasCutOffRoom[version] ?? tables.hasRoom(for: task, now: now, on: tables.isCutOff)
+            hasCutOffRoom[version] = known
+            return known
         }
 
         /// Whether another such task can be placed now or soon. Resource and affinity obstacles may clear up; ports and
@@ -76,7 +86,8 @@ struct Departures {
 
     /// Whether the task keeps running for now. The first call creates its successor.
     mutating func keep(
-        _ task: ClusterTask, _ outlook: inout Outlook, _ batch: inout ChangeBatch, _ random: inout SeededRandom
+        _ task: ClusterTask, _ outlook: inout Outlook, _ reach: inout ReachChecks, _ batch: inout ChangeBatch,
+        _ random: inout SeededRandom
     ) -> Bool {
         if isMutant("DRAINED_AT_ONCE") { return false }
         guard task.slot > 0, task.status.isServing, tables.isDrained(task),
@@ -87,8 +98,11 @@ struct Departures {
         else { return false }
         let slot = TaskSlot(of: task)
         let others = tables.tasks(in: slot).filter { $0.isActive && $0.mayTakeOver(from: task) }
-        let successors = isFirstLook ? others.map(\.meta.createdAt).filter { $0 > task.meta.createdAt } : []
-        let since = min(now, former[slot] ?? successors.max() ?? now)
+        let successors =
+            isFirstLook ? others.filter { $0.meta.createdAt > task.meta.createdAt }.map(\.startOfHandover) : []
+        // The time limit begins anew while only the overlay keeps a successor from taking over.
+        let isBlocked = others.contains { tables.isStranded($0) || outlook.fitsCutOffNode($0) }
+        let since = isBlocked ? now : min(now, former[slot] ?? successors.max() ?? now)
         var end = since + OrchestrationLimits.drainHandoverTimeout
         for other in others
         where other.status.isServing && tables.isSuccessor(other, of: task) && !tables.isStranded(other) {
@@ -99,7 +113,8 @@ struct Departures {
             // Allow time for an image pull.
             if !other.isUnassigned, !other.status.state.isTerminal { end = since + OrchestrationLimits.moveTimeout }
         }
-        if end <= now { return false }
+        if end <= now, !others.contains(where: { reach.awaits($0, tables, now: now) }) { return false }
+        if isBlocked { end = min(end, now + OrchestrationLimits.cutOffNodeInterval) }
         if others.isEmpty {
             guard outlook.mayPlace(task) else { return false }
             // Write the old task unchanged so that its version is checked: another loop may have replaced it.
@@ -114,6 +129,15 @@ struct Departures {
         waiting[slot] = since
         wakeAt = min(end, wakeAt ?? end)
         return true
+    }
+}
+
+extension ClusterTask {
+    /// The time from which a new leader counts a successor's limit. If the task got on after that limit, the former
+    /// leader had extended it.
+    fileprivate var startOfHandover: Timestamp {
+        let isLate = meta.updatedAt > meta.createdAt + OrchestrationLimits.drainHandoverTimeout
+        return isLate && !isUnassigned && !awaitsPredecessor ? meta.updatedAt : meta.createdAt
     }
 }
 

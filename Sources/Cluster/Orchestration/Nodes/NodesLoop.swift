@@ -7,7 +7,8 @@ public import Primitives
 /// This is the only loop that writes the desired state `shutdown` for these reasons, and the state `orphaned`.
 /// `ReplicasLoop` creates the successors, except when a task keeps running until its successor is ready or serves: see
 /// ``Departures``. A task that takes its volumes along from a drained node is left to `VolumesLoop`.
-public struct NodesLoop: ControlLoop {
+public struct NodesLoop: HandoverLoop {
+    var reach = ReachChecks()
     private var agenda = Agenda<NodeID>()
     /// For each node, the slots whose task waits for a successor, and since when.
     private var waiting: [NodeID: [TaskSlot: Timestamp]] = [:]
@@ -57,7 +58,7 @@ public struct NodesLoop: ControlLoop {
                     staying[id, default: []].insert(task.serviceID)
                     continue
                 }
-                if departures?.keep(task, &outlook, &batch, &random) == true { continue }
+                if departures?.keep(task, &outlook, &reach, &batch, &random) == true { continue }
                 let service = tables.services[task.serviceID]?.spec
                 if task.isActive, let end = node?.patience(of: service, now: now), min(end, orphaning ?? end) > now {
                     agenda.wake(id, at: end)

@@ -31,6 +31,20 @@ extension ClusterTables {
             && servingPredecessor(of: task).map { !isUnreached($0) } == true
     }
 
+    /// Whether the scheduler has found no node for a task that is to replace one that clients reach.
+    func isUnplacedSuccessor(_ task: ClusterTask) -> Bool {
+        task.findsNoNode && servingPredecessor(of: task).map { !isUnreached($0) } == true
+    }
+
+    /// Whether one of the chosen nodes has room for the task, reachable or not.
+    func hasRoom(for task: ClusterTask, now: Timestamp, on isChosen: (Node) -> Bool) -> Bool {
+        var chosen: Set<NodeID> = []
+        nodes.forEachUnordered { if isChosen($0) { chosen.insert($0.id) } }
+        if chosen.isEmpty { return false }
+        let round = SchedulingRound(self, LoadTable(of: chosen, self), for: [task], now: now)
+        return chosen.contains { round.isOpen($0, to: task) }
+    }
+
     /// The serving tasks, those that clients reach first.
     func serving(among tasks: [ClusterTask]) -> [ClusterTask] {
         let serving = tasks.filter(\.status.isServing)

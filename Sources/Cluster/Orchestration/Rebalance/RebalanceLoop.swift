@@ -6,7 +6,8 @@ public import Primitives
 /// rebalancing once nothing has changed for a while.
 ///
 /// This is the only writer of `Service.rebalance`, except for a requested start, and of the successors of moved tasks.
-public struct RebalanceLoop: ControlLoop {
+public struct RebalanceLoop: HandoverLoop {
+    var reach = ReachChecks()
     private var agenda = ServiceAgenda()
     /// When each automatically rebalanced service was last checked; a check scans all tasks.
     private var looks: [ServiceID: Timestamp] = [:]
@@ -30,7 +31,7 @@ public struct RebalanceLoop: ControlLoop {
             switch service.rebalance {
             case let rebalance? where rebalance.state == .moving:
                 var pass = RebalancePass(of: service, rebalance, tables, now: now, batch: batch)
-                pass.run(&random)
+                pass.run(&reach, &random)
                 batch = pass.batch
                 agenda.wake(id, at: pass.wakeAt)
             case let rebalance:

@@ -21,7 +21,7 @@ struct RebalancePass {
 
     private var config: UpdateConfig { service.spec.update }
 
-    mutating func run(_ random: inout SeededRandom) {
+    mutating func run(_ reach: inout ReachChecks, _ random: inout SeededRandom) {
         guard case .replicated(let replicas) = service.wantedMode else { return end(.completed, "nothing to do") }
         if rebalance.startedAt > now {
             // `startedAt` comes from a clock ahead of this one. Reset it, or no task would count as moved.
@@ -35,7 +35,7 @@ struct RebalancePass {
         if let failure = failure(slots) { return stop(failure, slots) }
         let wanted = Int(clamping: min(replicas, OrchestrationLimits.replicasPerService))
         var busy = max(0, wanted - slots.keys.count)
-        for key in slots.keys where !isSettled(slots[key]) { busy += 1 }
+        for key in slots.keys where !isSettled(slots[key], &reach) { busy += 1 }
         let parallelism = config.parallelism == 0 ? Int.max : Int(clamping: config.parallelism)
         guard busy < parallelism else { return }
         let room = min(parallelism - busy, OrchestrationLimits.movesPerRound)
@@ -69,7 +69,7 @@ struct RebalancePass {
 
     /// Whether the slot no longer blocks further moves. Also stops a task whose successor has passed monitoring or is
     /// ready to start.
-    private mutating func isSettled(_ tasks: [ClusterTask]) -> Bool {
+    private mutating func isSettled(_ tasks: [ClusterTask], _ reach: inout ReachChecks) -> Bool {
         let former = tasks.filter(\.awaitsSuccessor)
         guard let task = tasks.last(where: { !$0.awaitsSuccessor }) else {
             // No successor is left: its node is down or drained.
@@ -91,6 +91,10 @@ struct RebalancePass {
                     return false
                 }
             }
+        }
+        if !former.isEmpty, reach.awaits(task, tables, now: now) {
+            wake(at: now)
+            return false
         }
         stop(former)
         guard isMoved(task), proven + config.delay > now else { return former.isEmpty }

@@ -18,6 +18,11 @@ public enum Handicap: Comparable, Sendable {
     }
 }
 
+extension NodeCondition {
+    /// Whether the node's overlay carries nothing at present.
+    var isNetworkFault: Bool { !isRecovering && (kind == .overlay || kind == .networkProcess) }
+}
+
 extension ClusterTables {
     /// The node's handicap for a task. A hung proxy does not count, because other entry nodes still reach the task. Nor
     /// does the clock: it is compared with the leader's, which may be the wrong one.
@@ -30,8 +35,9 @@ extension ClusterTables {
     /// Whether other nodes cannot reach the node's tasks. The silence of peers that are down says nothing about it.
     func isCutOff(_ node: Node) -> Bool {
         node.conditions.contains { condition in
-            condition.kind == .networkProcess
-                || condition.kind == .overlay && condition.silentPeers.contains { nodes[$0]?.status.state == .ready }
+            guard condition.isNetworkFault else { return false }
+            return condition.kind == .networkProcess
+                || condition.silentPeers.contains { nodes[$0]?.status.state == .ready }
         }
     }
 

@@ -216,7 +216,10 @@ struct SchedulingRound {
 
     /// A message suffix about the task's predecessor.
     private func noteOnPredecessor(of task: ClusterTask) -> String {
-        if let note = tables.noteOnHandover(to: task, now: now) { return note }
+        let hasNoLimit =
+            needsReach
+            && health.cutOff.contains { loads.position(of: $0).flatMap { obstacle(to: task, $0) } == .cutOff }
+        if !hasNoLimit, let note = tables.noteOnHandover(to: task, now: now) { return note }
         return needsReach || predecessors.of(task).contains(where: \.isInPlace) ? "; the old task runs on" : ""
     }
 

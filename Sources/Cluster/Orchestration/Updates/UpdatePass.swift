@@ -11,6 +11,8 @@ struct UpdatePass {
     var batch: ChangeBatch
     /// Slots whose new task could start, but whose old task stays because too many other slots do not serve.
     private var heldBack = 0
+    /// Whether an old task stays only for a round trip. The next slot waits too, because it may need that task's room.
+    private var awaitsReach = false
 
     init(
         service: Service, tables: ClusterTables, progress: UpdateProgress, now: Timestamp, batch: consuming ChangeBatch
@@ -22,12 +24,12 @@ struct UpdatePass {
     private var parallelism: Int { config.parallelism == 0 ? .max : Int(clamping: config.parallelism) }
 
     /// - Parameter trial: nil unless the service tests a canary.
-    mutating func run(_ trial: inout CanaryTrial?, _ random: inout SeededRandom) {
+    mutating func run(_ trial: inout CanaryTrial?, _ reach: inout ReachChecks, _ random: inout SeededRandom) {
         if recordPorts() || retireCanaries() { return }
         dropSuperseded()
         guard service.isRollingOut else {
             if service.isUpdatePaused { keepFormerVersion(&random) } else { relievePredecessors() }
-            finishTransitions(toleratingFailures: false)
+            finishTransitions(&reach, toleratingFailures: false)
             if progress.slots.contains(where: \.isUntouched), !service.isUpdatePaused {
                 write(.updating, "update in progress", startedAt: now)
             }
@@ -53,8 +55,8 @@ struct UpdatePass {
         }
         if vacateHomes(&random) { return }
         relievePredecessors()
-        finishTransitions(toleratingFailures: true, keepingFailed: isTooMuch(failures.count))
-        startBatch(&random)
+        finishTransitions(&reach, toleratingFailures: true, keepingFailed: isTooMuch(failures.count))
+        if !awaitsReach { startBatch(&random) }
         completeIfDone()
     }
 
@@ -180,21 +182,35 @@ struct UpdatePass {
     /// slots are waiting, the old task frees its resources as soon as the successor serves.
     ///
     /// - Parameter keepingFailed: leaves failed slots alone, because the update will pause for them.
-    private mutating func finishTransitions(toleratingFailures: Bool, keepingFailed: Bool = false) {
+    private mutating func finishTransitions(
+        _ reach: inout ReachChecks, toleratingFailures: Bool, keepingFailed: Bool = false
+    ) {
         let isRoomWanted = toleratingFailures && progress.slots.contains(where: \.isUntouched)
         for slot in progress.slots
         where !slot.outdated.isEmpty && !slot.current.isEmpty && !slot.isBeingPrepared && !slot.isGivenBack {
             if keepingFailed, slot.failure != nil { continue }
             if slot.current.contains(where: tables.isStranded) { continue }
+            if awaitsReachableNode(slot) { continue }
             let isProven =
                 toleratingFailures
                 ? slot.settledAt != nil || (isRoomWanted && endOfTurn(slot).map { $0 <= now } ?? false)
                 : slot.provenAt.map { $0 <= now } ?? false
             if !toleratingFailures, !isProven, let provenAt = slot.provenAt { progress.wake(at: provenAt) }
+            if isProven, slot.current.contains(where: { reach.awaits($0, tables, now: now) }) {
+                awaitsReach = true
+                progress.wake(at: now)
+                continue
+            }
             for task in slot.outdated where isProven || task.status.state.isTerminal || task.awaitsPredecessor {
                 batch.add(.update(task.dropped))
             }
         }
+    }
+
+    /// Whether the new task was not placed in time although a node has room: that node is cut off, or was until now.
+    private func awaitsReachableNode(_ slot: UpdateProgress.Slot) -> Bool {
+        guard let task = slot.failure?.task, tables.isUnplacedSuccessor(task) else { return false }
+        return tables.hasRoom(for: task, now: now) { _ in true }
     }
 
     /// Starts updating as many slots as the parallelism allows.
@@ -386,7 +402,9 @@ struct UpdatePass {
 
     private mutating func completeIfDone() {
         // If failures are tolerated, the old task keeps running next to a new one that cannot start.
-        let isLeft = progress.slots.contains { !$0.outdated.isEmpty && !($0.isBeingPrepared && $0.failure != nil) }
+        let isLeft = progress.slots.contains {
+            !$0.outdated.isEmpty && !($0.isBeingPrepared && $0.failure != nil) && !awaitsReachableNode($0)
+        }
         guard !isLeft, progress.slots.allSatisfy({ $0.settledAt != nil || $0.isVacant || !isOfThisUpdate($0) }) else {
             return
         }

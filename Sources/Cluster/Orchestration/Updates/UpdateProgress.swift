@@ -240,7 +240,7 @@ extension ClusterTask {
     }
 
     /// Whether the scheduler has looked for a node in vain, as opposed to delaying the task.
-    fileprivate var findsNoNode: Bool {
+    var findsNoNode: Bool {
         isSchedulable && notBefore == nil && !status.error.isEmpty && !VolumeRelease.isAwaited(by: self)
     }
 }

@@ -7,7 +7,8 @@ public import Primitives
 /// This is the only writer of `Service.update` (except that the API clears it for a new spec, resumes a paused update,
 /// and begins or promotes a canary), of `Service.spec` in an automatic rollback, and of successors of outdated tasks.
 /// Progress is derived from the tasks and the stored status on every run, so a new leader continues from there.
-public struct UpdatesLoop: TrafficLoop, CachingLoop {
+public struct UpdatesLoop: TrafficLoop, CachingLoop, HandoverLoop {
+    var reach = ReachChecks()
     private var agenda = ServiceAgenda()
     private var memories: [ServiceID: UpdateMemory] = [:]
     /// The canaries under test, with the name under which entry nodes report their service.
@@ -54,7 +55,7 @@ public struct UpdatesLoop: TrafficLoop, CachingLoop {
             var trial = service.isTestingCanary ? CanaryTrial(version: service.taskVersion) : nil
             if let known = trials[id]?.trial, known.version == trial?.version { trial = known }
             trial?.isObserved = recent.isComplete(tables, at: now)
-            pass.run(&trial, &random)
+            pass.run(&trial, &reach, &random)
             trials[id] = trial.map { (service.spec.name, $0) }
             batch = pass.batch.take()
             progress = pass.progress

@@ -34,6 +34,7 @@ actor Leader {
     /// An event to send to an agent.
     enum SessionEvent: Sendable {
         case heartbeatAnswer
+        case reachQuestion(UInt64)
         case assignments(AssignmentMessage)
         case end(reason: String, isFenced: Bool = false)
     }
@@ -50,7 +51,9 @@ actor Leader {
         self.isStuck = isStuck
         self.log = log
         random = SeededRandom(seed: seed)
-        duties = LeaderDuties(hostRoutes: hostRoutes, ownRoutes: ownRoutes, mtu: mtu) { SystemTimeZones.rules(of: $0) }
+        duties = LeaderDuties(hostRoutes: hostRoutes, ownRoutes: ownRoutes, mtu: mtu, checksReach: true) {
+            SystemTimeZones.rules(of: $0)
+        }
     }
 
     /// Takes the current state and subscribes to all later changes.
@@ -109,6 +112,9 @@ actor Leader {
                 if let refusal = refusals.first { report(refusal, of: work.kind, count) }
                 let changes = mailbox.take()
                 perform(duties.onChanges(changes, replica.tables))
+            }
+            for (id, number) in duties.takeReachQuestions(wallClock: Clock.wallTime) {
+                sessions[id]?.yield(.reachQuestion(number))
             }
         }
     }
@@ -190,6 +196,11 @@ actor Leader {
 
     func conditions(_ id: SessionID, _ conditions: [NodeCondition]) {
         perform(replica.look { duties.onConditions(id, conditions, $0, wallClock: Clock.wallTime) })
+    }
+
+    func reachAnswer(_ id: SessionID, number: UInt64) {
+        duties.onReachAnswer(id, number: number)
+        mailbox.knock()
     }
 
     func traffic(_ id: SessionID, _ report: DoorTraffic) {

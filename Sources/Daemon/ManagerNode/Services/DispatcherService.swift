@@ -69,6 +69,7 @@ private final class AgentSession: Sendable {
             switch event {
             case .assignments(let message): try await response.write(.assignments(message))
             case .heartbeatAnswer: try await response.write(.heartbeatAnswer)
+            case .reachQuestion(let number): try await response.write(IfKnown(.reachQuestion(number: number)))
             case .end(let reason, let isFenced):
                 return try await response.write(.end(SessionEnd(message: reason, isFenced: isFenced)))
             }
@@ -130,6 +131,7 @@ private final class AgentSession: Sendable {
             if let status = heartbeat.frontDoor { await leader.doorStatus(id, status) }
             if let traffic = heartbeat.traffic { await leader.traffic(id, traffic) }
             if let conditions = heartbeat.conditions { await leader.conditions(id, conditions) }
+            if heartbeat.reachAnswer != 0 { await leader.reachAnswer(id, number: heartbeat.reachAnswer) }
             // A full buffer drops this answer. That is harmless: the queued messages also show that the leader is
             // alive.
             toAgent.yield(.heartbeatAnswer)

@@ -35,8 +35,10 @@ final class ConditionWatch: Sendable {
             return DiskProbe.measure(folder, writes: writes)
         }
         var tracker = ConditionTracker(now: Clock.now)
+        var isCutOff = false
         repeat {
             var samples = await networkSamples()
+            isCutOff = samples[.overlay]?.isSick == true
             samples.merge(disk.sample()) { $1 }
             samples[.memory] = .memory(memory.supplies())
             samples[.clock] = worker.clockSample
@@ -49,7 +51,16 @@ final class ConditionWatch: Sendable {
             {
                 await worker.setConditions(conditions)
             }
-        } while (try? await Task.sleep(for: ConditionLimits.sampleInterval)) != nil
+        } while (try? await rest(isCutOff: isCutOff)) != nil
+    }
+
+    /// Waits for the next sample. A peer's return ends the wait, or the managers would blame this node for its silence.
+    private func rest(isCutOff: Bool) async throws {
+        guard isCutOff else { return try await Task.sleep(for: ConditionLimits.sampleInterval) }
+        let end = Clock.now + ConditionLimits.sampleInterval
+        repeat {
+            try await Task.sleep(for: ConditionLimits.cutOffInterval)
+        } while await network.overlayHealth.isCutOff && Clock.now < end
     }
 
     private func networkSamples() async -> [NodeCondition.Kind: ConditionSample] {

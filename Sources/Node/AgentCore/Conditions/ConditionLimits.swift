@@ -3,6 +3,8 @@ import ClusterModel
 /// The thresholds of a node's conditions. `docs/nodes.md` names them.
 public enum ConditionLimits {
     public static let sampleInterval = Duration.seconds(2)
+    /// How often a node that is cut off looks for a peer's answer between two samples.
+    public static let cutOffInterval = Duration.milliseconds(100)
     /// Only every so many samples write to a healthy disk, which spares flash memory.
     public static let samplesPerWrite = 4
     /// Samples for which a probe of the disk may stay unanswered. Unlike time, they stand still with a paused machine.

@@ -7,7 +7,7 @@ public enum ConditionSample: Hashable, Sendable {
     /// Between the two thresholds, or not measured: a condition neither begins nor ends.
     case undecided
     /// A lasting condition is reported again when its text or its peers change, but not for new figures.
-    case sick(String, figures: String? = nil, silentPeers: [NodeID] = [])
+    case sick(String, figures: String? = nil, silentPeers: [NodeID] = [], isRecovering: Bool = false)
 
     public var isSick: Bool { if case .sick = self { true } else { false } }
 
@@ -37,7 +37,7 @@ public enum ConditionSample: Hashable, Sendable {
 
     public static func process(_ name: String, unresponsiveSince: Instant?, lastHang: Instant?, now: Instant) -> Self {
         if let lastHang, now < lastHang + ConditionLimits.hangRetention {
-            return .sick("\(name) hung, and was started again")
+            return .sick("\(name) hung, and was started again", isRecovering: unresponsiveSince == nil)
         }
         guard let unresponsiveSince else { return .well }
         return now < unresponsiveSince + ConditionLimits.unresponsiveTime

@@ -46,16 +46,19 @@ public struct ConditionTracker: Sendable {
         case (.present(_, _, let since?), .well) where now >= since + ConditionLimits.recoveryTime:
             phases[kind] = nil
             return .ended(kind)
-        case (.present(let condition, let text, let since), .well):
+        case (.present(var condition, let text, let since), .well):
+            if kind == .overlay || kind == .networkProcess { condition.isRecovering = true }
             phases[kind] = .present(condition, text: text, wellSince: since ?? now)
         case (.present(let condition, let text, _), .undecided):
             phases[kind] = .present(condition, text: text, wellSince: nil)
-        case (.present(let condition, let known, _), .sick(let text, _, let peers))
+        case (.present(var condition, let known, _), .sick(let text, _, let peers, let isRecovering))
         where text == known && peers.sorted() == condition.silentPeers:
+            condition.isRecovering = isRecovering
             phases[kind] = .present(condition, text: text, wellSince: nil)
-        case (_, .sick(let text, let figures, let peers)):
-            let condition = NodeCondition(
+        case (_, .sick(let text, let figures, let peers, let isRecovering)):
+            var condition = NodeCondition(
                 kind: kind, measured: figures.map { "\(text) (\($0))" } ?? text, silentPeers: peers.sorted())
+            condition.isRecovering = isRecovering
             phases[kind] = .present(condition, text: text, wellSince: nil)
             return .reported(condition)
         }

@@ -17,6 +17,7 @@ public final class ContainerTasks: Sendable {
     let images: LocalImages
     let records: TaskRecords
     let network: ClusterNetwork
+    let writer: RecordWriter
     private let machine: @Sendable () async throws -> NodeDescription
     public let identity: NodeNames
     private let sockets: APISockets
@@ -56,6 +57,7 @@ public final class ContainerTasks: Sendable {
             of: .task, runtime: runtime, volumes: volumes, networks: network, hostname: identity.hostname, log: log)
         self.images = images
         records = try TaskRecords(folder: recordsFolder)
+        writer = try RecordWriter()
         self.network = network
         self.identity = identity
         self.sockets = sockets
@@ -105,8 +107,11 @@ public final class ContainerTasks: Sendable {
     var isMeasuringTraffic: Bool { network.isMeasuringTraffic }
     func measureTraffic(_ send: @Sendable (DoorTraffic) async -> Void) async { await network.measureTraffic(send) }
     public func describe() async throws -> NodeDescription { try await machine() }
-    /// Persists the record for ``restore()``.
-    func save(_ record: TaskRecord) throws { try records.save(record) }
+    /// Persists the record for ``restore()``, and returns false if the disk has not answered in time.
+    func save(_ record: TaskRecord) throws -> Bool {
+        records.note(record)
+        return try writer.run { [records] in try records.write(record) }
+    }
     /// Applies the managers' view of the networks that this node's tasks are in.
     func update(_ view: NetworkView) async throws {
         networks.withLock { $0 = Dictionary(view.networks.map { ($0.id, $0) }) { first, _ in first } }

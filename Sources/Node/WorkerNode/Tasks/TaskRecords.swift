@@ -25,13 +25,12 @@ final class TaskRecords: Sendable {
     subscript(task: TaskID) -> TaskRecord? { record(ofContainer: ContainerTasks.containerID(of: task)) }
     func record(ofContainer id: String) -> TaskRecord? { known.withLock { $0[id] } }
 
-    private func note(_ record: TaskRecord) {
+    func note(_ record: TaskRecord) {
         let id = ContainerTasks.containerID(of: record.task.id)
         known.withLock { $0[id] = record }
     }
 
-    func save(_ record: TaskRecord) throws {
-        note(record)
+    func write(_ record: TaskRecord) throws {
         do {
             // No fsync: a power failure ends the container, and the managers know the task's last state.
             try File.replace("\(folder)/\(record.task.id)", with: record.encoded, isDurable: false)
