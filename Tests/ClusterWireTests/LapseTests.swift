@@ -166,9 +166,9 @@ import Testing
     @Test func aNodeIsKnownByItsCertificateNotByItsAddress() async throws {
         let world = try WireWorld(validity: .seconds(3600), role: .worker, services: [Counting()])
         try await running(world) { connections in
-            let one = try connections.client(to: world.address, of: NodeID(value: 1))
+            let one = try connections.client(to: NodeContact(node: NodeID(value: 1), address: world.address))
             #expect(try await ask(one) == 1)
-            let other = try connections.client(to: world.address, of: NodeID(value: 3))
+            let other = try connections.client(to: NodeContact(node: NodeID(value: 3), address: world.address))
             await #expect(throws: RPCError.self) { try await ask(other) }
             #expect(connections.problem(at: world.address)?.contains("another node than") == true)
         }

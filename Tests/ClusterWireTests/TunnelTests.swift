@@ -119,7 +119,8 @@ import Testing
         try await withWorld { world, group, callers in
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
             defer { connections.close() }
-            let channel = try await connections.tunnel(to: world.address, of: NodeID(value: 1), on: group.next())
+            let channel = try await connections.tunnel(
+                to: NodeContact(node: NodeID(value: 1), address: world.address), on: group.next())
             // More than all buffers on the path can hold.
             let bytes = ByteBuffer(repeating: 7, count: 24 << 20)
             let answer = try await exchange(bytes, over: channel)
@@ -134,7 +135,8 @@ import Testing
         try await withWorld { world, group, _ in
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
             defer { connections.close() }
-            let channel = try await connections.tunnel(to: world.address, of: NodeID(value: 1), on: group.next())
+            let channel = try await connections.tunnel(
+                to: NodeContact(node: NodeID(value: 1), address: world.address), on: group.next())
             let answer = try await exchange(ByteBuffer(string: "!bye"), over: channel, endsSending: false)
             #expect(String(buffer: answer) == "!bye|4")
         }
@@ -149,7 +151,8 @@ import Testing
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
             defer { connections.close() }
             let failure = await #expect(throws: Failure.self) {
-                _ = try await connections.tunnel(to: "127.0.0.1:\(port)", of: NodeID(value: 1), on: group.next())
+                _ = try await connections.tunnel(
+                    to: NodeContact(node: NodeID(value: 1), address: "127.0.0.1:\(port)"), on: group.next())
             }
             #expect(failure?.description == "the node at 127.0.0.1:\(port) cannot be reached: connection refused")
         }
@@ -162,13 +165,15 @@ import Testing
             let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
             defer { connections.close() }
             members.take(1, managers: [1, 3])
-            let open = try await connections.tunnel(to: world.address, of: NodeID(value: 1), on: group.next())
+            let open = try await connections.tunnel(
+                to: NodeContact(node: NodeID(value: 1), address: world.address), on: group.next())
             async let rest = exchange(ByteBuffer(string: "hello"), over: open, endsSending: false)
             while callers.nodes.isEmpty { await Task.yield() }
             members.take(2, managers: [1])
             // The client has not closed the tunnel, so this returns only when the node does.
             _ = try? await rest
-            let later = try await connections.tunnel(to: world.address, of: NodeID(value: 1), on: group.next())
+            let later = try await connections.tunnel(
+                to: NodeContact(node: NodeID(value: 1), address: world.address), on: group.next())
             let answer = try? await exchange(ByteBuffer(string: "hello"), over: later)
             #expect((answer?.readableBytes ?? 0) == 0 && callers.nodes.count == 1)
         }
@@ -178,7 +183,8 @@ import Testing
         try await withWorld { world, group, callers in
             let connections = NodeConnections(credentials: world.worker)
             defer { connections.close() }
-            let channel = try await connections.tunnel(to: world.address, of: NodeID(value: 1), on: group.next())
+            let channel = try await connections.tunnel(
+                to: NodeContact(node: NodeID(value: 1), address: world.address), on: group.next())
             let answer = try? await exchange(ByteBuffer(string: "hello"), over: channel)
             #expect((answer?.readableBytes ?? 0) == 0 && callers.nodes.isEmpty)
         }

@@ -292,7 +292,7 @@ import Testing
     @Test func anAdvertisedNATAddressIsKeptAcrossRestarts() throws {
         let lab = try lab()
         try takeOut("n2", "n3")
-        for address in ["\(lab.address(of: "n2")):99999", "10.1.2", "198.51.100.7"] {
+        for address in ["\(lab.address(of: "n2")):99999", "10.1.2"] {
             let refused = try lab.exec("n2", ["swarmctl", "init", "--advertise-addr", address])
             #expect(refused.status == 1 && refused.errors.contains("advertise address: "), "\(refused)")
         }

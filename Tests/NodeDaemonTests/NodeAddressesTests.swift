@@ -24,7 +24,16 @@ import Testing
         #expect(try addresses("", "10.1.0.1:99", "eth0") == "0.0.0.0:2377 10.1.0.1:99 10.0.0.1 eth1")
     }
 
-    @Test func aNATAdvertiseAddressRequiresALocalDataPathAddress() throws {
+    @Test func aMachineBehindNATBindsTheAddressThatLeadsOutward() throws {
+        #expect(try addresses("", "192.0.2.9", of: Self.one) == "0.0.0.0:2377 192.0.2.9:2377 10.0.0.1 ")
+        var interfaces = Self.two
+        interfaces[2].isDefault = true
+        #expect(try addresses("", "node.example", of: interfaces) == "0.0.0.0:2377 node.example:2377 10.1.0.1 ")
+        #expect(try addresses("", "192.0.2.9", route: "10.0.0.1", of: interfaces).hasSuffix(" 10.0.0.1 "))
+        #expect(throws: Failure.self) { try addresses("", "2001:db8::9", of: interfaces) }
+    }
+
+    @Test func aNATAddressNeedsADataPathAddressIfNoRouteDecides() throws {
         #expect(try addresses("", "node.example", "eth0") == "0.0.0.0:2377 node.example:2377 10.0.0.1 ")
         #expect(try addresses("10.0.0.1", "192.0.2.9") == "10.0.0.1:2377 192.0.2.9:2377 10.0.0.1 ")
         let refusal = #expect(throws: Failure.self) { try addresses("", "192.0.2.9") }

@@ -405,8 +405,10 @@ extension Manager {
         var location = ImageLocation(
             digest: found.digest, isOfCluster: found.isOfCluster,
             holders: (users + found.keepers.shuffled()).compactMap { id in
-                guard let holder = tables.nodes[id], let address = holder.agentAddress else { return nil }
-                return ImageLocation.Holder(node: id, address: address, hostname: holder.hostname)
+                guard let holder = tables.nodes[id], let contact = holder.contact else { return nil }
+                return ImageLocation.Holder(
+                    node: id, address: contact.address, hostname: holder.hostname,
+                    privateAddress: contact.privateAddress)
             })
         location.services = found.services
         return location

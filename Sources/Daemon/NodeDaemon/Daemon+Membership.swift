@@ -45,7 +45,7 @@ extension Daemon {
             let managers = request.managers.isEmpty ? try JoinToken(parsing: request.token).addresses : request.managers
             let addresses = try NodeAddresses(
                 listen: request.listenAddress, advertise: request.advertiseAddress, dataPath: request.dataPathAddress,
-                towardManagers: request.advertiseAddress.isEmpty ? try await Interfaces.source(toward: managers) : nil,
+                towardManagers: try await Interfaces.source(toward: managers),
                 interfaces: Interfaces.all())
             let key = JoinerKeyFile(path: "\(daemon.settings.run)/join.key")
             let joining = try Joining(request, addresses, try await daemon.machine.description(), try key.load())

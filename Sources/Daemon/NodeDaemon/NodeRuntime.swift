@@ -66,7 +66,8 @@ final class NodeRuntime: Sendable {
         await agent.worker.leases.reclaimPort { (try? checkListening(record.value.listenAddress, besides: nil)) != nil }
         let listener = try listen(record.value.listenAddress)
         let credentials = CredentialStore(credentials) { Clock.wallTime }
-        let connections = NodeConnections(credentials: credentials)
+        let own = record.value.translatedContact(of: credentials.current.identity.node, Interfaces.all())
+        let connections = NodeConnections(credentials: credentials, own: own) { record.value.managers }
         let slot = ManagerSlot()
         let parts = MembershipKeeper.Parts(
             open: { try openManager($0, credentials, keys, connections, surroundings, log) },
@@ -212,6 +213,7 @@ final class NodeRuntime: Sendable {
                     await worker.leases.run(worker, credentials, connections, address: membership.listenAddress)
                 }
                 group.addTask { await self.followVolumeOrders() }
+                group.addTask { await self.attendManagers() }
                 group.addTask { await self.tasks.volumes.expireAbandoned { try await self.namedVolumes() } }
                 group.addTask { await self.tasks.volumes.expirePreviews { try await self.namedVolumes() } }
                 defer { group.cancelAll() }
@@ -227,6 +229,13 @@ final class NodeRuntime: Sendable {
             throw error
         }
         if let failure { throw failure }
+    }
+
+    /// Runs until cancelled.
+    private func attendManagers() async {
+        await connections.attendManagers(for: membership.listenAddress) { [keeper, slot] in
+            keeper.isBehindNAT.load(ordering: .relaxed) && slot.manager == nil
+        }
     }
 
     /// Runs until cancelled.

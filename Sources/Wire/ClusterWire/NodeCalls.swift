@@ -46,6 +46,10 @@ public enum NodeCalls {
     public static let namedVolumes = NodeCall<EmptyMessage, ListMessage<String>>("Control", "NamedVolumes", .unary)
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)
     public static let leases = NodeCall<LeaseRequest, ListMessage<LeaseOrder>>("Control", "Leases", .unary)
+    /// From a node behind NAT, which gets a ticket for each connection that waits for it.
+    static let attend = NodeCall<EmptyMessage, ValueMessage<[UInt8]>>("Switchboard", "Attend", .serverStreaming)
+    /// Answers with a ticket for one connection to a node behind NAT.
+    static let reach = NodeCall<ValueMessage<NodeID>, ValueMessage<[UInt8]>>("Switchboard", "Reach", .unary)
 
     // From nodes to nodes.
     public static let resolveImage = NodeCall<ValueMessage<String>, ValueMessage<String>>("Images", "Resolve", .unary)

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import GRPCCore
 public import GRPCNIOTransportHTTP2Posix
+internal import NIOCore
 public import Primitives
 internal import Synchronization
 
@@ -9,10 +10,12 @@ public final class NodeConnections: Sendable {
     public typealias Client = GRPCClient<HTTP2ClientTransport.Posix>
 
     /// An address and the peer that is expected there.
-    private struct End: Hashable {
+    struct End: Hashable {
         let address: String
         /// nil: any manager.
         let node: NodeID?
+        /// Empty unless the peer is behind NAT.
+        var privateAddress = ""
         var windowBytes = WireLimits.windowBytes
         var isForSession = false
     }
@@ -29,8 +32,20 @@ public final class NodeConnections: Sendable {
     /// Only the verdicts on managers. A call to a former node at a manager's address fails, and says nothing about that
     /// manager.
     private let managerVerdicts = PeerVerdicts()
+    let managers: @Sendable () -> [String]
+    private let own: NodeContact?
+    /// Until when tunnels to a node try the managers first.
+    let detours = Mutex<[NodeContact: NIODeadline]>([:])
 
-    public init(credentials: CredentialStore) {
+    /// - Parameters:
+    ///   - own: this node, if it advertises an address that it does not have. Many routers do not send a machine's
+    ///     connections to its public address back to it.
+    ///   - managers: `HOST:PORT` of the current managers, which carry connections to nodes behind NAT.
+    public init(
+        credentials: CredentialStore, own: NodeContact? = nil, managers: @escaping @Sendable () -> [String] = { [] }
+    ) {
+        self.own = own
+        self.managers = managers
         self.credentials = credentials
     }
 
@@ -48,15 +63,33 @@ public final class NodeConnections: Sendable {
         end { $0.isForSession && isDropped($0.address) }
     }
 
-    /// The client for a node's `HOST:PORT`, which may be a worker.
-    public func client(to address: String, of node: NodeID) throws -> Client {
-        try client(to: End(address: address, node: node))
-    }
+    /// The client for a node, which may be a worker.
+    public func client(to contact: NodeContact) throws -> Client { try client(to: End(contact)) }
 
     /// The client for a node's logs. It has a connection of its own with a small window, because the reader of a log
     /// may stall for as long as the user likes.
-    public func logClient(to address: String, of node: NodeID) throws -> Client {
-        try client(to: End(address: address, node: node, windowBytes: WireLimits.logWindowBytes))
+    public func logClient(to contact: NodeContact) throws -> Client {
+        var end = End(contact)
+        end.windowBytes = WireLimits.logWindowBytes
+        return try client(to: end)
+    }
+
+    func ownPrivateAddress(behind address: String) -> String? { own?.address == address ? own?.privateAddress : nil }
+
+    private typealias Preparation = @Sendable (any Channel) -> EventLoopFuture<Void>
+
+    /// Finds the route of each new connection; nil for a peer with only one address.
+    private func routing(to end: End) -> Preparation? {
+        var end = end
+        if end.privateAddress.isEmpty { end.privateAddress = ownPrivateAddress(behind: end.address) ?? "" }
+        if end.privateAddress.isEmpty { return nil }
+        return { [end] channel in
+            self.route(to: end, on: channel.eventLoop)
+                .map { Result<CallRoute, any Error>.success($0) }.recover { .failure($0) }
+                .flatMapThrowing {
+                    try channel.pipeline.syncOperations.addHandler(CallRouteHandler($0), position: .first)
+                }
+        }
     }
 
     private func client(to end: End) throws -> Client {
@@ -65,7 +98,8 @@ public final class NodeConnections: Sendable {
             certificateReloader: PresentCertificate(credentials: credentials)
         ) { NodeConnections.verify(&$0, verification(of: end)) }
         let client = try NodeConnections.client(
-            to: end.address, security, windowBytes: end.windowBytes, isForSession: end.isForSession)
+            to: end.address, security, windowBytes: end.windowBytes, isForSession: end.isForSession,
+            preparation: routing(to: end))
         return connections.withLock { connections in
             if let other = connections[end]?.client { return other }
             // The pool owns this task, and cancels it in `close()` or `drop(_:)`.
@@ -125,11 +159,7 @@ public final class NodeConnections: Sendable {
         verification(of: End(address: address, node: nil))
     }
 
-    func verification(ofNode node: NodeID, at address: String) -> PeerVerification.Callback {
-        verification(of: End(address: address, node: node))
-    }
-
-    private func verification(of end: End) -> PeerVerification.Callback {
+    func verification(of end: End) -> PeerVerification.Callback {
         { [credentials, verdicts, managerVerdicts] presented, promise in
             let now = credentials.current
             let (roots, cluster) = (now.roots, now.identity.cluster)
@@ -183,7 +213,7 @@ public final class NodeConnections: Sendable {
 
     private static func client(
         to address: String, _ security: HTTP2ClientTransport.Posix.TransportSecurity,
-        windowBytes: Int = WireLimits.windowBytes, isForSession: Bool = false
+        windowBytes: Int = WireLimits.windowBytes, isForSession: Bool = false, preparation: Preparation? = nil
     ) throws -> Client {
         let (host, port) = try HostPort.split(address)
         let config = HTTP2ClientTransport.Posix.Config.defaults { config in
@@ -195,6 +225,7 @@ public final class NodeConnections: Sendable {
                 timeout: WireLimits.keepaliveTimeout, allowWithoutCalls: true)
             // Messages are batched already, and the timer would cost each three more system calls.
             if isForSession { config.connection.flushCoalescing = nil }
+            config.channelDebuggingCallbacks.onCreateTCPConnection = preparation
         }
         let target: any ResolvableTarget =
             switch IPAddress(host) {
@@ -204,6 +235,12 @@ public final class NodeConnections: Sendable {
             }
         return GRPCClient(
             transport: try HTTP2ClientTransport.Posix(target: target, transportSecurity: security, config: config))
+    }
+}
+
+extension NodeConnections.End {
+    init(_ contact: NodeContact) {
+        self.init(address: contact.address, node: contact.node, privateAddress: contact.privateAddress)
     }
 }
 

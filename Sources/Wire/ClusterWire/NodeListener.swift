@@ -46,6 +46,7 @@ public struct NodeListener: Sendable {
         let authorization = Authorization(clock: credentials.clock, standing: standing, period: callerCheck)
         let linkListener = LinkListener(links, tunnels, authorization, patience: patience)
         let pacer = ConnectionPacer()
+        let switchboard = Switchboard(isManager: acceptsJoiners)
         let linkSecurity = try credentials.linkSecurity()
         let mover = LinkMover { channel in
             connections.add(channel)
@@ -75,15 +76,19 @@ public struct NodeListener: Sendable {
                         try linkListener.watch(channel, servesCalls: true)
                         try pacer.pace(channel)
                         try mover.watch(channel)
+                        try channel.pipeline.syncOperations.addHandler(TicketReader(switchboard), position: .first)
                     }
                 }
                 config.channelDebuggingCallbacks.onBindTCPListener = { channel in
-                    channel.closeFuture.whenComplete { _ in mover.end() }
+                    channel.closeFuture.whenComplete { _ in
+                        mover.end()
+                        switchboard.end()
+                    }
                     return channel.eventLoop.makeSucceededVoidFuture()
                 }
             })
         return GRPCServer(
-            transport: transport, services: services,
+            transport: transport, services: [switchboard] + services,
             interceptors: [authorization])
     }
 
@@ -168,12 +173,24 @@ public enum HostPort {
 
     /// Whether a TCP connection to the address succeeds.
     public static func answers(_ address: String) async -> Bool {
-        guard let (host, port) = try? split(address) else { return false }
-        let attempt = ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-            .connectTimeout(.init(WireLimits.linkConnect)).connect(host: host, port: port)
+        let attempt = connect(to: address, on: MultiThreadedEventLoopGroup.singleton.next())
         guard let channel = try? await attempt.get() else { return false }
         channel.close(mode: .all, promise: nil)
         return true
+    }
+
+    static func connect(to address: String, on loop: any EventLoop) -> EventLoopFuture<any Channel> {
+        do {
+            let (host, port) = try split(address)
+            return ClientBootstrap(group: loop).connectTimeout(.init(WireLimits.linkConnect))
+                .connect(host: host, port: port)
+        } catch { return loop.makeFailedFuture(error) }
+    }
+
+    /// Turns the address of a listener on all interfaces into one to connect to.
+    public static func replacingWildcard(in listener: String, with local: String) -> String {
+        guard let (host, port) = try? split(listener), ["0.0.0.0", "::"].contains(host) else { return listener }
+        return join(local, port)
     }
 
     /// - Returns: the host without brackets.

@@ -50,6 +50,7 @@ struct OwnAssignments: Hashable, Sendable {
         let peer = tables.nodes[id]
         var order = TransferOrder(
             transfer: transfer, peerName: peer?.hostname ?? id.description, peerAddress: peer?.agentAddress ?? "")
+        order.peerPrivateAddress = peer?.contact?.privateAddress ?? ""
         if id == transfer.source { order.standIns = tables.standIns(for: transfer) }
         if id == transfer.target { order.marks = peer?.marks(for: transfer) ?? [] }
         add(.volume(.transfer(order)))
@@ -188,7 +189,7 @@ extension ClusterTables {
             return .some([node])
         case (.node(let before), .node(let after)):
             if before.manager != after.manager { return .everybody }
-            if before.agentAddress != after.agentAddress, !transfers.isEmpty { return .everybody }
+            if !transfers.isEmpty, before.contact != after.contact { return .everybody }
             let isSame = before.wantedRole == after.wantedRole && before.attachments == after.attachments
             let refreshed = transfers.filter { $0.target == after.id && before.marks(for: $0) != after.marks(for: $0) }
             let affected = refreshed.map(\.source) + (isSame ? [] : [after.id])

@@ -46,7 +46,9 @@ public struct LeaseKeeper: Sendable {
             notes[lease.id] = note
         }
         return leases.map {
-            LeaseOrder(lease: $0, grantorAddress: $0.grantor.flatMap { tables.nodes[$0]?.agentAddress } ?? "")
+            let grantor = $0.grantor.flatMap { tables.nodes[$0]?.contact }
+            return LeaseOrder(
+                lease: $0, grantorAddress: grantor?.address ?? "", grantorPrivateAddress: grantor?.privateAddress ?? "")
         }
     }
 

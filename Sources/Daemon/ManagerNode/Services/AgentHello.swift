@@ -23,6 +23,8 @@ final class AgentHello: Sendable {
     /// The shared assignments that the agent has from earlier sessions.
     let held: [ViewDigest]
 
+    var isBehindNAT: Bool { description.privateAddress(seenAt: address) != nil }
+
     init(
         node: NodeID, marks: SessionMarks, description: NodeDescription, address: String, answers: Bool = false,
         underlay: UInt32 = 0, held: [ViewDigest] = []

@@ -5,6 +5,7 @@ import GRPCCore
 import LinuxSystem
 import ManagerCore
 import Primitives
+import Synchronization
 
 /// The agents' sessions: sends assignments, receives statuses and heartbeats.
 struct DispatcherService: RegistrableRPCService {
@@ -39,6 +40,7 @@ private final class AgentSession: Sendable {
     private let response: RPCWriter<IfKnown<ManagerMessage>>
     private let events: AsyncStream<Leader.SessionEvent>
     private let toAgent: AsyncStream<Leader.SessionEvent>.Continuation
+    private let isBehindNAT = Atomic(false)
 
     init(
         _ node: NodeID, _ manager: Manager, _ leader: Leader, _ caller: Caller,
@@ -67,7 +69,8 @@ private final class AgentSession: Sendable {
     private func tell() async throws {
         for await event in events {
             switch event {
-            case .assignments(let message): try await response.write(.assignments(message))
+            case .assignments(let message):
+                try await response.write(.assignments(message, isBehindNAT: isBehindNAT.load(ordering: .acquiring)))
             case .heartbeatAnswer: try await response.write(.heartbeatAnswer)
             case .reachQuestion(let number): try await response.write(IfKnown(.reachQuestion(number: number)))
             case .end(let reason, let isFenced):
@@ -107,6 +110,7 @@ private final class AgentSession: Sendable {
             try await response.write(.keptOut(refusal.description))
             return nil
         }
+        isBehindNAT.store(hello.isBehindNAT, ordering: .releasing)
         // Thousands of agents may be ahead of this one. Without a sign of life it would give up, and queue again.
         let signs = Task { [toAgent] in
             while (try? await Task.sleep(for: ManagerLimits.registrationKeepAlive)) != nil {
@@ -151,7 +155,12 @@ extension AgentMessage {
 }
 
 extension IfKnown<ManagerMessage> {
-    fileprivate static func assignments(_ message: AssignmentMessage) -> Self { Self(.assignments(message)) }
+    fileprivate static func assignments(_ message: AssignmentMessage, isBehindNAT: Bool) -> Self {
+        var message = message
+        message.isBehindNAT = isBehindNAT
+        return Self(.assignments(message))
+    }
+
     fileprivate static var heartbeatAnswer: Self { Self(.heartbeatAnswer(time: Clock.wallTime)) }
     fileprivate static func end(_ end: SessionEnd) -> Self { Self(.end(end)) }
 

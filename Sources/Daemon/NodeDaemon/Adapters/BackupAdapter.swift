@@ -106,11 +106,11 @@ struct BackupAdapter: BackupPort {
         _ call: NodeCall<Request, BackupProgress>, _ request: Request, of node: Node,
         _ progress: @escaping @Sendable (Docker.BackupLine) -> Void
     ) async throws -> Docker.BackupLine {
-        guard let address = node.agentAddress else {
+        guard let contact = node.contact else {
             throw Failure(.unavailable, "the address of \(node.hostname) is unknown")
         }
         do {
-            return try await runtime().connections.client(to: address, of: node.id).ask(call, request) { messages in
+            return try await runtime().connections.client(to: contact).ask(call, request) { messages in
                 var result: Docker.BackupLine?
                 for try await message in messages {
                     if message.snapshot.isEmpty { progress(.init(message)) } else { result = .init(message) }

@@ -11,12 +11,12 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
 
     func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading] {
         guard let runtime = daemon.runtime else { throw Failure(.unavailable, "this node is no longer a manager") }
-        guard let address = node.agentAddress else { throw Failure(.unavailable, "its address is unknown") }
+        guard let contact = node.contact else { throw Failure(.unavailable, "its address is unknown") }
         var options = CallOptions.defaults
         options.timeout = timeout
         options.waitForReady = false
         do {
-            let client = try runtime.connections.client(to: address, of: node.id)
+            let client = try runtime.connections.client(to: contact)
             return try await client.ask(NodeCalls.surveyVolumes, ValueMessage(measures), options: options).elements.map
             {
                 VolumeReading(

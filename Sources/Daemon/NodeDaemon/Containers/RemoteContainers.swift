@@ -40,7 +40,8 @@ struct RemoteContainers: RemoteContainerPort {
             throw Failure(.unavailable, "this node is no longer a manager")
         }
         if let refusal = runtime.manager?.tables.nodes[node]?.refusalOfTunnels { throw refusal }
-        return try await runtime.connections.tunnel(to: place.address, of: node, on: loop)
+        let contact = runtime.manager?.tables.nodes[node]?.contact ?? NodeContact(node: node, address: place.address)
+        return try await runtime.connections.tunnel(to: contact, on: loop)
     }
 }
 

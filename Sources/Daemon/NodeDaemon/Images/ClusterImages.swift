@@ -83,7 +83,8 @@ final class ClusterImages: ImagePeers {
         options.waitForReady = false
         options.timeout = ClusterImageLimits.readTime
         do {
-            let client = try runtime.connections.client(to: holder.address, of: node)
+            let client = try runtime.connections.client(
+                to: NodeContact(node: node, address: holder.address, privateAddress: holder.privateAddress))
             return try await client.ask(NodeCalls.readBlob, request, options: options) { pieces in
                 var bytes = ByteBuffer()
                 for try await piece in pieces {
@@ -149,7 +150,9 @@ extension FoundImage {
         self.init(
             digest: digest, isOfCluster: answer.isOfCluster,
             holders: answer.holders.map {
-                ImageHolder(node: $0.node.description, address: $0.address, hostname: $0.hostname)
+                ImageHolder(
+                    node: $0.node.description, address: $0.address, hostname: $0.hostname,
+                    privateAddress: $0.privateAddress)
             })
         services = Set(answer.services.map(\.description))
     }

@@ -115,14 +115,14 @@ struct TaskLogReader: Sendable {
         }
         do {
             let node = manager.tables.nodes[id]
-            guard let node, node.status.state == .ready, let address = node.agentAddress else {
+            guard let node, node.status.state == .ready, let contact = node.contact else {
                 throw Failure(.unavailable, "it is \(node.map { "\($0.status.state)" } ?? "gone")")
             }
             // Nodes older than 0.2.0 do not mark the end of the past lines.
             let version = node.description.flatMap { EngineVersion($0.engineVersion) }
             let isLive = options.follow && (version.map { $0 < EngineVersion(0, 2, 0) } ?? true)
             if isLive { exchange.endPast(of: source) }
-            let client = try connections.logClient(to: address, of: id)
+            let client = try connections.logClient(to: contact)
             let request = LogsRequest(tasks, options, resumingAt: resumed)
             let last = isLive ? nil : request.lastMatches.map { Int(clamping: $0) }
             try await client.ask(NodeCalls.logs, request) { answers in

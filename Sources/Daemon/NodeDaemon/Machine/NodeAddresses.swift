@@ -44,8 +44,20 @@ struct NodeAddresses: Sendable {
         interface = own?.name ?? ""
         let kept = former.map { [$0.dataPathAddress] } ?? []
         let follows = former.map { $0.dataPathAddress == $0.host } ?? true
+        let outward = NodeAddresses.outward(of: interfaces, advertised: host, towardManagers)
         self.dataPath = try NodeAddresses.dataPath(
-            dataPath, else: (follows ? [host] + kept : kept + [host]) + [listened.host], interfaces, advertised: host)
+            dataPath, else: (follows ? [host] + kept : kept + [host]) + [listened.host] + outward, interfaces,
+            advertised: host)
+    }
+
+    /// The local addresses that NAT may translate to the advertised one, the likeliest first.
+    private static func outward(of interfaces: [Interfaces.Address], advertised: String, _ towardManagers: IPAddress?)
+        -> [String]
+    {
+        func isIPv6(_ text: String) -> Bool { IPv6Address(text) != nil }
+        let usable = interfaces.filter { $0.isShared && !$0.isInner && isIPv6("\($0.address)") == isIPv6(advertised) }
+        let routed = usable.filter { $0.address == towardManagers } + usable.filter(\.isDefault)
+        return (usable.count == 1 ? usable : routed).map(\.address.description)
     }
 
     private static func dataPath(

@@ -57,6 +57,8 @@ actor MembershipKeeper {
     private var session: Task<Void, Never>?
     nonisolated let marks: SessionMarkBook
     nonisolated let contact = ManagerContact(now: Clock.now)
+    /// Set by the leader's assignments. A node that the managers refuse takes no calls through them.
+    nonisolated let isBehindNAT = Atomic(false)
     var pace = RenewalBackoff()
     /// Admissions that wait for the previous one to be applied.
     private var turns: [CheckedContinuation<Void, Never>] = []
@@ -168,11 +170,13 @@ actor MembershipKeeper {
 
     private func take(_ message: AssignmentMessage) {
         slot.take(message)
+        isBehindNAT.store(message.isBehindNAT, ordering: .relaxed)
         standing.onAssignments(role: message.role, trust: message.trustDigest)
         waker.yield()
     }
 
     private func refused(_ failure: Failure) async {
+        isBehindNAT.store(false, ordering: .relaxed)
         if failure.code == .failedPrecondition {
             complain("\(failure)")
             return standing.onParting(failure)

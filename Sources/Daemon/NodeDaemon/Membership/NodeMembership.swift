@@ -1,3 +1,4 @@
+import ClusterModel
 import ClusterWire
 import Primitives
 
@@ -24,6 +25,15 @@ struct NodeMembership: Sendable {
     var agentPort: UInt16? {
         guard let port = (try? HostPort.split(advertiseAddress))?.port, port != HostPort.usualPort else { return nil }
         return UInt16(exactly: port)
+    }
+
+    /// The advertised and the local address of this node; nil if the machine has the advertised one.
+    func translatedContact(of node: NodeID, _ interfaces: [Interfaces.Address]) -> NodeContact? {
+        guard host != dataPathAddress, !interfaces.contains(where: { $0.address == IPAddress(host) }) else {
+            return nil
+        }
+        let local = HostPort.replacingWildcard(in: listenAddress, with: dataPathAddress)
+        return NodeContact(node: node, address: advertiseAddress, privateAddress: local)
     }
 
     var text: String {

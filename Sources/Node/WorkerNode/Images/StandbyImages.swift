@@ -105,10 +105,12 @@ actor StandbyImages {
         options.waitForReady = false
         options.timeout = Self.sourceTimeout
         let (source, reference) = (order.transfer.source, try ImageReference(parsing: name))
-        let client = try connections.client(to: order.peerAddress, of: source)
+        let client = try connections.client(to: order.contact(of: source))
         let answer = try await client.ask(NodeCalls.resolveImage, ValueMessage(name), options: options)
         guard let digest = reference.digest ?? ContentDigest(answer.value) else { return nil }
-        let holder = ImageHolder(node: source.description, address: order.peerAddress, hostname: order.peerName)
+        let holder = ImageHolder(
+            node: source.description, address: order.peerAddress, hostname: order.peerName,
+            privateAddress: order.peerPrivateAddress)
         return try await tasks.images.take(digest, as: reference, from: holder)
     }
 }

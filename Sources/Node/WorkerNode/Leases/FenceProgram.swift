@@ -11,13 +11,15 @@ final class FenceProgram: Sendable {
     private let layout: CgroupLayout
     private let connections: NodeConnections
     private let generation = Clock.now.nanoseconds
-    private let client = LeaseClient()
+    private let client: LeaseClient
     private let isDaemonAway = Atomic(false)
 
     init(folder: String, layout: CgroupLayout, credentials: CredentialStore) {
         self.folder = folder
         self.layout = layout
-        connections = NodeConnections(credentials: credentials)
+        let client = LeaseClient()
+        self.client = client
+        connections = NodeConnections(credentials: credentials) { client.managers.withLock { $0 } }
     }
 
     func run() async {

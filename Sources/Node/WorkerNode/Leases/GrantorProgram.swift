@@ -51,15 +51,21 @@ final class GrantorProgram: Sendable {
         }
     }
 
+    private var isBehindNAT: Bool {
+        let node = credentials.current.identity.node
+        return ((try? NodeLeases.load(file)) ?? []).compactMap(\.grantor).contains { $0.node == node && $0.isBehindNAT }
+    }
+
     /// - Returns: false while swarmd has the port.
     private func listen() -> Bool {
         let listener: Int32
         do { listener = try InternetSocket.listenTCP(address.host, port: UInt16(address.port)).release() } catch {
             return false
         }
-        let connections = NodeConnections(credentials: credentials)
+        let connections = NodeConnections(credentials: credentials) { [client] in client.managers.withLock { $0 } }
         // These tasks end with the process.
         Task { await LeaseClient.repeating { await self.followLeader(connections) } }
+        Task { await connections.attendManagers(for: HostPort.join(address.host, address.port)) { self.isBehindNAT } }
         Task {
             do {
                 try await NodeListener.serveRenewals(listener: listener, credentials: credentials) {

@@ -67,22 +67,19 @@ final class LeaseClient: Sendable {
     }
 
     func renewAtGrantors(_ connections: NodeConnections) async {
-        var addresses: [NodeID: String] = [:]
-        for order in holder.withLock({ $0.orders }) {
-            if let grantor = order.lease.grantor { addresses[grantor] = order.grantorAddress }
-        }
+        let grantors = Set(holder.withLock { $0.orders }.compactMap(\.grantor))
         await withDiscardingTaskGroup { group in
-            for (grantor, address) in addresses {
-                group.addTask { await self.renew(at: grantor, address, connections) }
+            for grantor in grantors {
+                group.addTask { await self.renew(at: grantor, connections) }
             }
         }
     }
 
-    private func renew(at grantor: NodeID, _ address: String, _ connections: NodeConnections) async {
+    private func renew(at grantor: NodeContact, _ connections: NodeConnections) async {
         let sentAt = LeaseClock.now
-        guard let client = try? connections.client(to: address, of: grantor),
+        guard let client = try? connections.client(to: grantor),
             let answer = try? await client.ask(NodeCalls.renewLeases, EmptyMessage(), options: Self.options)
         else { return }
-        holder.withLock { $0.onRenewal(of: answer.elements, by: grantor, sentAt: sentAt) }
+        holder.withLock { $0.onRenewal(of: answer.elements, by: grantor.node, sentAt: sentAt) }
     }
 }

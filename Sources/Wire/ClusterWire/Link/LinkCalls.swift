@@ -115,18 +115,22 @@ extension NodeConnections {
     /// auto-read turned off.
     ///
     /// - Throws: ``Failure`` `unavailable` if the node does not respond or does not support tunnels.
-    public func tunnel(to address: String, of node: NodeID, on loop: any EventLoop) async throws(Failure) -> any Channel
-    {
+    public func tunnel(to contact: NodeContact, on loop: any EventLoop) async throws(Failure) -> any Channel {
+        let address = contact.address
         do {
+            let route = contact.isBehindNAT ? try await tunnelRoute(to: contact, on: loop).get() : nil
             let (host, port) = try HostPort.split(address)
             let context = try credentials.linkSecurity()
-            let verification = verification(ofNode: node, at: address)
+            let verification = verification(of: End(contact))
             let channel = try await ClientBootstrap(group: loop).connectTimeout(.init(WireLimits.linkConnect))
                 .channelOption(ChannelOptions.allowRemoteHalfClosure, value: true)
                 .channelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture {
                         let security = try NIOSSLClientHandler(
                             context: context, serverHostname: nil, customVerificationCallbackWithMetadata: verification)
+                        if let route {
+                            try channel.pipeline.syncOperations.addHandler(CallRouteHandler(.success(route)))
+                        }
                         try channel.pipeline.syncOperations.addHandlers([security, TunnelReadBuffer()])
                         SilentHost.watch(channel)
                     }

@@ -7,6 +7,8 @@ enum Preface {
     static let link = Array("SWARM/1\n".utf8)
     /// Must have the same length as `link`.
     static let tunnel = Array("SWARM/T\n".utf8)
+    /// Sent before TLS, and followed by a ticket of the ``Switchboard``.
+    static let ticket = Array("SWARM/S\n".utf8)
 }
 
 /// One frame of a link: the bytes of a `LinkFrame` of link.proto.

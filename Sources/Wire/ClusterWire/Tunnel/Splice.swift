@@ -109,3 +109,25 @@ final class Splice: ChannelDuplexHandler {
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
 }
+
+extension Splice {
+    /// Splices two TCP connections of one event loop that have not read anything yet. If either fails, both are closed.
+    static func join(
+        _ one: EventLoopFuture<any Channel>, _ other: EventLoopFuture<any Channel>
+    ) -> EventLoopFuture<(any Channel, any Channel)> {
+        let joined = one.and(other).flatMapThrowing { channels in
+            let handlers = makePair()
+            for (channel, handler) in [(channels.0, handlers.0), (channels.1, handlers.1)] {
+                guard channel.isActive else { throw ChannelError.ioOnClosedChannel }
+                try channel.syncOptions?.setOption(ChannelOptions.allowRemoteHalfClosure, value: true)
+                try channel.pipeline.syncOperations.addHandler(handler)
+                SilentHost.watch(channel)
+            }
+            return channels
+        }
+        joined.whenFailure { _ in
+            for end in [one, other] { end.whenSuccess { $0.close(promise: nil) } }
+        }
+        return joined
+    }
+}

@@ -96,7 +96,7 @@ final class Sending: Sendable {
             do {
                 let originals = try originals()
                 change { ($0.originals, $0.hasCommitted) = (originals, false) }
-                let client = try connections.client(to: order.peerAddress, of: order.transfer.target)
+                let client = try connections.client(to: order.contact(of: order.transfer.target))
                 try await CopySession.run(self, client)
             } catch {
                 if Task.isCancelled { return }
