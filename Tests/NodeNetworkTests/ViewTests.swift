@@ -52,6 +52,28 @@ import Testing
         #expect(try StoredView.decode(StoredView.encode(view)) == view)
     }
 
+    @Test func `A peer's details are stored in the version that 0.5.0 reads`() throws {
+        var view = Example.view
+        view.peers[0].fallbackEndpoints = ["198.51.100.1:4789", "198.51.100.2:4789"]
+        (view.peers[0].isRelay, view.peers[0].hostname) = (true, "n2")
+        view.peers.append(OverlayPeer(node: NodeID(value: 77), key: [2], endpoint: "192.0.2.3:4789"))
+        view.peers[1].hasFixedRoute = true
+        let bytes = StoredView.encode(view)
+        #expect(try StoredView.decode(bytes) == view)
+        #expect(bytes[0] == 4)
+    }
+
+    @Test func `A peer with this node's own private address is tried at its public one`() {
+        var view = Example.view
+        view.peers[0].fallbackEndpoints = ["198.51.100.1:4789"]
+        func endpoints(own: String) -> [String] {
+            let tables = OverlayTables(view: view, node: Example.node, own: UnderlayEndpoint(text: own))
+            return tables.peers.flatMap { [$0.endpoint] + $0.fallbacks }.map(\.description)
+        }
+        #expect(endpoints(own: "192.0.2.1:4789") == ["192.0.2.2:4789", "198.51.100.1:4789"])
+        #expect(endpoints(own: "192.0.2.2:4789") == ["198.51.100.1:4789"])
+    }
+
     @Test func `A truncated view is rejected`() {
         let bytes = StoredView.encode(Example.view)
         for length in 0..<bytes.count {

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """overlay.py PROGRAMS: measures one TCP stream and one UDP stream (datagrams of 1,370 bytes) between containers on two
-nodes, alternately through the encrypted overlay and, if available, through wireguard-go. Each turn has fresh network
+nodes, alternately through the encrypted overlay, its relay and, if available, wireguard-go. Each turn has fresh network
 namespaces. Reports the rate, and the CPU time per gigabyte of both nodes' programs, including system time.
 
 Then measures each side in isolation, with one and with two threads and otherwise idle CPUs: sealing in-memory frames
@@ -73,7 +73,7 @@ def main():
     if os.geteuid() != 0:
         sys.exit("overlay.py: run it as root: it makes network namespaces")
     peer = shutil.which(os.environ.get("WIREGUARD_GO", "wireguard-go"))
-    subjects = {"overlay": "bench"}
+    subjects = {"overlay": "bench", "relayed": "relayed"}
     version = None
     if peer:
         subjects["wireguard-go"] = "wireguard"

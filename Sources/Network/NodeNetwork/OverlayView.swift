@@ -5,7 +5,9 @@ import Primitives
 
 extension OverlayTables {
     /// The data path's tables for a view.
-    init(view: NetworkView, node: NodeID) {
+    ///
+    /// - Parameter own: the endpoint that this node has bound. A peer behind another router may have bound the same.
+    init(view: NetworkView, node: NodeID, own: UnderlayEndpoint? = nil) {
         var vnis: [NetworkID: UInt32] = [:]
         var networks: [OverlayNetwork] = []
         var endpoints: [OverlayEndpoint] = []
@@ -37,11 +39,13 @@ extension OverlayTables {
                     node: endpoint.node))
         }
         let peers = view.peers.compactMap { peer -> PeerEntry? in
-            guard let key = PublicKey(bytes: peer.key), let endpoint = UnderlayEndpoint(text: peer.endpoint) else {
+            let announced = ([peer.endpoint] + peer.fallbackEndpoints).compactMap { UnderlayEndpoint(text: $0) }
+            let others = announced.filter { $0 != own }
+            guard let key = PublicKey(bytes: peer.key), let endpoint = others.first ?? announced.first else {
                 return nil
             }
             var entry = PeerEntry(node: peer.node, publicKey: key, endpoint: endpoint)
-            entry.fallbacks = peer.fallbackEndpoints.compactMap { UnderlayEndpoint(text: $0) }
+            entry.fallbacks = Array(others.dropFirst())
             (entry.isRelay, entry.hasFixedRoute) = (peer.isRelay, peer.hasFixedRoute)
             return entry
         }

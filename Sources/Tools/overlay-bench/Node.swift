@@ -6,7 +6,8 @@ import Primitives
 
 /// Runs a data path with one TAP until the file `stop` appears, then prints its counters.
 func runNode(
-    isFirst: Bool, bind: String, peer: String, tap: String, mtu: Int, allowsAES: Bool, threads: Int, until stop: String
+    isFirst: Bool, bind: String, peer: String, tap: String, mtu: Int, allowsAES: Bool, threads: Int, until stop: String,
+    relay: String
 ) {
     do {
         let node = isFirst ? 0 : 1
@@ -19,16 +20,38 @@ func runNode(
             identity: try Example.identity(of: node, allowsAES: allowsAES), socket: socket, threads: threads)
         try dataplane.addNetwork(vni: Example.vni, tapDescriptor: try TAPDevice.open(name: tap), mtu: mtu)
         try dataplane.start()
-        dataplane.update(try Example.tables(for: node, peer: other))
-        say("ready")
-        while access(stop, F_OK) != 0 { usleep(20_000) }
-        let peers = dataplane.peers()
-        dataplane.stop()
-        report(dataplane, peers)
+        var tables = try Example.tables(for: node, peer: other)
+        if let relay = IPv4Address(relay) { tables.peers.append(try Example.entry(of: Example.relay, at: relay)) }
+        dataplane.update(tables)
+        serve(dataplane, until: stop)
     } catch {
         say("node failed: \(error)")
         exit(1)
     }
+}
+
+/// Relays between the two nodes at `peers` until the file `stop` appears.
+func runRelay(peers: [String], until stop: String) {
+    do {
+        let socket = overlay_udp_open([0, 0, 0, 0], Example.port)
+        guard socket >= 0 else { throw Failure(.unavailable, "UDP socket: \(-socket)") }
+        let dataplane = try Dataplane(identity: try Example.identity(of: Example.relay), socket: socket, threads: 1)
+        let entries = try peers.compactMap { IPv4Address($0) }.enumerated().map { try Example.entry(of: $0, at: $1) }
+        dataplane.update(OverlayTables(peers: entries))
+        try dataplane.start()
+        serve(dataplane, until: stop)
+    } catch {
+        say("relay failed: \(error)")
+        exit(1)
+    }
+}
+
+private func serve(_ dataplane: Dataplane, until stop: String) {
+    say("ready")
+    while access(stop, F_OK) != 0 { usleep(20_000) }
+    let peers = dataplane.peers()
+    dataplane.stop()
+    report(dataplane, peers)
 }
 
 private func report(_ dataplane: Dataplane, _ peers: [OverlayPeerStatus]) {

@@ -8,7 +8,7 @@ signal(SIGPIPE, SIG_IGN)
 
 func argument(_ index: Int) -> String {
     guard index < arguments.count else {
-        say("usage: overlay-bench node|side|sink|source|udpsink|udpsource|flows|ping|capture|marker …")
+        say("usage: overlay-bench node|relay|side|sink|source|udpsink|udpsource|flows|ping|capture|marker …")
         exit(2)
     }
     return arguments[index]
@@ -20,7 +20,9 @@ switch argument(0) {
 case "node":
     runNode(
         isFirst: argument(1) == "a", bind: argument(2), peer: argument(3), tap: argument(4), mtu: number(5),
-        allowsAES: argument(6) != "chacha", threads: number(7), until: argument(8))
+        allowsAES: argument(6) != "chacha", threads: number(7), until: argument(8),
+        relay: arguments.count > 9 ? argument(9) : "")
+case "relay": runRelay(peers: [argument(1), argument(2)], until: argument(3))
 case "side":
     runSide(
         argument(1) == "seal" ? .seal : .open, threads: number(2), seconds: number(3), bind: argument(4),

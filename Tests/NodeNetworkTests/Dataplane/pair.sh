@@ -4,7 +4,7 @@
 #   ca ── br0+tap (na) ── underlay bridge (here) ── (nb) br0+tap ── cb
 #
 # Run it inside `unshare --mount --net --pid --fork --kill-child`: it changes nothing outside, and leaves nothing.
-# usage: pair.sh PROGRAM MODE   MODE: check | carry | flows | bench | sides | wireguard
+# usage: pair.sh PROGRAM MODE   MODE: check | carry | flows | bench | relayed | sides | wireguard
 # environment: SECONDS_EACH, UNDERLAY_MTU, INNER_MTU (what fits), CIPHER, THREADS_A and THREADS_B (1), WIREGUARD_GO
 set -eu
 program=$1
@@ -12,7 +12,9 @@ mode=$2
 each=${SECONDS_EACH:-3}
 underlay=${UNDERLAY_MTU:-1500}
 cipher=${CIPHER:-auto}
-mtu=${INNER_MTU:-$((underlay - 82))}
+overhead=82
+[ "$mode" != relayed ] || overhead=102
+mtu=${INNER_MTU:-$((underlay - overhead))}
 threads_a=${THREADS_A:-1}
 threads_b=${THREADS_B:-1}
 mount -t tmpfs none /run
@@ -75,10 +77,10 @@ in_ns cb ip link set eth0 address 02:42:0a:4d:00:03 mtu $mtu up
 in_ns ca ip addr add 10.77.0.2/24 dev eth0
 in_ns cb ip addr add 10.77.0.3/24 dev eth0
 
-nodes_up() {
+nodes_up() { # [RELAY]
     rm -f stop
-    start na na node a 192.0.2.1 192.0.2.2 tap0 $mtu "$cipher" "$threads_a" stop
-    start nb nb node b 192.0.2.2 192.0.2.1 tap0 $mtu "$cipher" "$threads_b" stop
+    start na na node a 192.0.2.1 192.0.2.2 tap0 $mtu "$cipher" "$threads_a" stop "$@"
+    start nb nb node b 192.0.2.2 192.0.2.1 tap0 $mtu "$cipher" "$threads_b" stop "$@"
 }
 nodes_down() {
     touch stop
@@ -188,6 +190,20 @@ bench)
     measured stream tcp
     measured datagrams udp
     nodes_down
+    ;;
+relayed)
+    ip addr add 192.0.2.3/24 dev sw
+    in_ns na ip route add blackhole 192.0.2.2
+    in_ns nb ip route add blackhole 192.0.2.1
+    start relay self relay 192.0.2.1 192.0.2.2 stop
+    nodes_up 192.0.2.3
+    # These pings are lost until the nodes have turned to the relay.
+    in_ns ca "$program" ping 10.77.0.3 5 >/dev/null || true
+    in_ns ca "$program" ping 10.77.0.3 200
+    measured stream tcp
+    measured datagrams udp
+    nodes_down
+    finish relay
     ;;
 wireguard)
     # Keys of 32 bytes 1 and 2, and their public halves.

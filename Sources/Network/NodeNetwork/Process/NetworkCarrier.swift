@@ -279,8 +279,11 @@ final class NetworkCarrier {
 
     private func updateTables() {
         guard let member else { return }
+        let own = IPAddress(member.membership.underlayAddress).map {
+            UnderlayEndpoint(address: $0, port: member.membership.dataPathPort)
+        }
         member.dataplane.update(
-            view.map { OverlayTables(view: $0, node: member.membership.node) } ?? OverlayTables())
+            view.map { OverlayTables(view: $0, node: member.membership.node, own: own) } ?? OverlayTables())
     }
 
     private func serve(_ container: ServedContainer, udp: SharedDescriptor, tcp: SharedDescriptor) throws {
