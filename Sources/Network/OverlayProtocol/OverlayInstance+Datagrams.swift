@@ -40,17 +40,11 @@ extension OverlayInstance {
         }
         let end = datagram.count - OverlayLimits.tagBytes
         let content = UnsafeRawBufferPointer(rebasing: datagram[OverlayLimits.headerBytes..<end])
-        // Path probes bypass the peer's kernel, so they do not show that its networks work.
+        // Neither is a sign that the peer's networks answer: path probes bypass its kernel, and it sends route checks
+        // even if it cannot receive.
         let isPathProbe = header.kind == .pathProbe || header.kind == .pathAnswer
-        if !isPathProbe {
-            if header.kind == .routeCheck || header.kind == .routeAnswer {
-                // A peer that cannot receive sends checks too, so they are no sign that it answers.
-                if slot == .next { confirmNext(peer: peer, now: now) }
-                let content = datagram[OverlayLimits.headerBytes..<(datagram.count - OverlayLimits.tagBytes)]
-                onRouteMessage(
-                    header.kind, UnsafeRawBufferPointer(rebasing: content), from: peer, over: source, now: now)
-                return .nothing
-            }
+        let isRouteCheck = header.kind == .routeCheck || header.kind == .routeAnswer
+        if !isPathProbe, !isRouteCheck {
             noteSource(source, ofPeer: peer, now: now)
             peers[peer].lastReceivedAt = now
             peers[peer].unansweredSince = nil
@@ -58,6 +52,10 @@ extension OverlayInstance {
         if slot == .next { confirmNext(peer: peer, now: now) }
         if isPathProbe {
             onPathProbe(content, isAnswer: header.kind == .pathAnswer, peer: peer, now: now)
+            return .nothing
+        }
+        if isRouteCheck {
+            onRouteMessage(header.kind, content, from: peer, over: source, now: now)
             return .nothing
         }
         if content.isEmpty { return .nothing }
