@@ -107,11 +107,44 @@ private struct NotifiedWorld {
         #expect(world.told() == "+\(hidden) +\(hiding)")
     }
 
+    @Test func `A suspended manager reports itself only without a leader, and never pings`() throws {
+        var (watch, seconds) = (SuspensionWatch(), 0)
+        func told(isSuspended: Bool, hasLeader: Bool) -> [String] {
+            var messages: [String] = []
+            for _ in 0..<20 {
+                seconds += 5
+                let (time, now) = (Timestamp.zero + .seconds(seconds), Instant(nanoseconds: 0) + .seconds(seconds))
+                watch.survey(isSuspended ? problem("manager-unavailable", "n1") : nil, hasLeader: hasLeader, now: time)
+                for attempt in watch.start(interval: .seconds(5), at: time, now: now) {
+                    messages.append((attempt.incidents.first?.endedAt == nil ? "+" : "-") + attempt.receiver.name)
+                    watch.finish(attempt, .accepted, interval: .seconds(5), now: now)
+                }
+            }
+            return messages
+        }
+        try watch.adopt([try receiver("alive", ping: "10s"), try receiver("chat"), try receiver("ops")])
+        #expect(told(isSuspended: true, hasLeader: true) == [])
+        #expect(told(isSuspended: true, hasLeader: false) == ["+chat", "+ops"])
+        #expect(told(isSuspended: true, hasLeader: true) == [])
+        #expect(!watch.isSettled)
+        try watch.adopt([try receiver("ops")])
+        #expect(told(isSuspended: false, hasLeader: true) == ["-ops"])
+        #expect(watch.isSettled)
+    }
+
     @Test func `A warning is repeated once when it turns into a failure`() throws {
         var (world, warning) = (try NotifiedWorld(), missing)
         warning.Severity = "warning"
         for listed in [warning, missing, warning, missing] { world.survey([listed], times: 10) }
         #expect(world.accepted["ops"]?.map(\.isFailure) == [false, true])
+    }
+
+    @Test func `Discord's milliseconds do not silence its receiver`() throws {
+        var world = try NotifiedWorld()
+        try world.stored.add(try receiver("chat", format: "discord"))
+        world.refusals["chat"] = .failed(reason: "busy", retryAfter: .seconds(2000))
+        world.survey([missing], times: 20)
+        #expect(world.requestTimes["chat"] == [30, 90])
     }
 
     @Test func `A failing receiver backs off alone, and a test ends its backoff`() throws {
@@ -174,7 +207,7 @@ private struct NotifiedWorld {
     @Test(arguments: [
         ("https://ntfy.example/ops", "ntfy"), ("HTTPS://:tk_1@My-Ntfy.example:8443/ops", "ntfy"),
         ("https://hooks.slack.com/services/T/B/x", "slack"), ("https://discord.com/api/webhooks/1/x", "discord"),
-        ("https://discord.com/api/webhooks/1/x/slack?wait=true", "slack"), ("http://[fd00::1]:80/ntfy", "json"),
+        ("https://discord.com/api/webhooks/1/x/slack?wait=true", "discord"), ("http://[fd00::1]:80/ntfy", "json"),
         ("https://slack.com@slack.com.example/", "json"),
     ])
     func `The host decides the format`(url: String, format: String) throws {

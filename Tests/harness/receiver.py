@@ -1,11 +1,13 @@
 """A server for notifications. Each path is one receiver, whose answers a test can set."""
 
 import json
+import ssl
 import threading
 import time
 from dataclasses import dataclass, field
 from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from typing import Any
 
 # Part of every URL, so that tests can look for leaks.
@@ -76,8 +78,14 @@ class Receivers(ThreadingHTTPServer):
 
     request_queue_size = 32
 
-    def __init__(self, address: str):
+    def __init__(self, address: str, identity: Path | None = None):
+        """With `identity`, a file with a certificate and its key, it serves HTTPS."""
         super().__init__((address, 0), Handler)
+        self.scheme = "https" if identity else "http"
+        if identity:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(identity)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
         self.hooks: dict[str, Hook] = {}
 
     def __enter__(self) -> "Receivers":
@@ -90,4 +98,4 @@ class Receivers(ThreadingHTTPServer):
 
     def hook(self, name: str) -> Hook:
         (address, port), path = self.server_address, f"/{SECRET}/{name}"
-        return self.hooks.setdefault(path, Hook(f"http://{address}:{port}{path}"))
+        return self.hooks.setdefault(path, Hook(f"{self.scheme}://{address}:{port}{path}"))

@@ -127,6 +127,33 @@ class NotificationsOfOneManager(NotifyCase):
         self.assertEqual(self.receiver("mute")["Fault"], "no answer within 10 s")
         self.swarmctl("stack", "rm", self.name)
 
+    def test_https_needs_a_trusted_certificate_for_the_receivers_address(self) -> None:
+        request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -days 2"
+        hooks, trusted = {}, ""
+        for name, address in [("good", self.host_address), ("unknown", self.host_address), ("misnamed", "192.0.2.1")]:
+            names = ("-subj", f"/CN={name}", "-addext", f"subjectAltName=IP:{address}")
+            certificate = self.execute("openssl", *request.split(), *names).stdout
+            trusted += "" if name == "unknown" else certificate
+            identity = self.write(name, certificate + (self.folder / "key").read_text())
+            self.server = self.enterContext(Receivers(self.host_address, identity))
+            hooks[name] = self.add(name)
+        self.assertIn("TLS has failed", self.swarmctl("notify", "test", "good", must_succeed=False).stderr)
+        self.on("n1", "mount", "--bind", self.write("trusted", trusted), "/etc/ssl/certs/ca-certificates.crt")
+        self.swarmctl("notify", "test", "good")
+        for name in ("unknown", "misnamed"):
+            self.assertIn("TLS has failed", self.swarmctl("notify", "test", name, must_succeed=False).stderr)
+            self.becomes(lambda name=name: hooks["good"].events(name), [f"problem receiver-failing {name}"])
+            self.assertEqual(hooks[name].requests, [])
+
+    def test_chats_that_imitate_slack_get_no_mention(self) -> None:
+        slack, discord = self.add("slack", "--format=slack"), self.add("discord")
+        self.swarmctl("notify", "add", "--format=discord", "discord", f"{discord.url}/slack?thread_id=7")
+        self.break_service(WEB | {"deploy": {"placement": {"constraints": ["node.labels.a==@everyone"]}}})
+        self.becomes(lambda: [len(hook.accepted(self.name)) for hook in (slack, discord)], [1, 1])
+        self.assertIn("@\u200beveryone", slack.accepted(self.name)[0].json["text"])
+        self.assertEqual(discord.requests[0].query, "thread_id=7&wait=true")
+        self.swarmctl("stack", "rm", self.name)
+
     def test_a_restored_cluster_reports_only_the_end(self) -> None:
         hook, problem = self.add("ops"), self.break_service()
         self.becomes(lambda: "DeliveredAt" in self.receiver("ops"), True)

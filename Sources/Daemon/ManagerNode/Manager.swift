@@ -257,14 +257,18 @@ public final class Manager: Sendable {
     /// Like ``tables``, but only the cluster and its nodes.
     public var roster: Roster { replica.view.roster }
 
+    /// The applied state; nil while it is older than the log with which this manager started.
+    public var replayedTables: ClusterTables? {
+        let tables = replica.tables
+        return tables.index >= lastEntryAtStart.withLock({ $0 }) ? tables : nil
+    }
+
     /// The state of a sole manager that has ended. It has every acknowledged write, and nobody can change it until the
     /// log is opened again. Nil if there are other managers, or if this one ended before it had replayed its log.
     public var finalTables: ClusterTables? {
-        guard raft.hasEnded else { return nil }
-        let tables = replica.tables
-        let isReplayed = tables.index >= lastEntryAtStart.withLock { $0 }
+        guard raft.hasEnded, let tables = replayedTables else { return nil }
         let managers = tables.nodes.sorted.count { $0.manager != nil }
-        return isReplayed && managers == 1 && membership.voters.sorted() == [settings.raftID] ? tables : nil
+        return managers == 1 && membership.voters.sorted() == [settings.raftID] ? tables : nil
     }
 
     /// The state with everything that was committed before the call.

@@ -1,5 +1,7 @@
 import EngineAPI
+import LinuxSystem
 import ManagerNode
+import WorkerNode
 
 extension Daemon {
     /// The interval at which a node checks whether it has become a manager, or has stopped being this one.
@@ -9,6 +11,11 @@ extension Daemon {
     nonisolated func runManagerDuties(_ api: EngineAPI) async throws {
         let work = SourceWork(api: api, settings: settings, log: log)
         await work.clear()
+        let suspension = SuspensionNotifier(
+            api: api, log: log, lastTables: { [self] in runtime?.keeper.lastTables },
+            hasLeader: { [self] in runtime?.keeper.contact.warning(now: Clock.now) == nil })
+        let notifying = Task { await suspension.run() }
+        defer { notifying.cancel() }
         while true {
             if let current = runtime, let manager = current.manager {
                 let keeper = SourceKeeper(manager: manager, node: current.id, work: work)
@@ -27,6 +34,7 @@ extension Daemon {
                     group.cancelAll()
                 }
             }
+            if runtime?.keeper.suspension != nil { suspension.onSuspended() }
             try await Task.sleep(for: Daemon.roleInterval)
         }
     }

@@ -8,6 +8,12 @@ struct DeliverySchedule: Sendable {
         var receiver: NotificationReceiver
         /// Empty for a ping.
         var incidents: [Incident]
+
+        /// A line for the log if the request has failed for a new reason.
+        func warning(after outcome: NotificationOutcome) -> String? {
+            guard case .failed(let reason, _) = outcome, reason != receiver.fault else { return nil }
+            return "receiver \(receiver.name) has not accepted a notification: \(reason)"
+        }
     }
 
     private struct Lane {
@@ -59,7 +65,10 @@ struct DeliverySchedule: Sendable {
         case .failed(let reason, let retryAfter):
             var backoff = min(interval * (1 << min(lane.failures, 16)), NotificationLimits.longestBackoff)
             if receiver.isPinged { backoff = min(backoff, receiver.target.pingInterval) }
-            lane.notBefore = now + max(backoff, min(retryAfter ?? .zero, NotificationLimits.longestRetryAfter))
+            let longest =
+                receiver.target.format == .discord
+                ? NotificationLimits.longestDiscordRetryAfter : NotificationLimits.longestRetryAfter
+            lane.notBefore = now + max(backoff, min(retryAfter ?? .zero, longest))
             lane.failures += 1
             if lane.failures >= NotificationLimits.failuresBeforeFault {
                 receipts.append(DeliveryReceipt(receiver: receiver, finding: .failing(reason)))

@@ -107,3 +107,10 @@ struct IncidentWatch: Sendable {
         }
     }
 }
+
+extension ClusterSpec {
+    var surveyInterval: Duration {
+        let range = NotificationLimits.surveyIntervals
+        return min(max(heartbeatPeriod, range.lowerBound), range.upperBound)
+    }
+}

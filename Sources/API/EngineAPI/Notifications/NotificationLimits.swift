@@ -33,6 +33,8 @@ enum NotificationLimits {
     /// The backoff doubles from one survey interval up to this.
     static let longestBackoff = Duration.seconds(600)
     static let longestRetryAfter = Duration.seconds(3600)
+    /// Discord's older API versions, which a URL without a version may get, give `Retry-After` in milliseconds.
+    static let longestDiscordRetryAfter = Duration.seconds(60)
 
     /// Slack advises 4,000 characters, Discord refuses more than 2,000, and ntfy turns 4,096 bytes into an attachment.
     static let textBytes = 4000

@@ -59,17 +59,19 @@ struct NotificationMessage {
                 Body(Cluster: cluster.description, Receiver: receiver.name, Text: text(), Events: incidents.map(\.json))
             )
         case .slack:
-            // Mentions and links need angle brackets.
+            // Slack's mentions and links need angle brackets. Compatible servers also take `@name` for a mention.
             request.body = try DockerJSON.encode(
-                SlackBody(text: text(replacing: ["&": "&amp;", "<": "&lt;", ">": "&gt;"])))
+                SlackBody(text: text(replacing: ["&": "&amp;", "<": "&lt;", ">": "&gt;", "@": "@\u{200B}"])))
         case .discord:
             // Discord interprets nothing inside a code block.
             let (opening, closing) = ("```\n", "\n```")
             let room = NotificationLimits.discordBytes - opening.utf8.count - closing.utf8.count
             request.body = try DockerJSON.encode(
                 DiscordBody(content: opening + text(bytes: room, replacing: ["`": "'"]) + closing))
+            let (path, query) = (target.url.prefix { $0 != "?" }, target.url.drop { $0 != "?" })
+            // The webhook's endpoint for Slack's format cannot turn mentions off.
+            if path.hasSuffix("/slack") { request.url = String(path.dropLast("/slack".count)) + String(query) }
             // Without `wait`, Discord also answers with success if it drops the message.
-            let query = target.url.drop { $0 != "?" }
             if !query.dropFirst().split(separator: "&").contains(where: { $0.hasPrefix("wait=") }) {
                 request.url += query.isEmpty ? "?wait=true" : "&wait=true"
             }

@@ -97,7 +97,7 @@ private struct ReceiverAddress {
     var usualFormat: NotificationFormat {
         switch host.split(separator: ".").suffix(2).joined(separator: ".") {
         case "slack.com", "slack-gov.com": .slack
-        case "discord.com", "discordapp.com": path.last == "slack" ? .slack : .discord
+        case "discord.com", "discordapp.com": .discord
         default: host.split(whereSeparator: { "-_.".contains($0) }).contains("ntfy") ? .ntfy : .json
         }
     }

@@ -74,9 +74,7 @@ public final class Notifier: Sendable {
                         }
                     }
                 case .answered(let attempt, let outcome):
-                    if case .failed(let reason, _) = outcome, reason != attempt.receiver.fault {
-                        log.warning("receiver \(attempt.receiver.name) has not accepted a notification: \(reason)")
-                    }
+                    if let warning = attempt.warning(after: outcome) { log.warning("\(warning)") }
                     schedule.finish(attempt, outcome, interval: await interval(), now: Clock.now)
                     await storeReceipts(&schedule)
                 }
@@ -86,8 +84,7 @@ public final class Notifier: Sendable {
 
     private func interval() async -> Duration {
         let spec = await api.cluster.appliedTables()?.cluster?.spec ?? ClusterSpec()
-        let range = NotificationLimits.surveyIntervals
-        return min(max(spec.heartbeatPeriod, range.lowerBound), range.upperBound)
+        return spec.surveyInterval
     }
 
     private func logCrashLoops(_ crashes: inout CrashLoopLog) async {

@@ -55,7 +55,7 @@ extension Problem {
         return shown
     }
 
-    fileprivate static func unavailability(of membership: SwarmMembership) -> Problem {
+    static func unavailability(of membership: SwarmMembership) -> Problem {
         let isLocked = membership.state == .locked
         var problem = Problem(
             .managerUnavailable, .failure, of: membership.nodeID.map { Subject.node($0) } ?? .cluster,

@@ -47,7 +47,7 @@ actor MembershipKeeper {
     var standing: Standing {
         get { held.withLock { $0 } }
         set {
-            if newValue.suspension == nil { finalTables.withLock { $0 = nil } }
+            if newValue.suspension == nil { leftTables.withLock { $0 = (nil, nil) } }
             held.withLock { $0 = newValue }
             slot.set(newValue.manager?.manager)
         }
@@ -67,7 +67,8 @@ actor MembershipKeeper {
     private var nextRootLook = Clock.now
     nonisolated let disk: DiskWatch
     private var nextDiskCheck = Clock.now
-    private nonisolated let finalTables = Mutex<ClusterTables?>(nil)
+    /// The state that the suspended manager has left.
+    private nonisolated let leftTables = Mutex<(replayed: ClusterTables?, final: ClusterTables?)>((nil, nil))
     /// Signals that there may be work. Pending wake-ups are coalesced.
     private let wakeUps: AsyncStream<Void>
     private let waker: AsyncStream<Void>.Continuation
@@ -250,8 +251,8 @@ actor MembershipKeeper {
         guard let manager = standing.beginSuspension(reason) else { return }
         log.error("this manager is suspended: \(reason)")
         guard (try? await end(manager)) != nil else { return }
-        let tables = manager.manager.finalTables
-        finalTables.withLock { $0 = tables }
+        let tables = (manager.manager.replayedTables, manager.manager.finalTables)
+        leftTables.withLock { $0 = tables }
         standing.onSuspended()
         // A reserve that is left has not helped the log, and must not pass for room.
         parts.folder.logReserve.release()
@@ -295,7 +296,10 @@ actor MembershipKeeper {
     nonisolated var suspension: Failure? { held.withLock { $0.suspension } }
 
     /// The cluster's state while its only manager is suspended. See ``Manager/finalTables``.
-    nonisolated var suspendedTables: ClusterTables? { finalTables.withLock { $0 } }
+    nonisolated var suspendedTables: ClusterTables? { leftTables.withLock { $0.final } }
+
+    /// The state of the running or suspended manager, which other managers may have changed since.
+    nonisolated var lastTables: ClusterTables? { slot.manager?.replayedTables ?? leftTables.withLock { $0.replayed } }
 
     /// The reason why a stopped manager may still be writing to its log, or nil.
     nonisolated var hanging: Failure? {
