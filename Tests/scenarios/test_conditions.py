@@ -4,6 +4,7 @@ import os
 import shlex
 import signal
 import subprocess
+import threading
 import time
 import unittest
 from collections.abc import Callable
@@ -53,14 +54,18 @@ class ConditionCase(LabCase):
         self.assertIn(f"conditions.{kind}", self.swarmctl("node", "inspect", "--pretty", node).stdout)
         self.assertRegex(self.swarmctl("node", "ls").stdout, rf"{node} +Ready +Active")
         self.assertIn(f"this node has the condition {kind}", self.log(node))
-        self.assertRegex(self.log("n1"), rf"node {node} \S+ has conditions: {kind}")
+        self.assertRegex("".join(map(self.log, self.nodes[: self.managers])), rf"node {node} \S+ has conditions: {kind}")
         program, *words = shlex.split(problem["Remedies"][0]["Command"])
         if program == "swarmctl" and kind != "overlay":
             self.swarmctl(*words, node=node)
         self.told(node, kind, "problem")
+        self.before_cure()
         cure()
         self.becomes(lambda: self.problems(node), [])
         self.told(node, kind, "problem", "resolved")
+
+    def before_cure(self) -> None:
+        """Runs once the condition is listed and reported."""
 
     def shrink(self, node: str, size: str = "100m") -> None:
         self.kill(node)
@@ -90,11 +95,33 @@ class Conditions(ConditionCase):
 
 
 class LoadedCase(ConditionCase, test_hangs.HangCase):
-    """Each test has a worker to itself, and all nodes get requests meanwhile."""
+    """Each test has a worker to itself, all nodes get requests meanwhile, and the leader is lost between the messages."""
 
-    budget_seconds = 200
+    managers, workers, at_once, budget_seconds = 3, 4, 4, 300
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.unreported, cls.election, cls.lost_leaders = set(), threading.Lock(), []
+
+    def before_cure(self) -> None:
+        self.unreported.remove(self.name)
+        self.becomes(lambda: self.unreported, set())
+        with self.election:
+            if self.lost_leaders:
+                return
+            self.becomes(lambda: self.bed.get("/receivers")[0]["Pending"], 0)
+            leader = self.lab.leader()
+            self.lost_leaders.append(leader)
+            self.kill(leader)
+            # By this message, the new leader has had the time to repeat the others.
+            self.told(leader, "down", "problem")
+            self.start(leader)
+            self.bed.wait_for_nodes()
 
     def setUp(self) -> None:
+        self.unreported.add(self.name)
+        self.addCleanup(self.unreported.discard, self.name)
         addresses = " ".join(self.bed.address(node) for node in self.nodes)
         requests = f"while sleep 0.2; do curl -sm1 --noproxy '*' -H 'Host: web.test' {addresses}; done"
         self.spawn(["sh", "-c", requests], stdout=subprocess.DEVNULL)
@@ -105,62 +132,60 @@ class LoadedCase(ConditionCase, test_hangs.HangCase):
 
 @slow
 class ConditionsOfResources(LoadedCase):
-    workers, at_once = 4, 4
-
     def test_disk(self) -> None:
-        self.shrink("n2")
-        self.run_out("n2", "space", "disk")
+        self.shrink("n4")
+        self.run_out("n4", "space", "disk")
 
     def test_inodes(self) -> None:
-        self.shrink("n3")
-        self.run_out("n3", "inodes", "inodes")
+        self.shrink("n5")
+        self.run_out("n5", "inodes", "inodes")
 
     def test_read_only(self) -> None:
         def cure() -> None:
-            self.assertIn("condition read-only", self.swarmctl("info", node="n4").output)
-            self.on("n4", "umount", "-l", STATE)
+            self.assertIn("condition read-only", self.swarmctl("info", node="n6").output)
+            self.on("n6", "umount", "-l", STATE)
 
-        self.on("n4", "mount", "-o", "bind,ro", STATE, STATE)
-        self.comes_and_goes("n4", "read-only", cure)
+        self.on("n6", "mount", "-o", "bind,ro", STATE, STATE)
+        self.comes_and_goes("n6", "read-only", cure)
 
     def test_memory(self) -> None:
-        words = Path(f"/proc/{self.lab.daemon('n5')}/cmdline").read_text().split("\0")
+        words = Path(f"/proc/{self.lab.daemon('n7')}/cmdline").read_text().split("\0")
         group = words[words.index("--cgroup-parent") + 1]
-        self.serves("n5")
-        self.swarmctl("run", "-d", "--name=hog", IMAGE, "sh", "-c", test_memory.holding(300), node="n5")
+        self.serves("n7")
+        self.swarmctl("run", "-d", "--name=hog", IMAGE, "sh", "-c", test_memory.holding(300), node="n7")
         legacy = Path(f"/sys/fs/cgroup/memory{group}/memory.limit_in_bytes")
         limit = legacy if legacy.exists() else Path(f"/sys/fs/cgroup{group}/memory.max")
         # The pipe is full only after the whole block has been read.
-        self.becomes(lambda: self.swarmctl("exec", "hog", "head", "-c1", "/tmp/pipe", node="n5").stdout, "\0")
+        self.becomes(lambda: self.swarmctl("exec", "hog", "head", "-c1", "/tmp/pipe", node="n7").stdout, "\0")
         counts = dict(line.split() for line in limit.with_name("memory.stat").read_text().splitlines())
         limit.write_text(str(int(counts.get("total_rss") or counts["anon"]) * 108 // 100))
-        self.comes_and_goes("n5", "memory", lambda: self.swarmctl("rm", "-f", "hog", node="n5"))
+        self.comes_and_goes("n7", "memory", lambda: self.swarmctl("rm", "-f", "hog", node="n7"))
 
 
 @slow
 class ConditionsOfTheNetwork(LoadedCase):
-    workers, at_once = 4, 4
-
     def hang(self, node: str, program: str, kind: str) -> None:
         os.kill(self.pair(node, program)[1], signal.SIGSTOP)
-        self.comes_and_goes(node, kind, lambda: self.assertIn("was started again", str(self.problems(node))))
+        self.comes_and_goes(node, kind, lambda: self.serves(node))
+        events = [event for request in self.hook.accepted() for event in request.json["Events"]]
+        self.assertIn("was started again", str([event["Details"] for event in events if event["Name"] == node]))
 
     def test_overlay(self) -> None:
-        self.cut_off("n2")
+        self.cut_off("n4")
 
     def test_network_process(self) -> None:
-        self.hang("n3", "swarm-network", "network-process")
+        self.hang("n5", "swarm-network", "network-process")
 
     def test_proxy(self) -> None:
-        self.hang("n4", "haproxy", "proxy")
+        self.hang("n6", "haproxy", "proxy")
 
     def test_clock(self) -> None:
         def restart(offset: int) -> None:
-            self.kill("n5")
-            self.bed.control("start", f"--clock-offset={offset}", "n5")
+            self.kill("n7")
+            self.bed.control("start", f"--clock-offset={offset}", "n7")
 
         restart(120)
-        self.comes_and_goes("n5", "clock", lambda: restart(0))
+        self.comes_and_goes("n7", "clock", lambda: restart(0))
 
 
 @slow

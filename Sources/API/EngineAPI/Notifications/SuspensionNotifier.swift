@@ -31,7 +31,9 @@ public struct SuspensionNotifier: Sendable {
         var watch = SuspensionWatch()
         for await _ in wakeUps.stream {
             do { try await follow(&watch) } catch {
-                if !Task.isCancelled { log.warning("the receivers are not told of this manager's suspension: \(error)") }
+                if !Task.isCancelled {
+                    log.warning("the receivers are not told of this manager's suspension: \(error)")
+                }
             }
         }
     }
