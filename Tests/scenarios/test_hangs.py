@@ -45,6 +45,12 @@ class HangCase(LabCase):
         command = ("curl", "-sm3", "--noproxy", "*", "-HHost: web.test", self.bed.address(node))
         self.becomes(lambda: self.execute(*command).text, "hello")
 
+    def await_two_hangs(self, node: str) -> None:
+        """Waits twice as long as swarmd needs on this machine to find a real hang."""
+        # The log has a repeated message only once.
+        for _ in range(2):
+            self.stop(node, "swarm-network", 1)
+
     def pids(self, node: str, program: str) -> list[int]:
         """A node's processes of one program, the parent first."""
         daemon = self.lab.daemon(node)
@@ -133,12 +139,6 @@ class NoHangs(HangCase):
     def programs_of(self, node: str) -> list[int]:
         return self.pair(node, "swarm-network") + self.pair(node, "haproxy")
 
-    def await_two_hangs(self, node: str) -> None:
-        """Waits twice as long as swarmd needs on this machine to find a real hang."""
-        # The log has a repeated message only once.
-        for _ in range(2):
-            self.stop(node, "swarm-network", 1)
-
     def test_paused_machine_whose_daemon_resumes_first(self) -> None:
         before = self.programs_of("n2")
         daemon = self.lab.daemon("n2")
@@ -192,14 +192,21 @@ class NoHangs(HangCase):
             self.await_two_hangs("n5")
         self.assertEqual((self.programs_of("n3")[:3], self.hangs("n3")), (before[:3], 0))
 
+
+@slow
+class NoHangsAfterAnUpgrade(HangCase):
+    """It has a lab of its own, because a cluster that has stored a condition refuses releases before 0.6.0."""
+
+    workers = 1
+
     def test_proxy_of_the_last_release(self) -> None:
         release = releases.find("") or self.skipTest(f"there is no release in {releases.RELEASED}")
-        keeper = parent(self.pair("n4", "haproxy")[0])
-        self.kill("n4")
+        keeper = parent(self.pair("n2", "haproxy")[0])
+        self.kill("n2")
         os.killpg(keeper, signal.SIGKILL)
-        self.bed.control("start", f"--swarmd={release}/swarmd", "n4")
-        master = self.pair("n4", "haproxy")[0]
-        self.kill("n4")
-        self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n4")
-        self.await_two_hangs("n4")
-        self.assertEqual((self.pair("n4", "haproxy")[0], self.hangs("n4")), (master, 1))
+        self.bed.control("start", f"--swarmd={release}/swarmd", "n2")
+        master = self.pair("n2", "haproxy")[0]
+        self.kill("n2")
+        self.bed.control("start", f"--swarmd={self.programs.resolve()}/swarmd", "n2")
+        self.await_two_hangs("n2")
+        self.assertEqual((self.pair("n2", "haproxy")[0], self.hangs("n2")), (master, 1))
