@@ -99,7 +99,18 @@ private struct NotifiedWorld {
         #expect(world.told() == expected)
     }
 
-    @Test(arguments: [("node-copied", "node-down"), ("replicas-missing", "crash-loop")])
+    @Test(arguments: [("crash-loop", "replicas-missing"), ("replicas-missing", "crash-loop")])
+    func `A failing replica is one problem in both of its forms`(first: String, second: String) throws {
+        var world = try NotifiedWorld()
+        world.survey([problem(first, "x")], times: 6)
+        world.survey([problem(second, "x")], times: 50)
+        #expect(world.told() == "+\(first)")
+        // Both at once are about different replicas.
+        world.survey([problem(first, "x"), problem(second, "x")])
+        #expect(world.told() == "+\(first) +\(second)")
+    }
+
+    @Test(arguments: [("node-copied", "node-down"), ("node-disk", "node-down")])
     func `A problem that another hides is not resolved`(hidden: String, hiding: String) throws {
         var world = try NotifiedWorld()
         world.survey([problem(hidden, "x")], times: 6)

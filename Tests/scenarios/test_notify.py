@@ -114,10 +114,22 @@ class Notifications(NotifyCase):
 
 @slow
 class NotificationsOfOneManager(NotifyCase):
+    budget_seconds = 200
+
     def test_a_crash_loop_is_logged_without_a_receiver(self) -> None:
         self.break_service(BROKEN | {"deploy": {"restart_policy": {"delay": "0.2s"}}})
         self.becomes(lambda: self.logs().count(f"service {self.name}_web is in a crash loop"), 1)
         self.swarmctl("stack", "rm", self.name)
+
+    def test_a_slow_crash_loop_is_one_problem(self) -> None:
+        hook = self.add("ops")
+        problem = self.break_service(BROKEN | {"deploy": {"restart_policy": {"delay": "10s"}}})
+        eventually(lambda: self.assertIn("keep ending", self.status()))
+        # The loop is due before a later problem is.
+        self.break_service(stack="later")
+        self.becomes(lambda: len(hook.events("later")), 1)
+        self.swarmctl("stack", "rm", self.name, "later")
+        self.becomes(lambda: hook.events(self.name), [f"problem {problem}", f"resolved {problem}"])
 
     def test_a_silent_receiver_delays_no_other(self) -> None:
         silent, hook = self.add("mute", status=SILENCE), self.add("ops")

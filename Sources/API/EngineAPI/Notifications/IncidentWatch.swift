@@ -18,13 +18,15 @@ struct IncidentWatch: Sendable {
     private var surveys = 0
     private var sightings: [String: Sighting] = [:]
     private var listed: [Docker.ClusterProblem] = []
+    /// The ids of the listed problems and of their consequences.
+    private var present: Set<String> = []
 
     mutating func observe(_ problems: [Docker.ClusterProblem], _ stored: Notifications) {
         let open = stored.openProblems
         sightings = sightings.filter { open.contains($0.key) || isRecent($0.key) }
         surveys += 1
         listed = problems
-        var present: Set<String> = []
+        present = []
         for problem in problems {
             present.insert(problem.ID)
             let count = sightings[problem.ID]?.count ?? 0
@@ -42,11 +44,17 @@ struct IncidentWatch: Sendable {
     /// The problems that take another's place in the list although it is not over: a lost node reports nothing about
     /// itself or its volumes, and a replica is listed as either missing or looping.
     private static func problems(hiding id: String) -> [String] {
+        if let other = otherForm(of: id) { return [other] }
         let parts = id.split(separator: "/")
-        guard parts.count > 1 else { return [] }
-        let ofReplicas = [Problem.Kind.replicasMissing.name, Problem.Kind.crashLoop.name]
-        let kinds = ofReplicas.contains(String(parts[0])) ? ofReplicas : [Problem.Kind.nodeDown.name]
-        return kinds.map { "\($0)/\(parts[1])" }
+        return parts.count > 1 ? ["\(Problem.Kind.nodeDown.name)/\(parts[1])"] : []
+    }
+
+    /// A failing replica is missing until it has failed often enough for a loop, and again once it has no restarts left.
+    private static func otherForm(of id: String) -> String? {
+        let kind = String(id.prefix { $0 != "/" })
+        let (missing, loop) = (Problem.Kind.replicasMissing.name, Problem.Kind.crashLoop.name)
+        guard kind == missing || kind == loop else { return nil }
+        return "\(kind == missing ? loop : missing)\(id.dropFirst(kind.count))"
     }
 
     private func absence(of id: String) -> Int { surveys - (sightings[id]?.lastSurvey ?? 0) }
@@ -69,6 +77,7 @@ struct IncidentWatch: Sendable {
     private func begin(_ stored: inout Notifications, now: Timestamp) {
         let explained = Set(stored.incidents.flatMap(\.consequences))
         let known = Dictionary(stored.incidents.map { ($0.problem, $0) }) { $1 }
+        let reportedAsOther = Set(stored.openProblems.subtracting(present).compactMap { Self.otherForm(of: $0) })
         var room = NotificationLimits.incidents - stored.openProblems.count
         for problem in listed {
             let needed =
@@ -80,7 +89,7 @@ struct IncidentWatch: Sendable {
                 var worse = Incident(problem, now: now)
                 (worse.since, worse.relapses, worse.consequences) = (former.since, former.relapses, former.consequences)
                 stored.announce(worse)
-            } else if room > 0 {
+            } else if room > 0, !reportedAsOther.contains(problem.ID) {
                 room -= 1
                 var incident = Incident(problem, now: now)
                 if let former, let end = former.endedAt, now - end < NotificationLimits.relapseWindow {
