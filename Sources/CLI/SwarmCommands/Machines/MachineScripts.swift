@@ -91,17 +91,24 @@ enum MachineScripts {
     static let mainProcess = "systemctl show --property MainPID --value swarmd.service"
 
     /// Defines `apt_get`, which waits for the locks of apt's lists and downloads. apt itself waits only for dpkg's, and has
-    /// one exit status for all errors.
+    /// one exit status for all errors. So a failure is repeated if a lock was held before or after it.
     private static let waitingApt = """
         deadline=$(($(date +%s) + \(MachineLimits.dpkgLockSeconds)))
+        eval "$(apt-config shell apt_lists Dir::State::lists/d apt_archives Dir::Cache::archives/d)"
+        apt_is_locked() {
+            lslocks --raw --noheadings --notruncate --output PATH |
+                grep -qxF "$(realpath -m "$apt_lists/lock" "$apt_archives/lock")"
+        }
         apt_get() {
-            until apt-get -qq "$@" 2>$stage/apt-errors; do
-                if ! grep -q '^E: Could not get lock' $stage/apt-errors || [ "$(date +%s)" -ge $deadline ]; then
-                    cat $stage/apt-errors >&2
-                    return 1
-                fi
-                sleep 1
+            while :; do
+                if apt_is_locked; then was_locked=true; else was_locked=false; fi
+                if apt-get -qq "$@" 2>$stage/apt-errors; then return 0; fi
+                $was_locked || apt_is_locked || break
+                while apt_is_locked && [ "$(date +%s)" -lt $deadline ]; do sleep 1; done
+                [ "$(date +%s)" -lt $deadline ] || break
             done
+            cat $stage/apt-errors >&2
+            return 1
         }
         """
 
