@@ -119,6 +119,7 @@ import Testing
         		type filter hook input priority filter; policy drop;
         		ct state established,related accept
         		tcp dport { 22, 2377 } accept
+        		tcp dport { 80, 443 } accept
         	}
         }
         """
@@ -134,27 +135,20 @@ import Testing
         host.ruleset = FindingTests.closed.replacing("policy drop", with: "policy accept")
             .replacing(
                 "tcp dport { 22, 2377 } accept", with: "counter packets 3 bytes 120 reject with icmpx admin-prohibited")
-        #expect(host.firewallFindings.count == 2)
+        #expect(host.firewallFindings.map(\.severity) == [.warning, .warning, .note, .note])
         host.ruleset =
             "table ip6 filter {\n\tchain input {\n\t\ttype filter hook input priority 0; policy drop;\n\t}\n}"
         #expect(host.firewallFindings == [])
     }
 
-    @Test(arguments: [
-        ("tcp dport 2377 accept", true), ("tcp dport { 22, 2300-2400 } accept", true),
-        ("tcp dport 2378-2400 accept", false),
-        ("ip saddr 10.0.0.0/8 accept", false), ("ip daddr 23.77.0.1 - 23.77.0.9", false),
-    ])
-    func portsAreFoundInRanges(rule: String, isNamed: Bool) {
-        #expect(FirewallChain.names(2377, in: rule) == isNamed)
-    }
-
-    @Test func theRemedyUsesUfwOrFirewalldWhenTheyOwnTheRules() throws {
+    @Test func aNewNodeReportsItsProgramsAndAForeignAddress() {
         var host = HostReadings()
-        host.ruleset = FindingTests.closed + "\ntable ip filter {\n\tchain ufw-user-input {\n\t}\n}"
-        #expect(try #require(host.firewallFindings.first).remedy.hasSuffix("ufw allow 4789/udp"))
-        host.ruleset = FindingTests.closed + "\ntable inet firewalld {\n}"
-        #expect(try #require(host.firewallFindings.first).remedy.contains("--add-port=4789/udp"))
+        host.interfaces = [lan]
+        #expect(host.findings(ofNewNodeAt: "192.0.2.1") == [])
+        #expect(host.passedChecks == ["this machine's firewall", "haproxy 2.6", "restic 0.14"])
+        (host.haproxy, host.restic, host.ruleset) = (KernelVersion(2, 4), nil, FindingTests.closed)
+        #expect(host.findings(ofNewNodeAt: "192.0.2.2").map(\.subject) == [.firewall, .http, .backups, .addresses])
+        #expect(host.passedChecks == [])
     }
 
     /// Docker sets the policy of FORWARD; swarmd keeps a table of its own.

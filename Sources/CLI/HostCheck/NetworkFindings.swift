@@ -57,6 +57,10 @@ extension HostReadings {
 
     private var reachable: [Interface] { interfaces.filter { !$0.addresses.isEmpty } }
 
+    func has(_ address: IPAddress) -> Bool {
+        address.isLoopbackAddress || interfaces.contains { $0.addresses.contains(address) }
+    }
+
     var addressFindings: [Finding] {
         if reachable.isEmpty {
             return [
@@ -67,8 +71,7 @@ extension HostReadings {
             ]
         }
         if let address = membership?.address {
-            let isThere = address.isLoopbackAddress || interfaces.contains { $0.addresses.contains(address) }
-            return isThere
+            return has(address)
                 ? []
                 : [
                     Finding(
@@ -116,29 +119,28 @@ extension HostReadings {
                     "Run apt install nftables, then this command again as root."))
             return found
         }
-        guard let chain = FirewallChain.parse(ruleset).first(where: { $0.isInput && $0.drops }) else { return found }
-        // A port that appears in the rules is assumed to be configured deliberately.
-        for port in ports where !FirewallChain.names(port.number, in: ruleset) {
+        let firewall = HostFirewall(ruleset)
+        func check(_ port: HostFirewall.Port, _ severity: Finding.Severity, use: String, users: String) {
+            guard let chain = firewall.chain(blocking: port) else { return }
             found.append(
                 Finding(
-                    .firewall, .warning,
-                    "the firewall (\(chain.name)) blocks port \(port.name), needed for \(port.use)",
-                    "Open it for other nodes: \(HostReadings.opening(port, chain, ruleset))"))
+                    .firewall, severity, "the firewall (\(chain.name)) blocks port \(port.name), needed for \(use)",
+                    "Open it for \(users): \(firewall.command(opening: port, in: chain))"))
+        }
+        for port in ports {
+            check(
+                HostFirewall.Port(kind: port.kind, number: port.number), .warning, use: port.use, users: "other nodes")
+        }
+        // These are notes, because visitors may be meant to arrive at other nodes only.
+        for number in CheckLimits.doorPorts {
+            let port = HostFirewall.Port(kind: .tcp, number: number, isPublic: true)
+            check(port, .note, use: "services with a host name (x-http)", users: "visitors")
         }
         return found
     }
 
-    /// Returns the command that opens the port, for the tool that manages the rules.
-    private static func opening(_ port: Port, _ chain: FirewallChain, _ ruleset: String) -> String {
-        if ruleset.contains("table inet firewalld {") {
-            return "firewall-cmd --permanent --add-port=\(port.name) && firewall-cmd --reload"
-        }
-        if ruleset.contains("chain ufw-user-input {") { return "ufw allow \(port.name)" }
-        return "nft insert rule \(chain.name) \(port.kind.rawValue) dport \(port.number) accept, and make it permanent"
-    }
-
     var forwardingFindings: [Finding] {
-        let isDecided = FirewallChain.parse(ruleset ?? "").contains { $0.isForward && ($0.drops || $0.hasRules) }
+        let isDecided = HostFirewall(ruleset ?? "").filtersForwarding
         guard settings["net.ipv4.ip_forward"] == 1, ruleset != nil, !hasLegacyRules, !isDecided, reachable.count > 1
         else { return [] }
         return [
@@ -166,56 +168,6 @@ extension HostReadings {
                 .hostname, .warning, "the host name is \"\(hostname)\": you cannot tell this node from others",
                 "Change it: hostnamectl set-hostname n1")
         ]
-    }
-}
-
-/// A base chain of the firewall, that is, one attached to a hook.
-struct FirewallChain: Hashable {
-    /// The name including family and table: `inet filter input`.
-    var name: String
-    var isInput = false
-    var isForward = false
-    /// Whether it drops packets that no rule accepts.
-    var drops = false
-    var hasRules = false
-
-    /// Whether a rule or a set has this port, alone or in a range.
-    static func names(_ port: UInt16, in ruleset: String) -> Bool {
-        ruleset.split { !$0.isNumber && $0 != "-" }.contains { word in
-            let ends = word.split(separator: "-").map { UInt16($0) }
-            guard let first = ends.first.flatMap({ $0 }), let last = ends.last.flatMap({ $0 }) else { return false }
-            return first <= port && port <= last
-        }
-    }
-
-    /// Returns the input and forward filter chains for IPv4, except swarmd's own.
-    static func parse(_ ruleset: String) -> [FirewallChain] {
-        var (table, chains) = ("", [FirewallChain]())
-        for line in ruleset.split(whereSeparator: \.isNewline) {
-            let words = line.split(whereSeparator: \.isWhitespace)
-            switch words.first {
-            case "table" where words.count > 2: table = "\(words[1]) \(words[2])"
-            case "chain" where words.count > 1: chains.append(FirewallChain(name: "\(table) \(words[1])"))
-            default: if !chains.isEmpty { chains[chains.count - 1].take(words) }
-            }
-        }
-        return chains.filter { chain in
-            (chain.isInput || chain.isForward) && ["ip ", "inet "].contains { chain.name.hasPrefix($0) }
-                && !chain.name.hasPrefix("ip swarm")
-        }
-    }
-
-    private mutating func take(_ words: [Substring]) {
-        if words.starts(with: ["type", "filter", "hook"]), words.count > 3 {
-            isInput = words[3] == "input"
-            isForward = words[3] == "forward"
-            drops = words.contains("drop;") || words.contains("drop")
-        } else if words != ["}"], !words.isEmpty {
-            hasRules = true
-            // An unconditional rule ends the chain.
-            let verdict = words.first { !["counter", "packets", "bytes"].contains($0) && Int($0) == nil }
-            if verdict == "drop" || verdict == "reject" { drops = true }
-        }
     }
 }
 

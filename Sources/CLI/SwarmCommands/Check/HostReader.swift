@@ -30,12 +30,14 @@ struct HostReader {
 
     static func text(_ path: String) -> String { (try? File.readText(path)) ?? "" }
 
+    static var hostname: String { text("/proc/sys/kernel/hostname").trimmingCharacters(in: .whitespacesAndNewlines) }
+
     // MARK: The kernel
 
     private func readKernel(_ host: inout HostReadings) {
         let release = HostReader.text("/proc/sys/kernel/osrelease").trimmingCharacters(in: .whitespacesAndNewlines)
         host.kernel = KernelVersion(release: release) ?? host.kernel
-        host.hostname = HostReader.text("/proc/sys/kernel/hostname").trimmingCharacters(in: .whitespacesAndNewlines)
+        host.hostname = HostReader.hostname
         let folder = "/lib/modules/\(release)"
         // A kernel without module support is assumed to have everything built in.
         if File.exists("/proc/modules") {

@@ -45,6 +45,7 @@ struct InitCommand: EngineCommand {
     @Option(help: "Validity of node certificates (default: 2160h)") var certExpiry: String?
     @Option(help: "Time between heartbeats of a node (default: 5s)") var dispatcherHeartbeat: String?
     @OptionGroup var protections: ProtectionOptions
+    @OptionGroup var check: NewNodeCheck
 
     func validate() throws {
         try ClusterDurations.check(certExpiry: certExpiry, heartbeat: dispatcherHeartbeat)
@@ -52,6 +53,7 @@ struct InitCommand: EngineCommand {
             if packages.isEmpty, managers == nil, !force { return }
             throw ValidationError("--package, --managers and --force need machines: swarmctl init root@a root@b root@c")
         }
+        if check.noCheck { throw ValidationError("--no-check cannot be used with machines: see --force") }
         try NodeAdd.check(availability: availability)
         if let managers, !(1...machines.count).contains(managers) {
             throw ValidationError("--managers \(managers): must be from 1 to the number of machines, \(machines.count)")
@@ -98,6 +100,7 @@ struct InitCommand: EngineCommand {
             UnlockKeyCommand.explain(key)
         }
         try await protections.confirm(engine)
+        await check.run(engine, hasPeers: false)
     }
 }
 
@@ -133,6 +136,7 @@ struct JoinCommand: EngineCommand {
     @Option(name: .customLong("label"), help: "Add a label to the node: KEY=VALUE; repeatable") var labels: [String] =
         []
     @Flag(help: "Return to the cluster as the same node, with its tasks and volumes") var renew = false
+    @OptionGroup var check: NewNodeCheck
 
     /// The token, followed by the addresses.
     private var words: [String] { [namedToken, token].compactMap { $0 } + addresses }
@@ -170,6 +174,7 @@ struct JoinCommand: EngineCommand {
         if advertiseAddr == nil, !renew { info.tellChosenAddress() }
         if renew { return Console.line("This node returned to its swarm as a \(isManager ? "manager" : "worker").") }
         Console.line("This node joined a swarm as a \(isManager ? "manager" : "worker").")
+        await check.run(engine, hasPeers: true)
     }
 
     private func pastedToken() throws -> PastedJoin {

@@ -90,7 +90,7 @@ struct LabUp {
 
     private func formCluster(_ control: LabControl) throws {
         let first = settings.nodes[0]
-        try on(control, first, ["init", "--advertise-addr", settings.address(of: first) ?? ""])
+        try on(control, first, ["init", "--no-check", "--advertise-addr", settings.address(of: first) ?? ""])
         print("\(first): first manager of a new cluster")
         let managerToken = String(try on(control, first, ["token", "manager", "--quiet"]).stripped)
         let workerToken = String(try on(control, first, ["token", "worker", "--quiet"]).stripped)
@@ -98,7 +98,10 @@ struct LabUp {
             let isManager = index < settings.managers
             try on(
                 control, node,
-                ["join", "--advertise-addr", settings.address(of: node) ?? "", isManager ? managerToken : workerToken])
+                [
+                    "join", "--no-check", "--advertise-addr", settings.address(of: node) ?? "",
+                    isManager ? managerToken : workerToken,
+                ])
             print("\(node): joined as a \(isManager ? "manager" : "worker")")
         }
         try waitFor("all nodes to be ready", seconds: 30) {

@@ -94,7 +94,7 @@ struct ClusterSetup {
             }
             guard machine.facts.isInstalled || machine.staged != nil else { return }
             let findings = try await ClusterSetup.hostFindings(of: machine, without: hasDefaultPorts ? nil : .ports)
-            // The installation may settle a note, so `install` prints them.
+            // The installation may settle a note, so `testResult` prints them.
             machine.findings += findings.filter { $0.severity != .note }
             let version = machine.staged?.version ?? machine.facts.version
             guard !versions.isEmpty, !versions.contains(version) else { return }
@@ -234,7 +234,7 @@ struct ClusterSetup {
 
     // MARK: Changes
 
-    /// Installs the staged packages, waits until every daemon answers, and prints what the machines still lack.
+    /// Installs the staged packages, and waits until every daemon answers.
     mutating func install() async throws {
         try await machines.update { machine in
             if let staged = machine.staged {
@@ -252,12 +252,6 @@ struct ClusterSetup {
             let log = await machine.log()
             throw CommandFailure("\(machine.name): \(silence)\(log)", status: .timedOut)
         }
-        try await machines.update { machine in
-            // This command has chosen among the addresses.
-            machine.findings = try await ClusterSetup.hostFindings(of: machine, without: .addresses)
-                .filter { $0.severity == .note }
-        }
-        try machines.judge(force: false)
     }
 
     /// The options of `init` and `join` for a machine's addresses.
@@ -279,7 +273,7 @@ struct ClusterSetup {
         machines[index].swarm = try await machine.swarmInfo()
     }
 
-    /// Waits until the machines are ready nodes, and remembers their logins for `upgrade`.
+    /// Waits until the machines are ready nodes, remembers their logins for `upgrade`, and tests them.
     func finish(nodes: () async throws -> [Docker.Node]?) async throws {
         let store = ContextStore(environment: ProcessInfo.processInfo.environment)
         var listed: [Docker.Node] = []
@@ -306,6 +300,28 @@ struct ClusterSetup {
                 store.rememberNeedOfPath(machine.shell.destination)
             }
         }
+        try await testResult(hasPeers: listed.count > 1)
+    }
+
+    /// Prints the findings that `check` has not printed. None fails the command, because the machines are nodes now.
+    private func testResult(hasPeers: Bool) async throws {
+        var tested = machines
+        try await tested.update { machine in
+            var found: [MachineFinding] = []
+            do {
+                // This command has chosen among the addresses.
+                found = try await ClusterSetup.hostFindings(of: machine, without: .addresses)
+                if hasPeers, let paths = try await NewNodePaths.settled(machine.networkCheck) {
+                    if let success = paths.success { Console.error("\(machine.name): \(success) works") }
+                    found += paths.findings
+                }
+            } catch {
+                found.append(.untested("\(error)"))
+            }
+            let printed = machine.findings
+            machine.findings = found.filter { !printed.contains($0) }
+        }
+        tested.printFindings()
     }
 
     /// Adds to the error of a change that repeating the command finishes it.

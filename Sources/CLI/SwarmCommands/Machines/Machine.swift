@@ -61,6 +61,13 @@ struct Machine: Sendable {
         return try DockerJSON.decode([Docker.Node].self, answer: Array(outcome.output.utf8))
     }
 
+    func networkCheck() async throws -> Docker.NetworkCheck {
+        // The command also fails if it finds a difference, so its output decides.
+        let outcome = try await outcome(of: "swarmctl network check --format json")
+        guard outcome.output.contains("{") else { throw CommandFailure(outcome.lastWords) }
+        return try DockerJSON.decode(Docker.NetworkCheck.self, answer: Array(outcome.output.utf8))
+    }
+
     /// The end of the daemon's log, as indented lines of a message.
     func log() async -> String {
         let lines = (try? await outcome(of: MachineScripts.log))?.output.split(separator: "\n") ?? []
@@ -172,11 +179,15 @@ extension [Machine] {
         throw CommandFailure(failures.map(\.message).joined(separator: "\n"), status: first.status)
     }
 
+    func printFindings() {
+        for machine in self { for finding in machine.findings { Console.error(finding.text(of: machine.name)) } }
+    }
+
     /// Prints the findings, and throws if one of them stops the command.
     ///
     /// - Parameter force: whether the command has `--force`.
     func judge(force: Bool) throws {
-        for machine in self { for finding in machine.findings { Console.error(finding.text(of: machine.name)) } }
+        printFindings()
         let stopping = flatMap(\.findings).filter { $0.severity == .problem || $0.severity == .doubt && !force }
         guard !stopping.isEmpty else { return }
         throw CommandFailure(

@@ -1,3 +1,5 @@
+import HostCheck
+
 /// The state of a machine before anything is changed. Pure.
 struct MachineFacts: Hashable, Sendable {
     struct Address: Hashable, Sendable {
@@ -121,9 +123,15 @@ struct MachineFinding: Hashable, Sendable {
         MachineFinding(severity: .problem, message: message, remedy: remedy)
     }
 
-    func text(of machine: String) -> String {
-        "\(machine): \(severity == .doubt ? .problem : severity): \(message)\n    \(remedy)"
+    static func untested(_ reason: String) -> MachineFinding {
+        MachineFinding(
+            severity: .note, message: "the new node was not fully tested: \(reason)",
+            remedy: "Run `swarmctl check` and `swarmctl network check` on it")
     }
+
+    var text: String { "\(severity == .doubt ? .problem : severity): \(message)\n    \(remedy)" }
+
+    func text(of machine: String) -> String { "\(machine): \(text)" }
 
     /// Compares clocks with the cluster's, or else with the median of the machines and swarmctl's own.
     ///
@@ -152,8 +160,8 @@ struct MachineFinding: Hashable, Sendable {
             message:
                 "port \(name) at \(port.address) cannot be reached from \(sources.joined(separator: ", ")): \(reason)",
             remedy:
-                "Open it for the other nodes, in the provider's firewall and in the machine's (ufw allow \(name), or "
-                + "firewall-cmd --permanent --add-port=\(name) && firewall-cmd --reload). If the nodes share another "
+                "Open it for the other nodes, in the provider's firewall and in the machine's "
+                + "(\(FirewallCommand.either(name))). If the nodes share another "
                 + "network, name its interface with --advertise-addr")
     }
 }
