@@ -1,0 +1,71 @@
+"""`init` and `join` end by testing the new node. The commands in their findings mend it."""
+
+import re
+
+from harness import IMAGE, LabCase, Result, slow
+from harness.networks import Ufw, chain, script
+
+JOINED = "This node joined a swarm as a worker.\n"
+
+
+class Rejoining:
+    managers, workers, budget_seconds = 1, 1, 40
+
+    def join_again(self, *options: str) -> Result:
+        self.swarmctl("leave", node="n2")
+        self.swarmctl("node", "rm", "--force", "n2")
+        result = self.on("n2", "swarmctl", "join", *options, self.swarmctl("token", "worker", "-q").text)
+        self.assertEqual(result.stdout, JOINED)
+        return result
+
+
+@slow
+class NewNodes(Rejoining, LabCase):
+    def test_healthy_node_has_no_finding(self) -> None:
+        said = self.join_again().stderr
+        self.assertRegex(said, r"passed: traffic to and from n1; this machine's firewall; haproxy \d.*; restic \d")
+        self.assertNotRegex(said, "warning|note")
+
+    def test_old_programs_are_named_unless_the_check_is_off(self) -> None:
+        self.on("n2", "mount", "-t", "tmpfs", "tmpfs", "/usr/local/sbin")
+        self.addCleanup(self.on, "n2", "umount", "--lazy", "/usr/local/sbin")
+        for name, version in (("haproxy", "HAProxy version 2.4.24"), ("restic", "restic 0.12.1")):
+            self.on("n2", "install", self.write(name, f"#!/bin/sh\necho {version}\n"), "/usr/local/sbin")
+        self.assertRegex(self.join_again().stderr, "(?s)haproxy has the version 2.4.*restic has the version 0.12")
+        self.assertNotIn("haproxy", self.join_again("--no-check").stderr)
+
+    @slow
+    def test_traffic_that_is_lost_in_either_direction_is_named(self) -> None:
+        # The rules are on the other node, so only a measurement finds them.
+        for hook in ("input", "output"):
+            script(self.bed, "n1", chain("filter", hook, "udp dport 4789 drop"))
+            said = self.join_again().stderr
+            self.on("n1", "nft", "delete table ip profile")
+            self.assertRegex(said, "warning: .* n1.*\n.*ufw allow 4789/udp, or firewall-cmd .*=4789/udp")
+            self.assertNotIn("traffic to and from", said)
+
+
+@slow
+class NewNodesBehindUfw(Rejoining, LabCase):
+    profile = Ufw(("2377/tcp", "4789/udp"))
+
+    def mend(self, node: str, result: Result, *ports: str) -> None:
+        self.assertEqual(re.findall(r": ufw allow (\S+)\n", result.stderr), list(ports))
+        script(self.bed, node, *(f"ufw allow {port}" for port in ports))
+        self.assertNotIn("firewall", self.on(node, "swarmctl", "check", must_succeed=False).output)
+
+    def test_commands_of_join_open_the_front_door(self) -> None:
+        joined = self.join_again()
+        web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "x-http": [{"host": "a.test", "port": 80}]}
+        self.deploy({"services": {"web": web}})
+        visit = ("curl", "-sfm2", "--noproxy", "*", "-H", "Host: a.test", self.bed.address("n2"))
+        self.becomes(lambda: self.on("n2", *visit).text, "hello")
+        self.assertNotEqual(self.on("outside", *visit, must_succeed=False).status, 0)
+        self.mend("n2", joined, "80/tcp", "443/tcp")
+        self.becomes(lambda: self.on("outside", *visit).text, "hello")
+
+    def test_init_names_the_ports_that_it_has_chosen(self) -> None:
+        self.swarmctl("leave", "--force")
+        result = self.on("n1", "swarmctl", "init", "--listen-addr", "0.0.0.0:2400", "--data-path-port", "4800")
+        self.assertNotIn("firewall", result.stdout)
+        self.mend("n1", result, "2400/tcp", "4800/udp", "80/tcp", "443/tcp")
