@@ -30,6 +30,7 @@ import Testing
     @Test func `A fuzzed message is rejected or re-encodes stably`() throws {
         var counters = NetworkCounters()
         counters.values = ["frames_sealed": 3, "dropped_replayed": 1]
+        counters.paths = [NetworkPathTests.reading]
         let record = DutyRecord(name: "tap 4097", content: .inline([1, 2]))
         let requests = [ProcessRequest.take(record), .drop("view"), .list, .count(7)].map(\.bytes)
         let replies = [

@@ -35,6 +35,26 @@ import Testing
             ])
     }
 
+    @Test func `A path's line has the figures that were measured`() {
+        var path = Docker.NetworkCheck.Path(NodeID: "b", Hostname: "n2", Address: "192.0.2.2:4789", kind: .direct)
+        #expect(path.checkLine == "path to n2: direct")
+        (path.RoundTrip, path.Probes, path.Lost, path.MTU) = (40_260_000, 100, 1, 1_480)
+        #expect(path.checkLine == "path to n2: direct, round trip 40.3 ms, loss 1 of 100, MTU 1480 or more")
+        (path.State, path.Relay, path.MTU, path.Narrow) = ("relayed", "n3", 1_260, true)
+        #expect(path.checkLine.hasPrefix("path to n2: relayed by n3, "))
+        #expect(path.checkLine.hasSuffix(", MTU 1260 (larger packets are split)"))
+    }
+
+    @Test func `A silent path is a fault only if the other node is known to be up`() throws {
+        var check = Self.check()
+        check.Paths = [.init(NodeID: "b", Hostname: "n2", Address: "192.0.2.2:4789", kind: .silent)]
+        let first = try report(check)
+        let second = try report(Docker.NetworkCheck(NodeID: "b", Hostname: "n2", Differences: []))
+        #expect(NetworkReport.faults(in: [first]) == nil)
+        let faults = try #require(NetworkReport.faults(in: [first, second]))
+        #expect(faults.hasPrefix("n2 is up, but does not answer n1 at 192.0.2.2:4789/udp: "))
+    }
+
     /// An old node reports neither drops nor repairs.
     @Test func `The report of an older node has differences but no history`() throws {
         let old: JSONValue = .object([

@@ -303,6 +303,7 @@ public actor NodeNetwork {
             findings.counters = try await threads.process.counters()
             findings.differences += threads.process.refusals
         } catch { findings.differences.append("\(error)") }
+        findings.paths = paths(findings.counters?.paths ?? [])
         findings.repairs = threads.kernel.repairs
         return findings
     }

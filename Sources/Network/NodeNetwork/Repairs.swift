@@ -11,6 +11,7 @@ public struct NetworkFindings: Hashable, Sendable {
     public var counters: NetworkCounters?
     /// Oldest first.
     public var repairs: [NetworkRepair] = []
+    public var paths: [NetworkPath] = []
 }
 
 /// An external change that was repaired.

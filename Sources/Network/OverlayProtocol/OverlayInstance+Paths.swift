@@ -47,10 +47,10 @@ extension OverlayInstance {
             let use = peers[peer].use
             if !use.isMeasurable {
                 peers[peer].meter = PathMeter()
-            } else if now >= use.frameAt + PathLimits.usedTime || silent.contains(peers[peer].node)
-                || peers[peer].sessions.current?.canSend(at: now) != true
-            {
+            } else if now >= use.frameAt + PathLimits.usedTime {
                 peers[peer].meter.suspend()
+            } else if silent.contains(peers[peer].node) || peers[peer].sessions.current?.canSend(at: now) != true {
+                peers[peer].meter.cancelRound()
             } else {
                 peers[peer].meter.finishRound(now: now)
                 if peers[peer].meter.isDue(largeSentAt: use.largeSentAt, now: now) { due.append(peer) }

@@ -103,6 +103,9 @@ struct PathMeter: Sendable {
         record(open.answeredAt.map { $0 - startedAt })
     }
 
+    /// Discards the open round, so that an outage does not count as loss.
+    mutating func cancelRound() { round = nil }
+
     /// Forgets the figures, which no longer describe the path. The limit stays until new rounds correct it.
     mutating func suspend() {
         (round, misses, history, figures) = (nil, 0, [], nil)

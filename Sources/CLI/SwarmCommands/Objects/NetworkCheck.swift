@@ -12,6 +12,9 @@ struct NetworkCheck: EngineCommand {
             other programs that block containers. With --all it also shows which packets between nodes were dropped, by reason, \
             and what swarmd has repaired. The exit code is 1 if there is a difference or a node does not answer.
 
+            On a terminal, and with --all or --paths, it shows the paths to other nodes: direct or relayed, round trip, loss \
+            and MTU. With --all, a broken path between two running nodes also makes the exit code 1.
+
             EXAMPLES
               swarmctl network check
               swarmctl network check --all
@@ -19,6 +22,7 @@ struct NetworkCheck: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Check all nodes of the cluster; only on managers") var all = false
+    @Flag(help: "Show the paths to other nodes even if the output is not a terminal") var paths = false
     @Option(name: .shortAndLong, help: "Output format: json or a Go template") var format: String?
 
     func run(_ engine: EngineClient) async throws {
@@ -37,9 +41,10 @@ struct NetworkCheck: EngineCommand {
         if let faults = NetworkReport.faults(in: reports) { throw CommandFailure(faults) }
     }
 
-    /// For a single node, print only the differences: scripts treat every line as one.
+    /// For a single node, scripts get only the differences, because they treat every line as one.
     private func show(_ report: NetworkReport) {
-        for line in report.differences + (all ? report.history(now: Clock.wallTime) : []) {
+        let pathLines = all || paths || Console.isTerminal ? report.paths.map(\.checkLine) : []
+        for line in report.differences + (all ? report.history(now: Clock.wallTime) : []) + pathLines {
             Console.line("\(report.hostname): \(line)")
         }
     }
@@ -91,7 +96,7 @@ struct NetworkReport: Sendable {
         return lines
     }
 
-    /// Returns nil if all nodes answered without differences.
+    /// Returns nil if all nodes answered without differences, and reach each other.
     static func faults(in reports: [NetworkReport]) -> String? {
         var (counts, missing): ([String], [String]) = ([], [])
         for report in reports {
@@ -104,6 +109,7 @@ struct NetworkReport: Sendable {
             case .none(let reason): missing.append("\(report.hostname) was not checked: \(reason)")
             }
         }
+        missing += brokenPaths(in: reports)
         let advice = "swarmd repairs its own settings within 10 s: what remains after that is caused by another program"
         let lines = (counts.isEmpty ? [] : [counts.joined(separator: ", ") + ". " + advice]) + missing
         return lines.isEmpty ? nil : lines.joined(separator: "\n")

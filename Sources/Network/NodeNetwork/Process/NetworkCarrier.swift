@@ -198,6 +198,7 @@ final class NetworkCarrier {
         if let dataplane = member?.dataplane {
             counters = NetworkCounters(
                 dataplane.counters(), sessions: dataplane.peers().count { $0.sessionSince != nil })
+            counters.paths = PathReading.all(of: dataplane.peers())
         }
         counters.values.merge(names.figures.values) { first, _ in first }
         return counters

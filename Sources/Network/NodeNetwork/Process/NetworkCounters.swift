@@ -3,6 +3,7 @@ import OverlayProtocol
 /// The counters of the data path and the resolver since their process started, by metric name.
 public struct NetworkCounters: Hashable, Sendable {
     public var values: [String: UInt64] = [:]
+    var paths: [PathReading] = []
 
     public init() {}
 

@@ -13,6 +13,8 @@ enum ProcessLimits {
     static let keyBytes = 32
     /// Maximum number of unreachable nodes in a report. Tasks on further ones keep getting traffic.
     static let unreachableNodes = 4_000
+    /// Maximum number of paths in a report, each of up to 100 bytes. Further ones are shown as untested.
+    static let paths = 600
     /// Interval for repeating the report of unreachable nodes, because `swarmd` may have restarted since the last one.
     static let unreachableRepeatMilliseconds: Int32 = 1_000
     /// Timeout for the peer to read or reply.

@@ -120,6 +120,9 @@ enum ProcessReply: Hashable, Sendable {
                 writer.writePrefixed(string: name)
                 writer.write(value)
             }
+            guard !counters.paths.isEmpty else { break }
+            writer.write(UInt32(counters.paths.count))
+            for path in counters.paths { path.write(to: &writer) }
         case .failed(let text):
             writer.write(Tag.failed.rawValue)
             writer.write(failure: text)
@@ -150,6 +153,8 @@ enum ProcessReply: Hashable, Sendable {
                 let name = try reader.readPrefixedString(maximum: ProcessLimits.textBytes)
                 counters.values[name] = try reader.readUInt64()
             }
+            let paths = reader.isAtEnd ? 0 : try reader.readUInt32()
+            for _ in 0..<paths { counters.paths.append(try PathReading(from: &reader)) }
             self = .counted(number, counters)
         case .failed: self = .failed(try reader.readFailure())
         case .refused:

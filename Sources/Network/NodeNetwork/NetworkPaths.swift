@@ -1,0 +1,62 @@
+public import ClusterModel
+import LinuxSystem
+public import OverlayProtocol
+public import Primitives
+
+/// The overlay's path from this node to another one.
+public struct NetworkPath: Hashable, Sendable {
+    public enum State: Hashable, Sendable {
+        case direct
+        case relayed(hostname: String)
+        case silent
+        case untested
+    }
+
+    /// The sizes of the IP and UDP headers.
+    private static let ipv4HeaderBytes = 28
+    private static let ipv6HeaderBytes = 48
+
+    public var node: NodeID
+    public var hostname: String
+    public var endpoint: String
+    public var state: State
+    public var figures: PathFigures?
+
+    /// The largest IP packet that is known to arrive, less the bytes that relaying adds.
+    public var mtu: Int? {
+        figures?.datagramBytes.map { $0 + (endpoint.hasPrefix("[") ? Self.ipv6HeaderBytes : Self.ipv4HeaderBytes) }
+    }
+}
+
+extension NetworkView {
+    /// The paths to the peers that share a network with this node, sorted by host name. Other peers may not know this
+    /// node, so their silence means nothing.
+    func paths(_ readings: [PathReading], unreachableSince: [NodeID: Instant], now: Instant) -> [NetworkPath] {
+        var members = Set(endpoints.map(\.node))
+        for allocation in networks.compactMap(\.allocation) { members.formUnion(allocation.nodeAddresses.keys) }
+        let readings = Dictionary(readings.map { ($0.node, $0) }) { first, _ in first }
+        var names: [NodeID: String] = [:]
+        for peer in peers where !peer.hostname.isEmpty { names[peer.node] = peer.hostname }
+        func name(_ node: NodeID) -> String { names[node] ?? node.description }
+
+        let paths = peers.filter { members.contains($0.node) }.map { peer in
+            var path = NetworkPath(
+                node: peer.node, hostname: name(peer.node), endpoint: peer.endpoint, state: .untested)
+            if let since = unreachableSince[peer.node] {
+                if now >= since + OverlayHealth.lastingSilence { path.state = .silent }
+            } else if let reading = readings[peer.node] {
+                path.state = reading.relay.map { .relayed(hostname: name($0)) } ?? .direct
+                (path.endpoint, path.figures) = (reading.endpoint, reading.figures)
+            }
+            return path
+        }
+        return paths.sorted { ($0.hostname, $0.node) < ($1.hostname, $1.node) }
+    }
+}
+
+extension NodeNetwork {
+    func paths(_ readings: [PathReading]) -> [NetworkPath] {
+        guard let part, let view = part.view else { return [] }
+        return view.paths(readings, unreachableSince: part.unreachableSince, now: Clock.now)
+    }
+}
