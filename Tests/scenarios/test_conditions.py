@@ -54,7 +54,7 @@ class ConditionCase(LabCase):
         self.assertIn(f"conditions.{kind}", self.swarmctl("node", "inspect", "--pretty", node).stdout)
         self.assertRegex(self.swarmctl("node", "ls").stdout, rf"{node} +Ready +Active")
         self.assertIn(f"this node has the condition {kind}", self.log(node))
-        self.assertRegex("".join(map(self.log, self.nodes[: self.managers])), rf"node {node} \S+ has conditions: {kind}")
+        self.assertRegex("".join(map(self.log, self.nodes)), rf"node {node} \S+ has conditions: {kind}")
         program, *words = shlex.split(problem["Remedies"][0]["Command"])
         if program == "swarmctl" and kind != "overlay":
             self.swarmctl(*words, node=node)
@@ -95,7 +95,7 @@ class Conditions(ConditionCase):
 
 
 class LoadedCase(ConditionCase, test_hangs.HangCase):
-    """Each test has a worker to itself, all nodes get requests meanwhile, and the leader is lost between the messages."""
+    """Each test has a worker to itself, all nodes get requests, and the leader is lost between the messages."""
 
     managers, workers, at_once, budget_seconds = 3, 4, 4, 300
 

@@ -56,5 +56,6 @@ class SuspendedMajority(test_notify.NotifyCase, test_full_disks.SmallDiskCase):
         self.becomes(lambda: suspensions(hook), [f"problem {node}" for node in full])
         for node in full:
             self.free(node)
-        self.becomes(lambda: suspensions(hook), [f"{state} {node}" for state in ("problem", "resolved") for node in full])
+        expected = [f"{state} {node}" for state in ("problem", "resolved") for node in full]
+        self.becomes(lambda: suspensions(hook), expected)
         self.becomes(self.status, "No problems found.\n")
