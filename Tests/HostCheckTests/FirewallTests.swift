@@ -46,6 +46,14 @@ import Testing
     @Test(arguments: ["ip saddr 10.0.0.0/8 accept", #"iifname "eth1" goto yes"#])
     func aTrustedNetworkAdmitsNodesButNoVisitors(rules: String) { #expect(blocked(rules) == [80]) }
 
+    @Test func trustInSomeSourcesDoesNotPassTheCheck() {
+        var host = HostReadings()
+        let rules = "tcp dport { 80, 443 } accept\nip saddr 192.0.2.9 accept"
+        host.ruleset = FirewallTests.table("ip t", policy: "drop", rules, [:])
+        #expect(host.firewallFindings.map(\.severity) == [.note, .note])
+        #expect(blocked("iifname \"docker0\" goto yes\nip saddr 127.0.0.0/8 accept") == [80, 4789])
+    }
+
     @Test func anOpenFirewallBlocksOnlyWhatItDropsForEverybody() {
         #expect(blocked("udp dport 4789 counter packets 1 bytes 2 drop", policy: "accept") == [4789])
         #expect(blocked(#"iifname != "lo" tcp dport 80 reject with tcp reset"#, policy: "accept") == [80])

@@ -22,8 +22,8 @@ struct FirewallRule: Hashable {
         var namesPort = false
     }
 
-    /// No other machine's traffic arrives through these interfaces.
-    private static let innerLinks: Set = ["lo", "swarm0"]
+    /// No other machine's traffic arrives from these interfaces and addresses.
+    private static let innerSources: Set = ["lo", "swarm0", "docker0", "docker_gwbridge", "127.0.0.0/8", "127.0.0.1"]
     /// Words of counters and logging that take one value.
     private static let annotations: Set = ["packets", "bytes", "name", "prefix", "level"]
 
@@ -119,7 +119,7 @@ struct FirewallRule: Hashable {
             case "iif", "iifname", "saddr":
                 let isNegated = rest.first == "!="
                 if isNegated { rest.removeFirst() }
-                let isInner = FirewallRule.innerLinks.isSuperset(of: FirewallRule.elements(of: rest.popFirst() ?? ""))
+                let isInner = FirewallRule.innerSources.isSuperset(of: FirewallRule.elements(of: rest.popFirst() ?? ""))
                 if !isInner || !isNegated { limit(to: isInner ? .nothing : .someSources) }
             default: limit(to: .unknown)
             }

@@ -121,11 +121,18 @@ extension HostReadings {
         }
         let firewall = HostFirewall(ruleset)
         func check(_ port: HostFirewall.Port, _ severity: Finding.Severity, use: String, users: String) {
-            guard let chain = firewall.chain(blocking: port) else { return }
+            let forEverybody = HostFirewall.Port(kind: port.kind, number: port.number, isPublic: true)
+            let closed = firewall.chain(blocking: port)
+            guard let chain = closed ?? firewall.chain(blocking: forEverybody) else { return }
+            let message = "the firewall (\(chain.name)) blocks port \(port.name), needed for \(use)"
+            let command = firewall.command(opening: port, in: chain)
+            if closed != nil {
+                return found.append(Finding(.firewall, severity, message, "Open it for \(users): \(command)"))
+            }
             found.append(
                 Finding(
-                    .firewall, severity, "the firewall (\(chain.name)) blocks port \(port.name), needed for \(use)",
-                    "Open it for \(users): \(firewall.command(opening: port, in: chain))"))
+                    .firewall, .note, message + ", except for the addresses and interfaces that it trusts",
+                    "Unless those include all \(users): \(command)"))
         }
         for port in ports {
             check(

@@ -12,8 +12,8 @@ extension HostReadings {
             found.append(
                 Finding(
                     .addresses, .note, "this node advertises \(address), which none of its interfaces has",
-                    "That is right behind NAT. If it is a mistake, run `swarmctl leave`, and repeat this command with "
-                        + "another --advertise-addr."))
+                    "That is right behind NAT. If it is a mistake, run `swarmctl leave` (after `init`, with --force), "
+                        + "and repeat this command with another --advertise-addr."))
         }
         return found
     }

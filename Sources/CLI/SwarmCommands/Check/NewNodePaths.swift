@@ -9,6 +9,8 @@ struct NewNodePaths: Sendable {
     private static let stragglerTimeout = Duration.milliseconds(1500)
     private static let pollInterval = Duration.milliseconds(150)
     private static let namedNodes = 5
+    /// swarmd probes only this many idle peers (`OverlayLimits.monitoredPeers`), so others may stay untested.
+    private static let probedPeers = 8
 
     var paths: [Docker.NetworkCheck.Path]
 
@@ -43,7 +45,7 @@ struct NewNodePaths: Sendable {
                 .warning, "containers on this node cannot reach those on \(nodes): no answer on port \(port)",
                 "Unless the other node is down")
         }
-        if let nodes = names(.untested) {
+        if let nodes = names(.untested), paths.filter({ $0.kind != .untested }).count < NewNodePaths.probedPeers {
             add(success == nil ? .warning : .note, "no answer yet from \(nodes) on port \(port)", "If that lasts")
         }
         if let nodes = names(.relayed) {
