@@ -65,6 +65,14 @@ import Testing
         #expect(try settle(known, of: .init("eth0 10.9.0.1")).advertiseAddress == "node.example:2377")
     }
 
+    @Test func aNATAddressIsAdvertisedButNotBound() throws {
+        var known = NodeMembership.manager
+        known.listenAddress = "10.0.0.1:2377"
+        let settled = try settle(known, told: "192.0.2.9", of: .init("eth0 10.0.0.1"))
+        #expect(settled.advertiseAddress == "192.0.2.9:2377")
+        #expect(settled.listenAddress == "10.0.0.1:2377" && settled.dataPathAddress == "10.0.0.1")
+    }
+
     /// The other nodes may have only IPv6.
     @Test func anIPv6AddressIsReplacedByAnotherIPv6Address() throws {
         var known = NodeMembership.manager

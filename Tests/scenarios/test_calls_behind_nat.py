@@ -44,6 +44,7 @@ class Calls:
         self.assertEqual(self.inside("md5sum", "/data/file"), digest)
 
 
+@slow
 class CallsToHomes(Calls, LabCase):
     managers, workers, at_once = 1, 2, 3
     profile = networks.TwoHomes()
@@ -201,3 +202,12 @@ class ManagersBehindNAT(Calls, LabCase):
             self.becomes(lambda at=manager: (self.starts(at), self.logs(at)), (["n1"], "n1"))
             status = self.bed.get(f"/nodes/{manager}")["ManagerStatus"]
             self.assertEqual(status["Addr"], f"{self.bed.address(manager)}:2377")
+
+    def test_worker_that_advertises_its_public_address_is_promoted(self) -> None:
+        self.kill("n4")
+        self.start("n4", "--advertise-addr", self.bed.address("n4"))
+        self.swarmctl("node", "promote", "n4")
+        self.becomes(lambda: self.bed.get("/nodes/n4").get("ManagerStatus", {}).get("Reachability"), "reachable")
+        options = ["--name", self.name, "--constraint", "node.hostname==n4", "-p", f"{self.port}:80"]
+        self.swarmctl("service", "create", "-d", "--no-resolve-image", *options, IMAGE, "httpd", "-f", "-h", "/www")
+        self.becomes(self.page, "hello")

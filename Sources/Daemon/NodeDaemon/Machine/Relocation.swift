@@ -35,13 +35,14 @@ struct Relocation {
                 "the interface \(told.host) of --advertise-addr has no address yet: this node stays at \(membership.host)"
         } else if let told {
             let host = interfaces.first { $0.name == told.host }?.address.description ?? told.host
-            settled.move(to: host, port: told.port)
+            let own = interfaces.map(\.address.description)
+            settled.move(to: host, port: told.port, rebinds: own.contains(host) || !own.contains(membership.host))
             settled.interface = interfaces.first { $0.address.description == host }?.name ?? ""
         } else if let own = interfaces.first(where: { $0.address.description == membership.host }) {
             settled.interface = own.name
         } else if !membership.interface.isEmpty {
             if let host = successor(of: membership) {
-                settled.move(to: host, port: nil)
+                settled.move(to: host, port: nil, rebinds: true)
             } else {
                 complaint =
                     "no interface of this machine has the advertised address \(membership.host) any more: say with "
@@ -68,11 +69,13 @@ struct Relocation {
 
 extension NodeMembership {
     /// Replaces every occurrence of the old address with the new one.
-    fileprivate mutating func move(to newHost: String, port newPort: Int?) {
+    ///
+    /// - Parameter rebinds: false for an address behind NAT, which no socket can bind.
+    fileprivate mutating func move(to newHost: String, port newPort: Int?, rebinds: Bool) {
         let (oldHost, old) = (host, advertiseAddress)
         advertiseAddress = HostPort.join(newHost, newPort ?? (try? HostPort.split(old))?.port ?? HostPort.usualPort)
-        if dataPathAddress == oldHost { dataPathAddress = newHost }
-        if let listened = try? HostPort.split(listenAddress), listened.host == oldHost {
+        if rebinds, dataPathAddress == oldHost { dataPathAddress = newHost }
+        if rebinds, let listened = try? HostPort.split(listenAddress), listened.host == oldHost {
             listenAddress = HostPort.join(newHost, listened.port)
         }
         managers = managers.map { $0 == old ? advertiseAddress : $0 }
