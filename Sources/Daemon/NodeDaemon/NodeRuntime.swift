@@ -67,7 +67,7 @@ final class NodeRuntime: Sendable {
         let listener = try listen(record.value.listenAddress)
         let credentials = CredentialStore(credentials) { Clock.wallTime }
         let own = record.value.translatedContact(of: credentials.current.identity.node, Interfaces.all())
-        let connections = NodeConnections(credentials: credentials, own: own) { record.value.managers }
+        let connections = NodeConnections(credentials: credentials, own: own) { record.value.knownManagers }
         let slot = ManagerSlot()
         let parts = MembershipKeeper.Parts(
             open: { try openManager($0, credentials, keys, connections, surroundings, log) },

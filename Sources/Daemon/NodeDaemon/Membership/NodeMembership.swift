@@ -21,6 +21,11 @@ struct NodeMembership: Sendable {
 
     var host: String { (try? HostPort.split(advertiseAddress))?.host ?? advertiseAddress }
 
+    /// The managers including this node. A founder's stored list stays empty until the managers change.
+    var knownManagers: [String] {
+        raftID == 0 || managers.contains(advertiseAddress) ? managers : managers + [advertiseAddress]
+    }
+
     /// The port at which other nodes reach this one; nil means the default port.
     var agentPort: UInt16? {
         guard let port = (try? HostPort.split(advertiseAddress))?.port, port != HostPort.usualPort else { return nil }

@@ -82,7 +82,9 @@ extension NodeConnections {
             return try await client(to: manager).ask(NodeCalls.reach, ValueMessage(node), options: options).value
         } catch let error as RPCError {
             let reason = error.code == .unimplemented ? "it runs an earlier version: upgrade it" : error.message
-            throw Failure(.unavailable, "the manager at \(manager) cannot pass the call on: \(reason)")
+            throw Failure(
+                .unavailable,
+                "it does not answer directly, and the manager at \(manager) cannot pass the call on: \(reason)")
         }
     }
 
