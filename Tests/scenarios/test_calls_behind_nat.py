@@ -16,8 +16,8 @@ class Calls:
     def create(self, *nodes: str, image: str = IMAGE, mount: str = "") -> None:
         """Starts a task on the first node. It may move to the others."""
         self.swarmctl("node", "update", "--label-add", f"{self.name}=yes", nodes[0])
-        options = ["--name", self.name, "--constraint", f"node.labels.{self.name}==yes", "--env=NODE={{.Node.Hostname}}"]
-        options += ["--mount", f"src={self.name},dst=/data{mount}"]
+        options = ["--name", self.name, "--constraint", f"node.labels.{self.name}==yes"]
+        options += ["--mount", f"src={self.name},dst=/data{mount}", "--env=NODE={{.Node.Hostname}}"]
         self.swarmctl("service", "create", "-d", "--init", "--no-resolve-image", *options, image, "sh", "-c", RECORD)
         self.becomes(lambda: len(self.tasks(self.name)), 1)
         for node in nodes[1:]:
