@@ -171,6 +171,7 @@ def first_cluster():
         output = lab.swarmctl("init", "--package", package.deb, *THREE)
         print(f"# three managers in {time.monotonic() - start:.0f} s")
         has(output, "root@b: reaches the other machines' ports", '"swarm-a" is the current context')
+        has(output, "root@c: traffic to and from")
         assert "SWMTKN" not in output, output
         expect_nodes(lab, package.version, "abc")
 

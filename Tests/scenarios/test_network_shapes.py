@@ -95,7 +95,6 @@ class InAPrivateNetwork(FirstHour, LabCase):
     profile = networks.PrivateBesidePublic()
 
 
-@slow
 class InThreeClouds(FirstHour, LabCase):
     profile = networks.OneToOneNAT()
 
@@ -110,7 +109,6 @@ class BehindUfw(FirstHour, LabCase):
     profile = networks.Ufw()
 
 
-@slow
 class OverANarrowPath(FirstHour, LabCase):
     profile = networks.NarrowPath()
 

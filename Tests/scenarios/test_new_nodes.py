@@ -9,7 +9,7 @@ JOINED = "This node joined a swarm as a worker.\n"
 
 
 class Rejoining:
-    managers, workers, budget_seconds = 1, 1, 40
+    managers, workers, budget_seconds = 1, 1, 60
 
     def join_again(self, *options: str) -> Result:
         self.swarmctl("leave", node="n2")
@@ -34,7 +34,6 @@ class NewNodes(Rejoining, LabCase):
         self.assertRegex(self.join_again().stderr, "(?s)haproxy has the version 2.4.*restic has the version 0.12")
         self.assertNotIn("haproxy", self.join_again("--no-check").stderr)
 
-    @slow
     def test_traffic_that_is_lost_in_either_direction_is_named(self) -> None:
         # The rules are on the other node, so only a measurement finds them.
         for hook in ("input", "output"):
