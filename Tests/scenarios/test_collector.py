@@ -236,3 +236,27 @@ class Leftovers(SmallDisks, LabCase):
         self.release(size=100)
         new = self.release(size=12 * MIB)
         self.assertEqual(self.present([old, new]), [new])
+
+
+@slow
+class RollbackAfterALoss(SmallDisks, LabCase):
+    managers, budget_seconds = 3, 200
+
+    def test_oldest_revision_runs_after_a_collection_and_the_loss_of_its_builder(self) -> None:
+        placed = QUICK["deploy"] | {"placement": {"constraints": ["node.hostname==n3"]}}
+        web, images = QUICK | {"build": "web", "secrets": ["key"], "deploy": placed}, []
+        for number in range(REVISIONS + 2):
+            self.change(MIB // 4)
+            self.deploy({"services": {"web": web}, "secrets": {"key": {"content": f"key {number}"}}}, "--quiet")
+            images.append(self.container()["Image"])
+        oldest = self.bed.get(f"/stacks/{self.name}/revisions")[-1]["Number"]
+        self.becomes(lambda: len(self.bed.get("/secrets")), REVISIONS)
+        for node in ("n2", "n3"):
+            self.fill(node)
+            self.becomes(lambda node=node: self.present(images, node), images[-REVISIONS:])
+        self.kill("n1")
+        self.docker("system", "prune", "--all", "--force", node="n3")
+        self.swarmctl("stack", "rollback", "--to", oldest, self.name, node="n2")
+        [task] = self.tasks(f"{self.name}_web", "n2")
+        self.assertEqual(task["Spec"]["ContainerSpec"]["Image"], images[-REVISIONS])
+        self.assertEqual(self.swarmctl("exec", task["ID"], "cat", "/run/secrets/key", node="n2").text, "key 2")
