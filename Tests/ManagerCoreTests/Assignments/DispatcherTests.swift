@@ -57,6 +57,15 @@ import Testing
         directives.compactMap { if case .send(_, let message) = $0 { message } else { nil } }
     }
 
+    @Test mutating func aReportRightAfterARegistrationKeepsTheNewAddress() throws {
+        let node = try node()
+        try apply([.observeNode(node, NodeStatus(state: .ready, address: "10.0.0.9"), description)])
+        let registration = register(node, session: 1, at: start)
+        let report = dispatcher.onVolumes([NodeVolume(name: "data", usedAt: .zero)], of: node, tables: tables)
+        for case .write(let changes) in registration + report { try apply(changes) }
+        #expect(!report.isEmpty && tables.nodes[node]?.status.address == "10.0.0.1")
+    }
+
     @Test mutating func aRegistrationGetsEverythingAndMakesTheNodeReady() throws {
         let node = try node()
         let task = try task(on: node)

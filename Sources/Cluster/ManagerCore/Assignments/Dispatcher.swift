@@ -254,8 +254,9 @@ public struct Dispatcher: Sendable {
         change(&description)
         if description == sessions[id]?.registration?.description { return [] }
         sessions[id]?.registration?.description = description
-        // The stored status may have gained a message since the registration.
-        if stored.status.state == .ready { status = stored.status }
+        // The stored status may have gained a message since the registration. With another address it is the former
+        // session's, because the registration is not written yet.
+        if stored.status.state == .ready, stored.status.address == status.address { status = stored.status }
         return [.write([.observeNode(node, status, description)])]
     }
 
