@@ -64,6 +64,7 @@ import Testing
         Checked("NodeCondition", NodeCondition.self),
         Checked("TaskReport", TaskReport.self), Checked("ManagerMessage", ManagerMessage.self),
         Checked("SessionEnd", SessionEnd.self), Checked("AdmissionRequest", AdmissionRequest.self),
+        Checked("AddressTest", AddressTest.self),
         Checked("RenewalRequest", RenewalRequest.self), Checked("AdmissionAnswer", AdmissionAnswer.self),
         Checked("Admission", Admission.self), Checked("LeaveRequest", LeaveRequest.self),
         Checked("LeaveAnswer", LeaveAnswer.self), Checked("ImageLocation", ImageLocation.self),
@@ -152,7 +153,7 @@ import Testing
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
             "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
             "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer",
-            "AttendRequest", "ReachRequest", "CallTicket",
+            "AttendRequest", "ReachRequest", "CallTicket", "AddressTestAnswer",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
     }

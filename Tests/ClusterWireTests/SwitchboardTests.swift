@@ -26,6 +26,13 @@ import Testing
         return recv(socket, &byte, 1, Int32(MSG_DONTWAIT)) != 0
     }
 
+    /// Another test's child process may hold a copy of the other end until it executes its program.
+    private func closes(_ socket: Int32, within timeout: Duration = .seconds(60)) async throws -> Bool {
+        let deadline = ContinuousClock.now + timeout
+        while isOpen(socket), ContinuousClock.now < deadline { try await Task.sleep(for: .milliseconds(10)) }
+        return !isOpen(socket)
+    }
+
     @Test func onlyManagersConnectAndOnlyToNodesThatAttend() {
         #expect(throws: Failure.self) { try Switchboard(isManager: { false }).attend(home) }
         #expect(throws: Failure.self) { try switchboard.ticket(to: home, for: caller) }
@@ -40,10 +47,10 @@ import Testing
         let sent = await fresh.first { _ in true }
         #expect(lost == nil)
         #expect(sent?.count == SwitchboardLimits.ticketBytes && sent != ticket)
-        while isOpen(second) { try await Task.sleep(for: .milliseconds(10)) }
+        #expect(try await closes(second))
         #expect(isOpen(first))
         switchboard.end()
-        while isOpen(first) { try await Task.sleep(for: .milliseconds(10)) }
+        #expect(try await closes(first))
     }
 
     @Test func oneCallerCannotUseUpAManager() throws {

@@ -1,3 +1,4 @@
+import ClusterMessages
 import ClusterModel
 import GRPCCore
 import Glibc
@@ -113,6 +114,20 @@ import Testing
         try await channel.writeAndFlush(bytes)
         if endsSending { try await channel.close(mode: .output).get() }
         return try await all.futureResult.get()
+    }
+
+    @Test func anAddressTestPassesOnlyForTheNodeThatListensThere() async throws {
+        try await withWorld { world, _, _ in
+            let connections = NodeConnections(credentials: world.store(try world.member(3, .manager)))
+            defer { connections.close() }
+            // The listener does not know the call, like an older manager.
+            try await connections.run(
+                AddressTest(node: NodeID(value: 1), address: world.address), alsoOn: [world.address])
+            let refusal = await #expect(throws: Failure.self) {
+                try await connections.run(AddressTest(node: NodeID(value: 2), address: world.address))
+            }
+            #expect(refusal?.code == .failedPrecondition)
+        }
     }
 
     @Test func bytesPassBothWaysAndAHalfCloseIsForwarded() async throws {

@@ -64,6 +64,25 @@ public struct RenewalRequest: StructMessage {
     }
 }
 
+/// The leader's question whether another manager reaches a node that is to be promoted.
+public struct AddressTest: StructMessage {
+    public var node: NodeID
+    /// The `HOST:PORT` that the node advertises.
+    public var address: String
+
+    public init(node: NodeID, address: String) {
+        self.node = node
+        self.address = address
+    }
+
+    public static let blank = AddressTest(node: NodeID(value: 0), address: "")
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "node", &node)
+        try coder.field(2, "address", &address)
+    }
+}
+
 /// The credentials and settings that an admitted node needs.
 public struct Admission: StructMessage {
     /// PEM.

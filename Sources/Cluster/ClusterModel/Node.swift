@@ -125,6 +125,8 @@ public struct NodeDescription: Hashable, Sendable {
     public var restoredAt: Timestamp?
     /// Nil if the node has not reported them, or the leader has not stored them.
     public var routes: NodeRoutes?
+    /// The machine's IP addresses other than the overlay's. The leader stores only the one that it sees the node at.
+    public var otherAddresses: [String] = []
     public var frontDoor = DoorStatus.off
     /// Sorted and unique by kind. Only heartbeats change them, so they outlast a restart of the daemon.
     public var conditions: [NodeCondition] = []
@@ -177,6 +179,8 @@ extension NodeDescription: StructMessage {
         coder.uses(.volumeIdentity, if: restoredAt != nil)
         try coder.field(61, "routes", &routes)
         coder.uses(.nodeRoutes, if: routes != nil)
+        try coder.list(62, "other_addresses", &otherAddresses)
+        coder.uses(.otherAddress, if: !otherAddresses.isEmpty)
         frontDoor = door ?? .off
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.agentPort, if: agentPort != nil)

@@ -24,14 +24,20 @@ extension Node {
         return agentAddress.map { NodeContact(node: id, address: $0, privateAddress: hidden ?? "") }
     }
 
+    /// Whether the managers test the node's advertised address before it becomes one of them. With NAT at either end,
+    /// its session with the leader does not show that they can call it.
+    public func needsAddressTest(by managers: [Node]) -> Bool {
+        ([self] + managers).contains { $0.overlayEndpoints.count > 1 }
+    }
+
     /// The places where overlay datagrams may reach the node, each `ADDRESS:PORT`: the one that it binds, a manager's
-    /// advertised address, and the one that the leader observes. In a flat network these are one.
+    /// advertised address, and the one that the leader observes. The latter two count only if NAT may lead them to the first.
     public var overlayEndpoints: [String] {
         guard let text = description?.overlayEndpoint, !text.isEmpty else { return [] }
         guard let bound = NumericEndpoint(text) else { return [text] }
         var hosts = [bound.host]
         for case let host? in [manager.flatMap { NumericEndpoint($0.address)?.host }, IPAddress(status.address)]
-        where bound.mayBeTranslated(to: host) && !hosts.contains(host) {
+        where bound.mayBeTranslated(to: host) && !hosts.contains(host) && description?.hasOther(host) == false {
             hosts.append(host)
         }
         return [text] + hosts.dropFirst().map { NumericEndpoint(host: $0, port: bound.port).text }
@@ -39,13 +45,15 @@ extension Node {
 }
 
 extension NodeDescription {
-    /// `HOST:PORT` of the node's listener at its own address; nil unless its connections arrive from another one.
+    /// `HOST:PORT` of the node's listener at its own address; nil unless its connections arrive from a foreign one.
     public func privateAddress(seenAt observed: String) -> String? {
         guard let bound = NumericEndpoint(overlayEndpoint), let host = IPAddress(observed),
-            bound.mayBeTranslated(to: host)
+            bound.mayBeTranslated(to: host), !hasOther(host)
         else { return nil }
         return NumericEndpoint(host: bound.host, port: agentPort ?? Node.usualPort).text
     }
+
+    fileprivate func hasOther(_ host: IPAddress) -> Bool { otherAddresses.contains { IPAddress($0) == host } }
 }
 
 private struct NumericEndpoint {

@@ -70,6 +70,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     /// The counts of a ``VolumeCopy``.
     case refreshCount
     case nodeRoutes
+    case otherAddress
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -85,7 +86,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
-        case .nodeCondition, .notification, .refreshCount, .nodeRoutes: EngineVersion(0, 6, 0)
+        case .nodeCondition, .notification, .refreshCount, .nodeRoutes, .otherAddress: EngineVersion(0, 6, 0)
         }
     }
 
@@ -153,6 +154,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .stackSource: "a stack's repository or key"
         case .refreshCount: "the count of a copy's refreshes"
         case .nodeRoutes: "the routes of a node"
+        case .otherAddress: "a node with a separate address for the overlay"
         case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"
         }

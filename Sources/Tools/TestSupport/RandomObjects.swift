@@ -150,6 +150,7 @@ public struct RandomObjects: Sendable {
         description.removedVolumes = list { $0.volumeIdentity() }
         description.restoredAt = maybe { $0.timestamp() }
         description.routes = maybe { $0.nodeRoutes() }
+        description.otherAddresses = list { $0.text() }
         return description
     }
 

@@ -9,6 +9,7 @@ extension NodeListener {
     public static func serveRenewals(
         listener: Int32, credentials: CredentialStore, renew: @escaping @Sendable (NodeID) -> [LeaseID]
     ) async throws {
+        try SegmentSize.limit(onListener: listener)
         let (service, accepted) = (AbsentDaemon(renew: renew), AcceptedConnections())
         // Tunnels fail as they do at a socket without a listener.
         let server = try server(

@@ -24,6 +24,7 @@ public enum AuthorizationTable {
     public static let callers: [String: Set<Caller>] = [
         "swarm.v1.Identity/Join": [.stranger, .lapsed, .early, .worker, .demoted, .manager],
         "swarm.v1.Identity/Renew": [.early, .worker, .demoted, .manager],
+        "swarm.v1.Identity/TestAddress": [.manager],
         "swarm.v1.Dispatcher/Session": [.worker, .demoted, .manager],
         AuthorizationTable.link: [.demoted, .manager],
         AuthorizationTable.tunnel: [.manager],

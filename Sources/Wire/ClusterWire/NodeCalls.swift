@@ -23,6 +23,7 @@ public enum NodeCalls {
     // Certificates.
     public static let join = NodeCall<AdmissionRequest, AdmissionAnswer>("Identity", "Join", .unary)
     public static let renew = NodeCall<RenewalRequest, AdmissionAnswer>("Identity", "Renew", .unary)
+    public static let testAddress = NodeCall<AddressTest, EmptyMessage>("Identity", "TestAddress", .unary)
 
     // From agents to managers.
     public static let session = NodeCall<AgentMessage, IfKnown<ManagerMessage>>(

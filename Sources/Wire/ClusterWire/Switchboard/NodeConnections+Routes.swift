@@ -41,7 +41,7 @@ extension NodeConnections {
     }
 
     /// Makes a whole handshake, because another node may answer at either address.
-    private func probe(_ end: End, on loop: any EventLoop) -> EventLoopFuture<CallRoute> {
+    func probe(_ end: End, on loop: any EventLoop) -> EventLoopFuture<CallRoute> {
         HostPort.connect(to: end.address, on: loop).flatMap { channel in
             let (done, address) = (loop.makePromise(of: Void.self), channel.remoteAddress)
             let limit = loop.scheduleTask(in: .init(WireLimits.tunnelHandshake)) {
