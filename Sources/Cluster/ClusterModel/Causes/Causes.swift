@@ -24,6 +24,8 @@ public enum TaskCause: String, CauseKind {
     /// The image lacks the program, the user or the working directory, or the program is not executable.
     case cannotExecute = "cannot-execute"
     case imageUnavailable = "image-unavailable"
+    /// Its node lacks the source of a bind.
+    case bindMissing = "bind-missing"
     case unhealthy
     case outOfMemory = "out-of-memory"
     case nonZeroExit = "non-zero-exit"
@@ -56,6 +58,8 @@ public enum UpdateCause: String, CauseKind {
 /// Why a node is down or needs attention.
 public enum NodeCause: String, CauseKind {
     case heartbeatFailure = "heartbeat-failure"
+    /// The node has announced an orderly shutdown, so it is expected back.
+    case shutDown = "shut-down"
     /// A second machine with the node's identity is kept out.
     case sharedIdentity = "shared-identity"
     /// Never stored: the API derives it from the time.

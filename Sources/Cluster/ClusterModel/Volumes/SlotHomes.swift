@@ -33,6 +33,11 @@ extension ServiceSpec {
         return replicas > 1 ? .preferred : .firm
     }
 
+    /// Whether each of several replicas has a local volume of its own, and no label says how long to wait for it.
+    public var hasReplicaVolumes: Bool {
+        task.container.mounts.contains { $0.folderName.map(Mount.isOfSlot) ?? false } && localVolumeTie == .preferred
+    }
+
     /// Whether the next task of a slot inherits its predecessor's anonymous volumes on the same node.
     public var handsOnVolumes: Bool {
         switch mode {
@@ -44,6 +49,12 @@ extension ServiceSpec {
 }
 
 extension Mount {
+    /// Whether a volume's name gives each slot a volume of its own, the same for all its tasks and on all nodes.
+    public static func isOfSlot(_ name: String) -> Bool {
+        name.contains("{{") && name.contains(".Task.Slot")
+            && ![".Task.ID", ".Task.Name", ".Node."].contains { name.contains($0) }
+    }
+
     /// The name of a named volume that is a local directory; nil for other mounts.
     public var folderName: String? {
         guard case .volume(let name, _, let definition) = source, !name.isEmpty, definition.isFolder else { return nil }

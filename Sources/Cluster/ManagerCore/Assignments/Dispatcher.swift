@@ -328,7 +328,8 @@ public struct Dispatcher: Sendable {
         assertSound(node)
         guard var status = tables.nodes[node]?.status, status.state != .down else { return directives }
         status.state = .down
-        (status.message, status.cause) = ("the node \(farewell.rawValue)", nil)
+        status.message = "the node \(farewell.rawValue)"
+        status.statedCause = farewell == .shutsDown ? Cause(NodeCause.shutDown).storable(in: tables) : nil
         status.since = wallClock
         directives.append(.write([.observeNode(node, status, nil)]))
         return directives
