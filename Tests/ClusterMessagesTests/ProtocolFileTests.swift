@@ -101,12 +101,13 @@ import Testing
         Checked("FollowedRepository", FollowedRepository.self), Checked("SourceFault", SourceFault.self),
         Checked("SourceDeployment", SourceDeployment.self),
         Checked("AuditRecord", AuditRecord.self),
+        Checked("StoredVolume", StoredVolume.self), Checked("StoredVolume.Policy", StoredVolume.Policy.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
         for checked in ProtocolFileTests.all {
             // These rounds cover every case of every `oneof`.
-            for kind in 0..<12 {
+            for kind in 0..<13 {
                 let bytes = try bytes(of: checked.message, kind: kind)
                 #expect(try checked.copy(bytes) == bytes, "\(checked.message), kind \(kind)")
             }

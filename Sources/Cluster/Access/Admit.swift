@@ -168,7 +168,7 @@ private struct ChangeReview {
             case .stack(let name): name
             case .service(let id): tables.services[id]?.spec.stack
             }
-        case .cluster, .node, .certificate, .user, .audit: nil
+        case .cluster, .node, .certificate, .user, .audit, .volume: nil
         }
     }
 
@@ -187,6 +187,7 @@ private struct ChangeReview {
             case .cluster: "cluster"
             case .user: "user"
             case .audit: "audit log"
+            case .volume(let volume): "volume \(volume.name)"
             }
         return Inadmissible(stack: stack(of: object), refusals: [PolicyRefusal(subject: subject, reason: reason)])
     }

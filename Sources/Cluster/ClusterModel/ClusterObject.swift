@@ -15,6 +15,7 @@ public enum ClusterObject: Hashable, Sendable {
     indirect case user(User)
     indirect case stack(StackRecord)
     indirect case audit(AuditRecord)
+    indirect case volume(StoredVolume)
 
     public var key: ObjectKey {
         switch self {
@@ -30,6 +31,7 @@ public enum ClusterObject: Hashable, Sendable {
         case .user(let object): .user(object.id)
         case .stack(let object): .stack(object.id)
         case .audit(let object): .audit(object.id)
+        case .volume(let object): .volume(object.id)
         }
     }
 
@@ -48,6 +50,7 @@ public enum ClusterObject: Hashable, Sendable {
             case .user(let object): object.meta
             case .stack(let object): object.meta
             case .audit(let object): object.meta
+            case .volume(let object): object.meta
             }
         }
         set {
@@ -88,6 +91,9 @@ public enum ClusterObject: Hashable, Sendable {
             case .audit(var object):
                 object.meta = newValue
                 self = .audit(object)
+            case .volume(var object):
+                object.meta = newValue
+                self = .volume(object)
             }
         }
     }
@@ -108,6 +114,7 @@ extension ClusterObject: ChoiceMessage {
         case .user(let object): coder.write(82, object)
         case .stack(let object): coder.write(83, object)
         case .audit(let object): coder.write(84, object)
+        case .volume(let object): coder.write(85, object)
         }
     }
 
@@ -125,6 +132,7 @@ extension ClusterObject: ChoiceMessage {
         case 82: .user(try coder.next("user"))
         case 83: .stack(try coder.next("stack"))
         case 84: .audit(try coder.next("audit"))
+        case 85: .volume(try coder.next("volume"))
         default: nil
         }
     }
@@ -144,6 +152,7 @@ public enum ObjectKey: Hashable, Sendable {
     case user(UserID)
     case stack(StackID)
     case audit(AuditID)
+    case volume(VolumeID)
 }
 
 extension ObjectKey: ChoiceMessage {
@@ -161,6 +170,7 @@ extension ObjectKey: ChoiceMessage {
         case .user(let id): coder.write(82, id)
         case .stack(let id): coder.write(83, id)
         case .audit(let id): coder.write(84, id)
+        case .volume(let id): coder.write(85, id)
         }
     }
 
@@ -178,6 +188,7 @@ extension ObjectKey: ChoiceMessage {
         case 82: .user(try coder.next("user"))
         case 83: .stack(try coder.next("stack"))
         case 84: .audit(try coder.next("audit"))
+        case 85: .volume(try coder.next("volume"))
         default: nil
         }
     }

@@ -69,6 +69,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case nodeCondition
     /// The counts of a ``VolumeCopy``.
     case refreshCount
+    case storedVolume
     case nodeRoutes
     case otherAddress
 
@@ -86,7 +87,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
-        case .nodeCondition, .notification, .refreshCount, .nodeRoutes, .otherAddress: EngineVersion(0, 6, 0)
+        case .nodeCondition, .notification, .refreshCount, .storedVolume, .nodeRoutes, .otherAddress:
+            EngineVersion(0, 6, 0)
         }
     }
 
@@ -152,6 +154,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .notification: "a receiver of notifications"
         case .access: "a user or a confined stack"
         case .stackSource: "a stack's repository or key"
+        case .storedVolume: "the record of a volume"
         case .refreshCount: "the count of a copy's refreshes"
         case .nodeRoutes: "the routes of a node"
         case .otherAddress: "a node with a separate address for the overlay"

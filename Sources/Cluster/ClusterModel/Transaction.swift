@@ -106,6 +106,7 @@ extension Change: ChoiceMessage {
             case .revision: coder.uses(.revision, if: true)
             case .certificate: coder.uses(.frontDoor, if: true)
             case .user, .stack, .audit: coder.uses(.access, if: true)
+            case .volume: coder.uses(.storedVolume, if: true)
             default: break
             }
         }

@@ -15,6 +15,7 @@ public struct ClusterTables: Sendable {
     public private(set) var users = Table<UserTag, User>()
     public private(set) var stacks = Table<StackTag, StackRecord>()
     public private(set) var audit = Table<AuditTag, AuditRecord>()
+    public private(set) var volumes = Table<VolumeTag, StoredVolume>()
     /// The raft index of the last applied transaction, refused ones included.
     public private(set) var index: UInt64 = 0
     /// The raft index at which an object other than a task was last removed.
@@ -54,6 +55,7 @@ public struct ClusterTables: Sendable {
         case .user(let id): users[id].map(ClusterObject.user)
         case .stack(let id): stacks[id].map(ClusterObject.stack)
         case .audit(let id): audit[id].map(ClusterObject.audit)
+        case .volume(let id): volumes[id].map(ClusterObject.volume)
         }
     }
 
@@ -173,7 +175,7 @@ public struct StateChange: Hashable, Sendable {
     public var concernsRoster: Bool {
         switch after ?? before {
         case .cluster, .node, nil: true
-        case .service, .task, .network, .secret, .config, .revision, .certificate, .user, .stack, .audit: false
+        case .service, .task, .network, .secret, .config, .revision, .certificate, .user, .stack, .audit, .volume: false
         }
     }
 }
@@ -342,7 +344,7 @@ extension ClusterTables {
         case .certificate: certificateHosts[name].map(ObjectKey.certificate)
         case .user: userNames[name].map(ObjectKey.user)
         case .stack: stackNames[name].map(ObjectKey.stack)
-        case .cluster, .node, .task, .revision, .audit: nil
+        case .cluster, .node, .task, .revision, .audit, .volume: nil
         }
     }
 
@@ -417,6 +419,7 @@ extension ClusterTables {
             stacks.set(value, for: value.id)
             stackNames[value.name] = value.id
         case .audit(let value): audit.set(value, for: value.id)
+        case .volume(let value): volumes.set(value, for: value.id)
         }
     }
 
@@ -454,6 +457,7 @@ extension ClusterTables {
             stacks.set(nil, for: value.id)
             stackNames[value.name] = nil
         case .audit(let value): audit.set(nil, for: value.id)
+        case .volume(let value): volumes.set(nil, for: value.id)
         }
     }
 }
@@ -492,7 +496,7 @@ extension ClusterObject {
         case .certificate(let object): ("certificate", object.host)
         case .user(let object): ("user", object.name)
         case .stack(let object): ("stack", object.name)
-        case .cluster, .node, .task, .revision, .audit: nil
+        case .cluster, .node, .task, .revision, .audit, .volume: nil
         }
     }
 }

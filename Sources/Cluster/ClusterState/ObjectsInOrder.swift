@@ -40,6 +40,7 @@ public struct ObjectsInOrder: Sequence, Sendable {
                 case 9: current = Iterator.over(tables.users, ClusterObject.user)
                 case 10: current = Iterator.over(tables.stacks, ClusterObject.stack)
                 case 11: current = Iterator.over(tables.audit, ClusterObject.audit)
+                case 12: current = Iterator.over(tables.volumes, ClusterObject.volume)
                 default: return nil
                 }
             }

@@ -26,6 +26,7 @@ extension HostCertificate: TableObject {}
 extension User: TableObject {}
 extension StackRecord: TableObject {}
 extension AuditRecord: TableObject {}
+extension StoredVolume: TableObject {}
 
 /// A task is a reference already.
 extension ClusterTask: TableObject {

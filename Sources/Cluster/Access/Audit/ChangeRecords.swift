@@ -76,7 +76,7 @@ public struct ChangeRecords {
             let blank = StackRecord(id: stack.id, name: stack.name)
             return records(tables.stacks[stack.id] ?? blank, new == nil ? blank : stack)
         // These change only together with a service.
-        case .task?, .revision?, .audit?, nil: return []
+        case .task?, .revision?, .audit?, .volume?, nil: return []
         }
     }
 

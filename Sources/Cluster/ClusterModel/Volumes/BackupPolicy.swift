@@ -29,6 +29,9 @@ public struct BackupPolicy: Hashable, Sendable {
         public var period: Period
     }
 
+    /// The repository with which a request ends the backups. It is never stored.
+    public static let off = "false"
+
     public static func isLabel(_ name: String) -> Bool {
         name == Label.repository.rawValue || name.hasPrefix(Label.repository.rawValue + ".")
     }
@@ -157,7 +160,7 @@ extension ServiceSpec {
     public var backupLabels: [String: [String: String]] {
         var found: [String: [String: String]] = [:]
         for case .volume(let name, _, let definition) in task.container.mounts.lazy.map(\.source)
-        where definition.labels[BackupPolicy.Label.repository.rawValue] != nil {
+        where definition.labels[BackupPolicy.Label.repository.rawValue, default: BackupPolicy.off] != BackupPolicy.off {
             found[name] = definition.labels.filter { BackupPolicy.isLabel($0.key) }
         }
         return found

@@ -235,6 +235,7 @@ extension ClusterTables {
         case (nil, .secret), (nil, .config): return .nobody
         case (.secret(let secret), _): return .holders(.secret(secret.id))
         case (.config(let config), _): return .holders(.config(config.id))
+        case (.volume, _), (_, .volume): return .nobody
         // ``DoorOrders`` follows certificates.
         case (.certificate, _), (_, .certificate): return .nobody
         case (.revision(let revision), _), (_, .revision(let revision)):

@@ -20,6 +20,7 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
     private var isolation: String?
     private var seLinux: Docker.SELinuxContext?
     private var appArmor: Docker.AppArmorOptions?
+    fileprivate var spellsOutProtection: Bool?
 
     /// nil if the spec is written in the standard form.
     public init?(_ sent: Docker.ServiceSpec) {
@@ -35,7 +36,7 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
         if self == SpecSpelling() { return nil }
     }
 
-    private init() {}
+    fileprivate init() {}
 
     private static func standard(_ constraint: String) -> String? {
         (try? Constraint(parsing: constraint))?.description
@@ -70,6 +71,17 @@ public struct SpecSpelling: Codable, Hashable, Sendable {
 
 extension ClusterModel.ServiceSpec {
     public var hasSpelling: Bool { labels[SpecSpelling.label] != nil }
+
+    /// Whether a client without the keys `x-standby`, `x-backup` and `x-sticky` has written their labels itself.
+    public var spellsOutProtection: Bool {
+        get { spelling?.spellsOutProtection == true }
+        set {
+            if newValue == spellsOutProtection { return }
+            var next = spelling ?? SpecSpelling()
+            next.spellsOutProtection = newValue.ifTrue
+            spelling = next == SpecSpelling() ? nil : next
+        }
+    }
 
     public var spelling: SpecSpelling? {
         get { labels[SpecSpelling.label].flatMap { try? DockerJSON.decode(SpecSpelling.self, from: $0.utf8) } }
