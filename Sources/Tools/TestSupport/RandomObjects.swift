@@ -160,7 +160,10 @@ public struct RandomObjects: Sendable {
     }
 
     private mutating func volumeData() -> VolumeData {
-        VolumeData(identity: volumeIdentity(), origin: pick(), isWritten: flag(), target: text(), asideOf: text())
+        var data = VolumeData(
+            identity: volumeIdentity(), origin: pick(), isWritten: flag(), target: text(), asideOf: text())
+        data.isBeingFilled = flag()
+        return data
     }
 
     private mutating func volumeBinding() -> VolumeBinding {

@@ -20,6 +20,8 @@ public struct VolumeData: Hashable, Sendable {
     public var target: String
     /// For an aside volume: its former name.
     public var asideOf: String
+    /// A user's volume that a plain container has mounted, or whose files have not come to rest.
+    public var isBeingFilled = false
 
     public init(
         identity: VolumeIdentity, origin: Origin = .task, isWritten: Bool = false, target: String = "",
@@ -42,5 +44,7 @@ extension VolumeData: StructMessage {
         try coder.field(3, "is_written", &isWritten)
         try coder.field(4, "target", &target)
         try coder.field(5, "aside_of", &asideOf)
+        try coder.field(20, "is_being_filled", &isBeingFilled)
+        coder.uses(.refreshCount, if: isBeingFilled)
     }
 }

@@ -77,7 +77,8 @@ public struct VolumeTransfer: Hashable, Sendable {
     public var sender: SenderStatus?
     /// If cancelled: the target does not delete its copy yet, and a later transfer may use it as its base.
     public var keepsCopy = false
-    /// If finished: the source turns its volumes into this copy instead of deleting them.
+    /// If finished: the source turns its volumes into this copy instead of deleting them. If taken over: it does
+    /// so with those that have not changed since the last refresh of ``sender``'s run.
     public var keptAs: VolumeCopy?
 
     public init(

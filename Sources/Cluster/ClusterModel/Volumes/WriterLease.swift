@@ -56,13 +56,17 @@ extension Cluster {
 public enum LeaseLimits {
     /// The duration of a lease with a grantor.
     public static let duration = Duration.seconds(17)
+    /// The duration of a lease that nobody can renew while a manager reboots.
+    public static let rebootDuration = Duration.seconds(600)
+    /// How long a manager that shuts down waits until the nodes have such leases.
+    public static let farewellTimeout = Duration.seconds(10)
     /// The time that a node has for killing the tasks of an expired lease.
     public static let killTime = Duration.milliseconds(1_500)
     public static let renewalInterval = Duration.seconds(1)
     public static let requestTimeout = Duration.seconds(3)
     /// A node counts as silent after this time without a request.
     public static let silence = Duration.seconds(8)
-    /// How long a down node keeps a lease that it still renews, so that its swarmd can come back.
+    /// How long a down node keeps a lease that it still renews, if a copy is to take over.
     public static let restartTime = Duration.seconds(18)
     /// The least time between `stop-after` and the end of a lease without a grantor, for an orderly stop.
     public static let stopTime = Duration.seconds(10)
@@ -113,6 +117,8 @@ public struct LeaseOrder: StructMessage, Hashable {
     public var grantorAddress: String
     /// See ``NodeContact/privateAddress``.
     public var grantorPrivateAddress: String
+    /// `HOST:PORT` of the lease's node, if that is a worker and the grantor is behind NAT; otherwise empty.
+    public var holderAddress = ""
 
     public init(lease: WriterLease, grantorAddress: String = "", grantorPrivateAddress: String = "") {
         self.lease = lease
@@ -130,5 +136,6 @@ public struct LeaseOrder: StructMessage, Hashable {
         try coder.field(1, "lease", &lease)
         try coder.field(2, "grantor_address", &grantorAddress)
         try coder.field(3, "grantor_private_address", &grantorPrivateAddress)
+        try coder.field(4, "holder_address", &holderAddress)
     }
 }

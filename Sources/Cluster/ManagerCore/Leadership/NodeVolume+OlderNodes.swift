@@ -1,13 +1,15 @@
 import ClusterModel
 
 extension NodeVolume {
-    var isCounted: Bool { copy.map { $0.refreshes != 0 || $0.revertedFrom != 0 } ?? false }
+    /// Whether the report has fields that nodes before 0.6.0 cannot read.
+    var isCounted: Bool { self != uncounted }
 
     /// The report as nodes before 0.6.0 can read it.
     var uncounted: NodeVolume {
         var volume = self
         volume.copy?.refreshes = 0
         volume.copy?.revertedFrom = 0
+        volume.data?.isBeingFilled = false
         return volume
     }
 
