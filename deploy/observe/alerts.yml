@@ -59,9 +59,9 @@ groups:
         expr: max by (hostname, volume) (swarm_volume_standby_stale) == 1
         for: 5m
         annotations: {summary: "The standby copy of {{ $labels.hostname }}/{{ $labels.volume }} is missing, too old or failing: `swarmctl volume ls --cluster`."}
-      # The kinds that are left out have an alert above, or are part of a long first copy or move.
+      # The kinds that are left out have an alert above, leave the protection working, or are part of a long first copy or move.
       - alert: VolumeUnprotected
-        expr: max by (hostname, volume, kind) (swarm_volume_problem{kind!~"backup-overdue|move-waiting|standby-(unplaced|stale|failing|incomplete)"}) == 1
+        expr: max by (hostname, volume, kind) (swarm_volume_problem{kind!~"backup-overdue|move-waiting|standby-(unplaced|stale|failing|incomplete|freezes)"}) == 1
         for: 15m
         annotations: {summary: "The protection of {{ $labels.hostname }}/{{ $labels.volume }} does not work ({{ $labels.kind }}): `swarmctl volume ls --cluster`."}
 

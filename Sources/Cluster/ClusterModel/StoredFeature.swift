@@ -67,7 +67,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case stackSource
     case notification
     case nodeCondition
-    /// The counts of a ``VolumeCopy``, and ``VolumeData/isBeingFilled``.
+    /// The counts of a ``VolumeCopy``, ``FreezeCost``, and ``VolumeData/isBeingFilled``.
     case refreshCount
     case storedVolume
     case nodeRoutes

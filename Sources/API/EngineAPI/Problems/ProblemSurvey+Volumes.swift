@@ -32,6 +32,13 @@ extension ProblemSurvey {
             let isOld = found.kind == .standbyStale || found.kind == .standbyFailing
             problem.since = (isOld ? tables.dataTime(of: transfer) : nil) ?? transfer.since
             lost = downNode(node.id) ?? downNode(transfer.target)
+        case .standbyFreezes:
+            guard volume.freezeCost?.readsWholeFiles == true else { break }
+            problem.remedies = [
+                Docker.Remedy(
+                    "Move it to a node with XFS or Btrfs", "swarmctl", "volume", "move",
+                    "\(argument(for: node))/\(volume.name)", "NODE")
+            ]
         case .backupOverdue, .backupFailing:
             problem.since = volume.backup?.dueAt.flatMap { $0 <= now ? $0 : nil }
             problem.remedies = [
@@ -52,13 +59,14 @@ extension ProblemSurvey {
 
 extension VolumeProblem.Kind {
     fileprivate var severity: Problem.Severity {
-        [.standbyIncomplete, .keepFailing, .checkFailing].contains(self) ? .warning : .failure
+        [.standbyIncomplete, .standbyFreezes, .keepFailing, .checkFailing].contains(self) ? .warning : .failure
     }
 
     fileprivate var predicate: String {
         switch self {
         case .standbyUnplaced, .standbyIncomplete, .standbyLacksImage: "would not survive the loss of its node"
         case .standbyStale, .standbyFailing: "has no current standby copy"
+        case .standbyFreezes: "has a standby copy that stalls its task"
         case .olderData: "has gone back in time"
         case .moveWaiting: "cannot finish its move"
         case .backupOverdue: "has no current backup"

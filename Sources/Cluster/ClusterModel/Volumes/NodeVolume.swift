@@ -22,6 +22,8 @@ public struct NodeVolume: Hashable, Sendable {
     public var data: VolumeData?
     /// Set while the node has an order to send the volume.
     public var sender: SenderStatus?
+    /// Set while the refreshes of its standby copy freeze its containers for long.
+    public var freezeCost: FreezeCost?
     /// Set for a standby copy only.
     public var missingImage: MissingImage?
     /// The stack in the volume's labels; empty if there is none, and while any node is older than 0.5.0.
@@ -57,6 +59,7 @@ extension NodeVolume: StructMessage {
         try coder.field(8, "backup", &backup)
         try coder.field(9, "data", &data)
         try coder.field(20, "sender", &sender)
+        try coder.field(21, "freeze_cost", &freezeCost)
         try coder.field(40, "missing_image", &missingImage)
         try coder.field(41, "stack", &stack)
     }

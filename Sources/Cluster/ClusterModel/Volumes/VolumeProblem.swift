@@ -6,6 +6,7 @@ public struct VolumeProblem: Hashable, Sendable {
         case standbyIncomplete = "standby-incomplete"
         case standbyStale = "standby-stale"
         case standbyFailing = "standby-failing"
+        case standbyFreezes = "standby-freezes"
         case standbyLacksImage = "standby-lacks-image"
         case olderData = "older-data"
         case moveWaiting = "move-waiting"

@@ -10,6 +10,7 @@ extension NodeVolume {
         volume.copy?.refreshes = 0
         volume.copy?.revertedFrom = 0
         volume.data?.isBeingFilled = false
+        volume.freezeCost = nil
         return volume
     }
 

@@ -124,6 +124,19 @@ struct VolumeEntry {
         } else if standbyAge == nil, now - transfer.since > EngineLimits.standbyGrace {
             note(.standbyIncomplete, "\(copy) is not complete yet, so nothing can take over")
         }
+        if let cost = volume.freezeCost, node.status.state == .ready { noteFreezes(cost, interval: transfer.interval) }
+    }
+
+    private mutating func noteFreezes(_ cost: FreezeCost, interval: Duration) {
+        let tenths = cost.duration.wholeMilliseconds / 100
+        var text = "each refresh of its standby copy freezes its task for about \(tenths / 10).\(tenths % 10) s"
+        let spacing = (cost.duration * FreezeCost.timeShare).components.seconds
+        if Duration.seconds(spacing) > interval { text += ", so it is refreshed only about every \(spacing) s" }
+        let remedy =
+            cost.readsWholeFiles
+            ? "large files are read whole; keep the volume on XFS or Btrfs with reflinks and free space"
+            : "it has many files, changes or fragments; use a faster disk, or the database's own replication"
+        note(.standbyFreezes, "\(text): \(remedy)")
     }
 
     /// The problems of all volumes, as warnings of `/info`.
