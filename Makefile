@@ -29,6 +29,7 @@ TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apac
 TEST_DEPS += systemd openssh-server sudo git xz-utils zstd bzip2
 TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
 TEST_DEPS += ufw conntrack vde-wirefilter vdeplug
+TEST_DEPS += xfsprogs btrfs-progs
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
 CLIENT_DEPS := docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server

@@ -225,6 +225,17 @@ import Testing
         }
     }
 
+    @Test(arguments: ["0.5.0", "0.6.0"]) mutating func longFreezesAreStoredIfEveryNodeReadsThem(version: String) throws
+    {
+        let told = NodeDescription(hostname: "n", resources: Resources(), engineVersion: version)
+        let reports = tables.nodes.sorted.map { Change.observeNode($0.id, $0.status, told) }
+        _ = try tables.apply(Transaction(reports, time: .zero), at: tables.index + 1).get()
+        var (withheld, volume) = (WithheldFacts(), NodeVolume(name: "a", usedAt: .zero))
+        volume.freezeCost = FreezeCost(duration: .seconds(2), readsWholeFiles: true)
+        let stored = withheld.readable(.init(present: [volume], removed: []), of: tables.nodes.sorted[0].id, tables)
+        #expect(stored?.present.map { $0.freezeCost != nil } == [version == "0.6.0"])
+    }
+
     @Test mutating func theHighestCountOfACopyIsStoredOnceEveryNodeReadsIt() throws {
         var withheld = WithheldFacts()
         let node = try #require(tables.nodes.sorted.first).id

@@ -38,6 +38,9 @@ public final class FreezeWatchdog: Sendable {
 }
 
 extension ContainerRuntime {
+    /// A place for the ids of frozen containers that needs no room on a disk.
+    public var frozenListPath: String { settings.runFolder + "-frozen" }
+
     /// Returns when the watchdog is ready.
     public func startWatchdog(of containers: [Container], limit: Duration) async throws -> FreezeWatchdog {
         let supervisors = ContainerPaths.supervisors(settings: settings, layout: layout)

@@ -32,6 +32,16 @@ enum TreeSyncLimits {
     static let leaseTimeout = Duration.seconds(60)
     static let leaseRetryMicroseconds: UInt32 = 10_000
 
+    /// The size from which a file gets a ``Baseline``. Smaller ones are read in a few milliseconds.
+    static let baselineFileBytes = 4 << 20
+    /// Baselines of one sender. Each holds a descriptor; further files are read whole.
+    static let baselinesMax = 4096
+    /// Extents of a file with a baseline. Each takes 40 bytes.
+    static let extentsMax = 1 << 22
+    /// Baselines end when less than one part in this many of their disk is free, and less than the bytes below.
+    static let baselineMarginShare: UInt64 = 20
+    static let baselineMarginBytesMax: UInt64 = 8 << 30
+
     /// The disk's free space is read again after this many bytes.
     static let roomCheckBytes: UInt64 = 8 << 20
     /// The disk space that a new entry is assumed to take.

@@ -7,6 +7,10 @@ public struct PassProgress: Hashable, Sendable {
     /// The size of the emitted batches, or 0 if the pass has found no change. For a ``TreeSnapshot``, the content that
     /// was copied without reflinks.
     public var sentBytes: UInt64
+    /// Large files that may have changed, and of which ``TreeBaselines`` told the blocks to read.
+    public var trackedFiles = 0
+    /// Large files that were read whole for lack of a baseline.
+    public var untrackedFiles = 0
 
     public init(visitedBytes: UInt64 = 0, readBytes: UInt64 = 0, sentBytes: UInt64 = 0) {
         self.visitedBytes = visitedBytes

@@ -12,6 +12,7 @@ import Synchronization
 public final class TreeSender: Sendable {
     private let roots: [String]
     private let key: TreeKey
+    private let baselines: TreeBaselines?
     /// Protects the variables below.
     private let lock = Mutex(())
     /// Nil while an inventory is incomplete.
@@ -20,9 +21,10 @@ public final class TreeSender: Sendable {
     nonisolated(unsafe) private var inventory: InventoryReader
 
     /// Without an inventory, the first pass empties the receiver's roots and sends everything.
-    public init(roots: [String], key: TreeKey) {
+    public init(roots: [String], key: TreeKey, baselines: TreeBaselines? = nil) {
         self.roots = roots
         self.key = key
+        self.baselines = baselines
         index = TreeIndex(roots: roots.map { _ in nil })
         decoder = BatchDecoder(rootCount: roots.count)
         inventory = InventoryReader(rootCount: roots.count)
@@ -48,8 +50,8 @@ public final class TreeSender: Sendable {
 
     /// Emits the differences in at least one batch. An error from either closure ends the pass and is rethrown.
     ///
-    /// - Parameter isFrozen: containers wait for this pass, so it does not wait for the writeback of changed files.
-    ///   The next pass reads those files again.
+    /// - Parameter isFrozen: containers wait for this pass, so it leaves the baselines as they are, and writes back
+    ///   only files that have one. The next pass reads the changes again.
     @discardableResult
     public func pass(
         isFrozen: Bool = false, progress: (PassProgress) throws -> Void, emit: ([UInt8]) throws -> Void
@@ -62,7 +64,7 @@ public final class TreeSender: Sendable {
             }
             return try withoutActuallyEscaping(emit) { emit in
                 try TreePass.run(
-                    roots: roots, index: index, key: key, isFrozen: isFrozen,
+                    roots: roots, index: index, key: key, isFrozen: isFrozen, baselines: baselines,
                     to: BatchEmitter<TreeChange>(rootCount: roots.count, emit: emit), progress: progress)
             }
         }

@@ -15,14 +15,10 @@ public final class TreeSnapshot: Sendable {
 
     /// Whether files in this directory can have reflinks.
     public static func canClone(in folder: String) -> Bool {
-        func unnamedFile() throws -> OpenEntry {
-            let number = try File.open(folder, O_RDWR | FileConstants.unnamed, mode: 0o600).release()
-            return try OpenEntry(adopting: number, path: EntryPath(root: folder), isPathOnly: false)
-        }
         do {
-            let original = try unnamedFile()
+            let original = try OpenEntry.unnamed(in: folder)
             try original.write([1], at: 0)
-            return try unnamedFile().clone(original)
+            return try OpenEntry.unnamed(in: folder).clone(original)
         } catch { return false }
     }
 

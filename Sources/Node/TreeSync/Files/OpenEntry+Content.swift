@@ -79,13 +79,17 @@ final class BlockReader {
     /// (ext4, Btrfs) or the read (XFS) waits for that lock, so a write that began before the stat is read completely.
     ///
     /// - Parameter isDense: the file has no holes. Seeking would skip space that is reserved and not written yet.
-    func read(_ file: OpenEntry, size: Int64, isDense: Bool = false, each: (Int64, ArraySlice<UInt8>) throws -> Void)
-        throws -> Int64
-    {
+    /// - Parameter first: the offset of the first block to read.
+    /// - Parameter baseline: takes over the blocks that are read, which must be whole.
+    func read(
+        _ file: OpenEntry, from first: Int64 = 0, size: Int64, isDense: Bool = false,
+        updating baseline: Baseline? = nil,
+        each: (Int64, ArraySlice<UInt8>) throws -> Void
+    ) throws -> Int64 {
         let block = TreeSyncLimits.blockBytes
-        var next = size == 0 ? nil : try file.nextData(from: 0)
-        if isDense { next = 0 }
-        var end: Int64 = 0
+        var next = size == first ? nil : try file.nextData(from: first)
+        if isDense { next = first }
+        var end = first
         while let data = next, data < size {
             let start = data - data % block
             end = start
@@ -94,7 +98,8 @@ final class BlockReader {
                 end = min(end + block, size)
                 next = end >= size ? nil : isDense ? end : try file.nextData(from: end)
             } while end - start < TreeSyncLimits.chunkBytes && next.map { $0 < end + block } == true
-            let count = try file.read(Int(end - start), at: start, into: &buffer)
+            let cloned = baseline?.read(Int(end - start), at: start, of: file, into: &buffer)
+            let count = try cloned ?? file.read(Int(end - start), at: start, into: &buffer)
             if count > 0 { try each(start, buffer[..<count]) }
             if count < end - start { return start + Int64(count) }
         }

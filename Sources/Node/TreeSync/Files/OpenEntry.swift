@@ -17,6 +17,12 @@ enum FileConstants {
     static let omittedTime = (1 << 30) - 2
     /// FICLONE.
     static let clone: UInt = 0x4004_9409
+    /// FICLONERANGE.
+    static let cloneRange: UInt = 0x4020_940d
+    /// FS_IOC_GETFLAGS, FS_IOC_SETFLAGS and FS_NOCOW_FL.
+    static let getFlags: UInt = 0x8008_6601
+    static let setFlags: UInt = 0x4008_6602
+    static let noCopyOnWrite = 0x80_0000
 }
 
 /// An inode that stays the same whatever happens to its name.
@@ -48,6 +54,12 @@ final class OpenEntry {
             try File.open(root, O_RDONLY | O_DIRECTORY | O_NOFOLLOW).release()
         }
         return try OpenEntry(adopting: number, path: EntryPath(root: root), isPathOnly: false)
+    }
+
+    /// Creates a file that ends with its descriptor.
+    static func unnamed(in folder: String) throws -> OpenEntry {
+        let number = try File.open(folder, O_RDWR | FileConstants.unnamed, mode: 0o600).release()
+        return try OpenEntry(adopting: number, path: EntryPath(root: folder), isPathOnly: false)
     }
 
     var number: Int32 { descriptor.number }

@@ -38,10 +38,18 @@ struct BlockComparison {
         return (changes, altered)
     }
 
+    /// Skips the receiver's next block if it equals this one.
+    mutating func skip(_ block: IndexedBlock) -> Bool {
+        guard let next = remaining.first, next.number == block.number, next.hash == block.hash else { return false }
+        result.append(remaining.removeFirst())
+        return true
+    }
+
     /// One hole for all of the receiver's blocks below `number` that the source does not have.
     mutating func hole(before number: Int64) -> (change: TreeChange, altered: [Int64])? {
+        guard let next = remaining.first, next.number < number else { return nil }
         let freed = remaining.prefix { $0.number < number }.map(\.number)
-        guard let first = freed.first, let last = freed.last else { return nil }
+        let (first, last) = (next.number, freed[freed.count - 1])
         remaining.removeFirst(freed.count)
         let size = TreeSyncLimits.blockBytes
         return (.hole(offset: first * size, count: (last - first + 1) * size), freed)

@@ -1,6 +1,8 @@
 struct IndexedBlock {
     var number: Int64
     var hash: KeyedHash
+
+    var range: Range<Int64> { number * TreeSyncLimits.blockBytes..<(number + 1) * TreeSyncLimits.blockBytes }
 }
 
 /// An inode of the receiver, as the sender knows it. Hard links share one instance.

@@ -25,37 +25,46 @@ final class TreePass {
 
     private let index: TreeIndex
     private let key: TreeKey
+    private let isFrozen: Bool
+    private let baselines: TreeBaselines?
     private let target: any ChangeTarget
     private let report: (PassProgress) throws -> Void
     private let touched = TouchedParts()
     private let reader = BlockReader()
     private var budget = TreeBudget()
     private var progress = PassProgress()
+    private var rootPath = ""
+    private var largeFiles: Set<FileIdentity> = []
     private var levels: [Level] = []
     private var enteredLevels = 0
     /// The first name of each source inode with several, in the current root.
     private var firstNames: [FileIdentity: (inode: IndexedInode, path: EntryPath)] = [:]
 
     private init(
-        index: TreeIndex, key: TreeKey, target: any ChangeTarget, report: @escaping (PassProgress) throws -> Void
+        index: TreeIndex, key: TreeKey, isFrozen: Bool, baselines: TreeBaselines?, target: any ChangeTarget,
+        report: @escaping (PassProgress) throws -> Void
     ) {
         self.index = index
         self.key = key
+        self.isFrozen = isFrozen
+        self.baselines = baselines
         self.target = target
         self.report = report
     }
 
     static func run(
-        roots: [String], index: TreeIndex, key: TreeKey, isFrozen: Bool, to target: any ChangeTarget,
-        progress: (PassProgress) throws -> Void
+        roots: [String], index: TreeIndex, key: TreeKey, isFrozen: Bool, baselines: TreeBaselines? = nil,
+        to target: any ChangeTarget, progress: (PassProgress) throws -> Void
     ) throws -> PassProgress {
         try withoutActuallyEscaping(progress) { progress in
-            let pass = TreePass(index: index, key: key, target: target, report: progress)
+            let pass = TreePass(
+                index: index, key: key, isFrozen: isFrozen, baselines: baselines, target: target, report: progress)
             index.passes += 1
             do {
                 for (position, root) in roots.enumerated() {
-                    try pass.visit(root: root, at: position, isFrozen: isFrozen)
+                    try pass.visit(root: root, at: position)
                 }
+                if !isFrozen { baselines?.keep(only: pass.largeFiles) }
                 try target.finish()
                 try pass.reportProgress()
                 return pass.progress
@@ -73,13 +82,14 @@ final class TreePass {
 
     // MARK: Directories
 
-    private func visit(root path: String, at position: Int, isFrozen: Bool) throws {
+    private func visit(root path: String, at position: Int) throws {
         let root = try OpenEntry.root(path)
         let isNew = index.roots[position] == nil
         let inode = index.roots[position] ?? IndexedInode(.directory)
         if isNew { touched.newRoots.append(position) }
         index.roots[position] = inode
         firstNames = [:]
+        rootPath = path
         let level = Level(inode: inode, entering: .enterRoot(position, isNew: isNew), isNew: isNew)
         try visit(directory: root, level, ChangeDetection(root: root, isFrozen: isFrozen))
     }
@@ -170,6 +180,7 @@ final class TreePass {
 
     private func claim(_ inode: IndexedInode, for status: stat, at path: EntryPath) {
         inode.claimedInPass = index.passes
+        if deservesBaseline(status) { largeFiles.insert(status.identity) }
         if status.st_nlink > 1 { firstNames[status.identity] = (inode, path) }
     }
 
@@ -232,17 +243,52 @@ final class TreePass {
         var comparison = BlockComparison(known: inode.blocks, keepsZeros: keepsSpace)
         let isDense = keepsSpace && file.status.allocatedBytes >= UInt64(clamping: file.status.st_size)
         let visitedMax = progress.visitedBytes &+ file.status.allocatedBytes
-        let size = try reader.read(file, size: Int64(file.status.st_size), isDense: isDense) { offset, chunk in
-            let before = comparison.result.count
-            let (changes, altered) = comparison.compare(chunk, at: offset, key: key)
-            try budget.take(blocks: comparison.result.count - before, at: file.path)
-            if !changes.isEmpty { try differences(changes, altered) }
-            progress.readBytes += UInt64(chunk.count)
-            progress.visitedBytes = min(visitedMax, progress.visitedBytes &+ UInt64(chunk.count))
-            try reportProgress()
+        let baseline = baseline(of: file)
+        var size: Int64 = 0
+        /// Returns false if the file has shrunk.
+        func read(upTo end: Int64, updating baseline: Baseline?) throws -> Bool {
+            if size == end { return true }
+            size = try reader.read(file, from: size, size: end, isDense: isDense, updating: baseline) { offset, chunk in
+                let before = comparison.result.count
+                let (changes, altered) = comparison.compare(chunk, at: offset, key: key)
+                try budget.take(blocks: comparison.result.count - before, at: file.path)
+                if !changes.isEmpty { try differences(changes, altered) }
+                progress.readBytes += UInt64(chunk.count)
+                progress.visitedBytes = min(visitedMax, progress.visitedBytes &+ UInt64(chunk.count))
+                try reportProgress()
+            }
+            return size == end
         }
+        let updated = isFrozen ? nil : baseline
+        func readAll() throws {
+            for block in baseline?.unchangedBlocks(of: file, isUpdate: !isFrozen) ?? [] {
+                guard try read(upTo: block.range.lowerBound, updating: updated) else { return }
+                if let (hole, altered) = comparison.hole(before: block.number) { try differences([hole], altered) }
+                guard comparison.skip(block) else { continue }
+                try budget.take(blocks: 1, at: file.path)
+                size = block.range.upperBound
+            }
+            if updated != nil, try !read(upTo: file.wholeBlocksEnd, updating: updated) { return }
+            _ = try read(upTo: Int64(file.status.st_size), updating: nil)
+        }
+        try readAll()
         if let (hole, altered) = comparison.hole(before: .max) { try differences([hole], altered) }
         inode.blocks = comparison.result
+        updated?.endUpdate(of: file, blocks: inode.blocks)
+        if baseline?.isOpen == true {
+            progress.trackedFiles += 1
+        } else if deservesBaseline(file.status) {
+            progress.untrackedFiles += 1
+        }
         return size
+    }
+
+    private func deservesBaseline(_ status: stat) -> Bool {
+        baselines != nil && status.st_size >= TreeSyncLimits.baselineFileBytes
+    }
+
+    private func baseline(of file: OpenEntry) -> Baseline? {
+        guard deservesBaseline(file.status) else { return nil }
+        return baselines?.find(for: file) ?? (isFrozen ? nil : baselines?.create(for: file, below: rootPath))
     }
 }

@@ -207,7 +207,7 @@ extension NodeVolumes {
         }
         guard record.user.kind == .task else { return }
         do {
-            try claims.change(record.user, isDurable: false) { $0.hasEnded = true }
+            try claims.noteEnd(of: record.user)
         } catch { log.error("\(error)") }
     }
 

@@ -131,6 +131,13 @@ final class VolumeClaims: Sendable {
         if let fault { throw fault }
     }
 
+    /// Records that a task has exited. That holds even if the write fails, or else its volumes could not leave a full
+    /// disk; the next daemon learns it from the container.
+    func noteEnd(of user: VolumeUser) throws(Failure) {
+        defer { known.withLock { $0[user.id]?.hasEnded = true } }
+        try change(user, isDurable: false) { $0.hasEnded = true }
+    }
+
     /// The containers that keep a volume from being removed, sorted by name.
     func users(of volume: String) -> [VolumeUser] {
         all.filter { record in record.claims.contains { $0.volume == volume && record.holds($0) } }.map(\.user)

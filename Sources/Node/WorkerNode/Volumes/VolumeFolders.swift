@@ -206,7 +206,14 @@ extension VolumeFolders {
     func mark(_ name: String, as copy: VolumeCopy?) throws(Failure) { try set(Marker.copy, of: name, to: copy) }
 
     func mark(_ name: String, isLocked: Bool) throws(Failure) {
-        try set(Marker.locked, of: name, to: isLocked ? EmptyMessage() : nil)
+        do { try set(Marker.locked, of: name, to: isLocked ? EmptyMessage() : nil) } catch {
+            // Only the marker's name counts, and a hard link needs neither a block nor an inode of a full disk.
+            let marker = "\(path)/\(name)/\(Marker.locked)"
+            let files = [record(name), "\(path)/\(name)/\(IdentityMarker.fileName)"]
+            guard isLocked, files.contains(where: { link($0, marker) == 0 }),
+                (try? File.synchronizeFolder(of: marker)) != nil
+            else { throw error }
+        }
     }
 
     private func set(_ marker: String, of name: String, to value: (some MessageValue)?) throws(Failure) {

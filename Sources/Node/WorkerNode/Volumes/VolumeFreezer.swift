@@ -12,6 +12,8 @@ struct VolumeFreezer: Sendable {
 
     /// Lists the frozen containers, so that the next daemon thaws them if this one and its watchdog are killed.
     private var marker: String { "\(volumes.folders.path)/.frozen" }
+    /// Takes the place of ``marker`` while the volumes' disk is full.
+    private var spareMarker: String { runtime.frozenListPath }
 
     /// A limit for messages, without the rounding of ages.
     static func text(of limit: Duration) -> String {
@@ -31,10 +33,12 @@ struct VolumeFreezer: Sendable {
 
     /// Runs `body` while the volumes' containers are frozen. One call runs at a time.
     ///
+    /// - Parameter onThaw: gets the time for which containers were frozen, also if `body` fails.
     /// - Throws: ``Failure`` `deadlineExceeded` at the limit, at which the containers are thawed and `body` is
     ///   cancelled; `conflict` if a container started or was thawed meanwhile, whose writes `body` may have seen.
     func frozen<Result: Sendable>(
-        _ names: [String], limit: Duration, _ body: @escaping @Sendable () async throws -> Result
+        _ names: [String], limit: Duration, onThaw: @escaping @Sendable (Range<Instant>) -> Void = { _ in },
+        _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         try await volumes.turns.take(marker) {
             try Task.checkCancellation()
@@ -46,7 +50,11 @@ struct VolumeFreezer: Sendable {
             let frozen = containers
             let watchdog = try await runtime.startWatchdog(of: frozen, limit: limit + VolumeLimits.watchdogMargin)
             defer { watchdog.dismiss() }
-            try File.replace(marker, with: Array(frozen.map(\.id).joined(separator: "\n").utf8), isDurable: false)
+            let list = Array(frozen.map(\.id).joined(separator: "\n").utf8)
+            do { try File.replace(marker, with: list, isDurable: false) } catch {
+                try File.replace(spareMarker, with: list, isDurable: false)
+            }
+            let start = Clock.now
             return try await withThrowingTaskGroup(of: Result.self) { group in
                 let outcome: Swift.Result<Result?, any Error>
                 do {
@@ -63,7 +71,9 @@ struct VolumeFreezer: Sendable {
                 } catch { outcome = .failure(error) }
                 // Thaw before waiting for `body` to notice its cancellation.
                 group.cancelAll()
+                let end = Clock.now
                 await thaw(frozen)
+                if !frozen.isEmpty { onThaw(start..<end) }
                 guard let result = try outcome.get() else { throw CancellationError() }
                 return result
             }
@@ -87,7 +97,7 @@ struct VolumeFreezer: Sendable {
 
     /// Thaws the containers that an earlier run of the daemon left frozen.
     func thawLeftovers() async {
-        guard let text = try? File.readText(marker) else { return }
+        let text = [marker, spareMarker].compactMap { try? File.readText($0) }.joined(separator: "\n")
         var found: [Container] = []
         for id in text.split(separator: "\n") {
             if let container = await container(String(id)) { found.append(container) }
@@ -103,7 +113,7 @@ struct VolumeFreezer: Sendable {
                     if container.process.isAlive { volumes.log.error("a container stays frozen: \(error)") }
                 }
             }
-            try? File.remove(marker)
+            for path in [marker, spareMarker] { try? File.remove(path) }
         }.value
     }
 }

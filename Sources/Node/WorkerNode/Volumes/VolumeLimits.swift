@@ -57,6 +57,20 @@ enum VolumeLimits {
     static let measuringTimeout = Duration.seconds(2)
     static let measuringInterval = Duration.milliseconds(10)
 
+    /// Frozen time that may exceed the allowed share, so that one slow freeze postpones no refresh.
+    static let freezeBurst = Duration.seconds(1)
+    /// Freezes of this length are reported, until they take less than half of it.
+    static let longFreeze = Duration.milliseconds(500)
+    /// Successive refreshes after which that report begins or ends.
+    static let freezesUntilReport = 2
+    /// A refresh repeats a live pass that has read more than this, so that less is left for its freeze.
+    static let smallPassBytes: UInt64 = 16 << 20
+    static let repeatedPasses = 2
+    /// The changes of a frozen pass that are held in memory; the others go to a file.
+    static let spoolMemoryBytes = 32 << 20
+    /// How often a source checks that the reflinks of large files leave room on their disk.
+    static let baselineRoomInterval = Duration.milliseconds(500)
+
     /// Added to a freeze's limit for the watchdog, whose time also includes the wait for the containers to stop.
     static let watchdogMargin = Duration.seconds(5)
 

@@ -46,7 +46,9 @@ struct CopySession {
             writers.continuation.yield(writer)
             while true { try await Task.sleep(for: VolumeLimits.sendCeiling) }
         } reading: { answers in
-            let sender = TreeSender(roots: roots, key: key)
+            // A plain move never freezes its tasks.
+            let baselines = transfer.phase == .standby || transfer.interval > .zero ? TreeBaselines() : nil
+            let sender = TreeSender(roots: roots, key: key, baselines: baselines)
             var answers = answers.makeAsyncIterator()
             // First, because the writing side never runs if the call fails at once.
             let state: VolumeCopy
@@ -78,9 +80,19 @@ struct CopySession {
                         counts: start.volumes.map { $0.refreshes ?? 0 })
                     try await session.runSteps()
                 }
+                if let baselines { group.addTask { try await watchRoom(for: baselines) } }
                 try await group.next()
             }
         }
+    }
+
+    /// Runs until it is cancelled, in a task of its own because a pass may wait for the network.
+    private static func watchRoom(for baselines: TreeBaselines) async throws {
+        while (try? await Task.sleep(for: VolumeLimits.baselineRoomInterval)) != nil {
+            if !baselines.isEmpty { try await OwnThread.run("volume-room") { baselines.yieldRoom() } }
+        }
+        try await OwnThread.run("volume-room") { baselines.removeAll() }
+        throw CancellationError()
     }
 
     private mutating func runSteps() async throws {
@@ -145,11 +157,7 @@ struct CopySession {
             }
         } else if state.stage < .final, transfer.phase != .switching || lastRound == nil {
             // While tasks are about to stop, only a new session freezes them: its round clears an earlier fault.
-            let interval = transfer.phase == .standby ? transfer.interval : VolumeLimits.sendCeiling
-            let flush = sending.read { $0.flushRequest }
-            if lastRound.map({ last in Clock.now >= last + interval || flush.map { $0 >= last } == true }) ?? true {
-                return try await refresh()
-            }
+            if isRefreshDue { return try await refresh() }
         }
         // An empty pass reveals a broken session before the next round depends on it.
         if Clock.now >= lastProbe + VolumeLimits.probeInterval {
@@ -158,6 +166,18 @@ struct CopySession {
         }
         try await Task.sleep(
             for: transfer.phase == .switching ? VolumeLimits.handoverInterval : VolumeLimits.idleInterval)
+    }
+
+    private var refreshInterval: Duration { transfer.phase == .standby ? transfer.interval : VolumeLimits.sendCeiling }
+
+    private var isRefreshDue: Bool {
+        let (flush, freezes) = sending.read { ($0.flushRequest, $0.freezes) }
+        // A move waits for the first round of a session.
+        guard let lastRound else {
+            return transfer.phase.isMoving || freezes.allowsFreeze(at: Clock.now, request: flush)
+        }
+        if let flush, flush >= lastRound { return true }
+        return Clock.now >= lastRound + refreshInterval && freezes.allowsFreeze(at: Clock.now)
     }
 
     private func checkVolumes(for transfer: VolumeTransfer) throws(Failure) {
@@ -182,28 +202,22 @@ struct CopySession {
         try await commit(isNear ? .caughtUp : state.stage, nil)
     }
 
-    /// Brings the copy to one moment of the volumes. The second pass reads only what changed during the first, and
-    /// goes to a file, so that no container stays frozen for the network's sake.
+    /// Brings the copy to one moment of the volumes. The frozen pass reads only what changed since the live one.
     private mutating func refresh() async throws {
         let (start, startTime) = (Clock.now, Clock.wallTime)
         var time = startTime
         let lastOfRun = sending.read { $0.endingRun }
+        var pass = try await send()
         // If no file has changed since the last round, the copy still shows the present.
-        let hasChanges = try await send() || lastRound == nil
+        let hasChanges = pass.readBytes > 0 || pass.sentBytes > 0 || pass.trackedFiles > 0 || lastRound == nil
         if hasChanges {
-            let folder = try volumes.stagingFolder()
-            defer { try? File.removeTree(folder) }
-            let spool = "\(folder)/changes"
-            time = try await sending.freezer.frozen(transfer.volumes, limit: ModelLimits.freeze) { [sender] in
-                let time = Clock.wallTime
-                try await BlockingStream.run { stream in
-                    let file = try BatchFile(creating: spool)
-                    try sender.pass(isFrozen: true, progress: { _ in try stream.check() }, emit: file.append)
-                    try file.finish(isDurable: false)
-                }
-                return time
+            for _ in 0..<VolumeLimits.repeatedPasses
+            where pass.trackedFiles > 0 && pass.readBytes > VolumeLimits.smallPassBytes {
+                pass = try await send()
             }
-            try await send { stream in try BatchFile.read(spool, stream.emit) }
+            time = try await sendFrozenPass(readsWholeFiles: pass.untrackedFiles > 0)
+        } else {
+            sending.change { $0.freezes.noteRefreshWithoutFreeze() }
         }
         // No copy may get a higher count than the last round of a move, whose target continues the count.
         let isNews = hasChanges && !transfer.volumes.contains(where: volumes.catalog.isLocked)
@@ -212,13 +226,43 @@ struct CopySession {
         sending.change { $0.lastRound = start }
     }
 
+    /// Spools the pass, so that no container stays frozen for the network's sake.
+    ///
+    /// - Returns: the moment that the pass shows.
+    private func sendFrozenPass(readsWholeFiles: Bool) async throws -> Timestamp {
+        func frozen(_ pass: @escaping @Sendable () async throws -> Void) async throws -> Timestamp {
+            let onThaw: @Sendable (Range<Instant>) -> Void = { [sending, interval = refreshInterval] freeze in
+                sending.change { $0.freezes.note(freeze, readsWholeFiles: readsWholeFiles, interval: interval) }
+            }
+            return try await sending.freezer.frozen(transfer.volumes, limit: ModelLimits.freeze, onThaw: onThaw) {
+                let time = Clock.wallTime
+                try await pass()
+                return time
+            }
+        }
+        let spool = ChangeSpool(in: volumes.folders)
+        defer { spool.discard() }
+        do {
+            let time = try await frozen { [sender] in
+                _ = try await BlockingStream.run { stream in
+                    try sender.pass(isFrozen: true, progress: { _ in try stream.check() }, emit: spool.append)
+                }
+            }
+            try await send { stream in try spool.read(stream.emit) }
+            return time
+        } catch is ChangeSpool.Overflow where transfer.phase.isMoving {
+            // A move is the way off a full disk, so it lets the containers wait for the network.
+            spool.discard()
+            return try await frozen { [self] in _ = try await send(isLast: true) }
+        }
+    }
+
     /// Sends a pass over the live volumes.
     ///
-    /// - Parameter isLast: the tasks have stopped and wait for this pass.
-    /// - Returns: whether it has read or sent anything.
+    /// - Parameter isLast: the tasks are stopped or frozen, and wait for this pass.
     @discardableResult
-    private func send(isLast: Bool = false) async throws -> Bool {
-        let isNews = Atomic(false)
+    private func send(isLast: Bool = false) async throws -> PassProgress {
+        let result = Mutex(PassProgress())
         let meter = Mutex(PassMeter())
         let measure: @Sendable ((inout PassMeter) -> Void) -> Void = { [sending] change in
             meter.withLock { meter in
@@ -237,11 +281,11 @@ struct CopySession {
                     measure { $0.noteQueued() }
                     try stream.emit(batch)
                 })
-            isNews.store(total.readBytes > 0 || total.sentBytes > 0, ordering: .relaxed)
+            result.withLock { $0 = total }
         } onSent: {
             measure { $0.noteSent() }
         }
-        return isNews.load(ordering: .relaxed)
+        return result.withLock { $0 }
     }
 
     private func send(_ produce: @escaping @Sendable (BlockingStream) throws -> Void, onSent: () -> Void = {})

@@ -236,7 +236,12 @@ extension NodeVolumes {
             } else if let copy = transfer.keptAs {
                 try checkUnused(name)
                 // The lock ends with the order.
-                try folders.mark(name, as: copy)
+                do throws(Failure) { try folders.mark(name, as: copy) } catch {
+                    guard error.code == .resourceExhausted else { throw error }
+                    // The target has all of the data, and a copy on a full disk could not be refreshed.
+                    log.notice("the volume \(name) has moved, and this node's disk is too full to keep it as a copy")
+                    return try await delete(volume)
+                }
                 catalog.change(name) { $0.copy = copy }
             } else {
                 try await delete(volume)

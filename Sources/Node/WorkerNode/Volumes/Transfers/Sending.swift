@@ -21,6 +21,8 @@ final class Sending: Sendable {
         /// When a round was asked for, and when the last complete one began.
         var flushRequest: Instant?
         var lastRound: Instant?
+        /// Outlasts sessions, because a freeze that reaches its limit ends one.
+        var freezes = FreezeBudget()
         /// The target's last answer.
         var copy: VolumeCopy?
         /// The daemon's run once its tasks have ended for good, else 0.

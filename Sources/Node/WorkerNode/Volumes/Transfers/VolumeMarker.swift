@@ -1,3 +1,4 @@
+import Glibc
 import LinuxSystem
 import Primitives
 
@@ -8,7 +9,10 @@ enum VolumeMarker {
     static func write(_ value: some MessageValue, to path: String) throws(Failure) {
         do throws(Errno) {
             try File.replace(path, with: value.serialized(after: [version]))
-        } catch { throw Failure(.internal, "cannot write \(path): \(error)") }
+        } catch {
+            let isFull = error == .noSpace || error == Errno(EDQUOT)
+            throw Failure(isFull ? .resourceExhausted : .internal, "cannot write \(path): \(error)")
+        }
     }
 
     /// - Returns: nil if there is no such file.

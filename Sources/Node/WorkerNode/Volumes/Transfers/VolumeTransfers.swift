@@ -105,14 +105,20 @@ public actor VolumeTransfers {
     /// Reports one status for each volume. That of its standby copy takes precedence.
     private func publishSenders() {
         var statuses: [String: SenderStatus] = [:]
+        var costs: [String: FreezeCost] = [:]
         for sending in sendings.values {
             let (transfer, status) = (sending.order.transfer, sending.status(run: run))
             for name in transfer.volumes where statuses[name] == nil || transfer.phase == .standby {
                 statuses[name] = status
+                costs[name] = sending.read { $0.freezes.cost }
             }
         }
-        let changed = volumes.catalog.list.filter { $0.sender != statuses[$0.name] }
-        for volume in changed { volumes.catalog.change(volume.name) { $0.sender = statuses[volume.name] } }
+        let changed = volumes.catalog.list.filter { $0.sender != statuses[$0.name] || $0.freezeCost != costs[$0.name] }
+        for volume in changed {
+            volumes.catalog.change(volume.name) {
+                ($0.sender, $0.freezeCost) = (statuses[volume.name], costs[volume.name])
+            }
+        }
         if !changed.isEmpty { volumes.onChange() }
     }
 
