@@ -46,7 +46,7 @@ PACKAGE_DEPS += shellcheck gnupg gpgv python3-yaml python3-jsonschema python3-ji
 STORAGE_DEPS := nfs-kernel-server samba rclone fuse3
 # Programs that the benchmarks compare with; their services are never started.
 BENCH_DEPS := etcd-server openssl docker.io runc crun docker-registry
-BENCH_DEPS += rsync restic postgresql-15
+BENCH_DEPS += rsync restic postgresql-15 xfsprogs btrfs-progs
 BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 
 .PHONY: help
@@ -311,8 +311,8 @@ bench-move: bench-deps build ## Move and back up a volume of GIGABYTES (2) under
 	@Tests/benchmarks/move.py $(RELEASE)
 
 .PHONY: bench-standby
-bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and check what its standby copy loses.
-	@Tests/benchmarks/standby.py $(RELEASE)
+bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and check its copy; with FILE_SYSTEM=xfs, btrfs or ext4, measure freezes.
+	@$(if $(FILE_SYSTEM),Tests/benchmarks/freezes.py, Tests/benchmarks/standby.py) $(RELEASE)
 
 .PHONY: bench-names
 bench-names: bench-deps build ## Measure the containers' resolver against Docker's, and how fast a change reaches all nodes.

@@ -16,7 +16,7 @@ for name; do
     start=$SECONDS
     case $name in
     overlay | snapshot) baseline=none ;;
-    control | failover | growth | move | rollout | standby) baseline=${BASELINE:-none} ;;
+    control | failover | freezes | growth | move | rollout | standby) baseline=${BASELINE:-none} ;;
     *) baseline=${BASELINE:-} ;;
     esac
     # The timeout runs inside the namespaces, so that the benchmark gets SIGTERM and can clean up.
