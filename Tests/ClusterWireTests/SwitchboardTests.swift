@@ -10,7 +10,7 @@ import Testing
 @Suite(.timeLimit(.minutes(5))) struct SwitchboardTests {
     private let home = NodeID(value: 2)
     private let caller = NodeID(value: 3)
-    private let switchboard = Switchboard(lifetime: .seconds(300)) { true }
+    private let switchboard = Switchboard(lifetime: .seconds(300)) { _ in true }
 
     /// Presents a ticket, and returns the far end of its connection.
     private func present(_ ticket: [UInt8]) throws -> Int32 {
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func onlyManagersConnectAndOnlyToNodesThatAttend() {
-        #expect(throws: Failure.self) { try Switchboard(isManager: { false }).attend(home) }
+        #expect(throws: Failure.self) { try Switchboard(serves: { _ in false }).attend(home) }
         #expect(throws: Failure.self) { try switchboard.ticket(to: home, for: caller) }
     }
 

@@ -25,6 +25,8 @@ private struct LeaseWorld {
     var isDaemonAway = false
     var hasSaidFarewell = false
     var hasMajority = true
+    /// Node 1, which is the only manager, has said farewell.
+    var isManagerEnding = false
     var longestDelay = 0
     private(set) var second = 0
     private var lastHeard = [0, 0, 0]
@@ -49,8 +51,10 @@ private struct LeaseWorld {
                 hostname: "n\(number)", resources: Resources(nanoCPUs: 1, memoryBytes: 1),
                 engineVersion: EngineVersion.current.description, volumes: number == 1 ? [copy] : [])
             let status = NodeStatus(state: .ready, address: "192.0.2.\(number)")
-            try apply(
-                .create(.node(Node(id: id, spec: NodeSpec(role: .worker), description: description, status: status))))
+            let role: NodeRole = number == 1 ? .manager : .worker
+            var node = Node(id: id, spec: NodeSpec(role: role), description: description, status: status)
+            if role == .manager { node.manager = ManagerStatus(raftID: 1, address: "192.0.2.1:2377") }
+            try apply(.create(.node(node)))
         }
         try keepCopy(on: 1)
         try run(5)
@@ -119,6 +123,7 @@ private struct LeaseWorld {
         let isDown = second - lastHeard[number] >= 15
         status.state = isDown ? .down : .ready
         status.cause = isDown && !hasSaidFarewell ? .heartbeatFailure : nil
+        if number == 1, isManagerEnding { (status.state, status.cause) = (.down, nil) }
         try apply(.observeNode(id, status, nil))
         guard !cut.contains(link), answers[link] == nil else { return }
         let (sentAt, now) = (clock(number), clock(3))
@@ -152,7 +157,7 @@ private struct LeaseWorld {
             var random = SeededRandom(seed: seed)
             for _ in 0..<60 {
                 let number = Int.random(in: 1...2, using: &random)
-                switch Int.random(in: 0..<8, using: &random) {
+                switch Int.random(in: 0..<9, using: &random) {
                 case 0: world.cut.formSymmetricDifference([.leader(0)])
                 case 1: world.cut.formSymmetricDifference([.leader(number)])
                 case 2: world.cut.formSymmetricDifference([.peer(number)])
@@ -162,11 +167,13 @@ private struct LeaseWorld {
                         orders: world.grantors[number].orders, now: world.clock(number))
                 case 5: try world.keepCopy(on: number)
                 case 6: world.isDaemonAway.toggle()
+                case 7: world.isManagerEnding = seed % 4 == 0 && !world.isManagerEnding
                 default: world.longestDelay = Int.random(in: 0...12, using: &random)
                 }
                 if try world.run(Int.random(in: 1...12, using: &random)).stopped != nil { stops += 1 }
             }
             (world.cut, world.isDaemonAway, world.longestDelay) = ([], false, 0)
+            world.isManagerEnding = false
             try world.run(20)
             #expect(world.mayWrite && world.tables.cluster?.leases.count == 1, "seed \(seed)")
         }
@@ -186,7 +193,7 @@ private struct LeaseWorld {
             ("majority and standby", 17...18, nil, { ($0.hasMajority, $0.cut) = (false, [.peer(1)]) }),
             ("source", 17...18, 19...21, { $0.cut = [.leader(0), .peer(1)] }),
             ("link to the managers", 32...35, 34...37, { $0.cut = [.leader(0)] }),
-            ("swarmd", 50...53, 52...55, { $0.isDaemonAway = true }),
+            ("swarmd", nil, nil, { $0.isDaemonAway = true }),
         ]
         for (name, killed, stopped, lose) in rows {
             var world = try LeaseWorld()
@@ -200,7 +207,7 @@ private struct LeaseWorld {
     }
 
     @Test func aDaemonThatReturnsAfterTheRevocationKeepsItsTasks() throws {
-        var world = try LeaseWorld()
+        var world = try LeaseWorld(labels: [Disconnect.replaceAfter.label: "31s"])
         world.isDaemonAway = true
         try world.run(45)
         #expect(world.tables.cluster?.leases.first?.phase == .revoked)
@@ -218,6 +225,34 @@ private struct LeaseWorld {
         try world.apply(.observeNode(target.id, target.status, target.description))
         try world.run(60)
         #expect(world.fence == (isRefreshed ? .stopped : .pending))
+    }
+
+    @Test(arguments: [200, 400]) func aCopyAgesWhileItsSourceRunsWithoutSwarmd(seconds: Int) throws {
+        var world = try LeaseWorld()
+        try world.change { cluster, _ in cluster.transfers[0].sender = SenderStatus(run: 1) }
+        world.isDaemonAway = true
+        let times = try world.run(seconds)
+        world.cut = [.leader(0), .peer(1)]
+        try world.run(400)
+        #expect(times.killed == nil && world.fence == .stopped)
+        #expect(world.tables.shortfall(of: world.tables.transfers[0]) == (seconds == 400 ? .tooOld : nil))
+    }
+
+    @Test(arguments: [true, false]) func aLeaseLastsThroughTheRebootOfTheOnlyManager(isSourceLost: Bool) throws {
+        var world = try LeaseWorld()
+        #expect(world.tables.slotsStopped(byRebootOf: LeaseWorld.nodes[1]) == ["db.1"])
+        world.isManagerEnding = true
+        try world.run(4)
+        #expect(world.tables.slotsStopped(byRebootOf: LeaseWorld.nodes[1]) == [])
+        (world.hasMajority, world.cut) = (false, [.peer(1)])
+        let reboot = try world.run(300)
+        #expect(reboot.killed == nil)
+        (world.hasMajority, world.isManagerEnding, world.keeper) = (true, false, LeaseKeeper())
+        world.grantors[1] = LeaseGrantor(orders: world.grantors[1].orders, now: world.clock(1))
+        world.cut = isSourceLost ? [.leader(0), .peer(1)] : []
+        let times = try world.run(650)
+        #expect((times.killed != nil) == isSourceLost && (times.stopped != nil) == isSourceLost)
+        if !isSourceLost { #expect(world.tables.cluster?.leases.map(\.duration) == [LeaseLimits.duration]) }
     }
 
     @Test func anExplicitStopAfterNeedsTheManagers() throws {

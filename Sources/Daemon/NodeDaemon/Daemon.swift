@@ -340,7 +340,7 @@ extension Daemon {
     /// containers with their stop settings, and removes their networks. No container starts until the daemon is
     /// restarted.
     ///
-    /// - Returns: warnings about standby copies that lack the last writes.
+    /// - Returns: warnings about standby copies that lack the last writes, and leases that will run out.
     /// - Throws: ``Failure`` `unavailable` while the node joins or leaves.
     private func endContainers() async throws -> [String] {
         try await changing { daemon in
@@ -354,7 +354,10 @@ extension Daemon {
             async let plain: Void = machine.endPlainContainers()
             await agent?.worker.end()
             await plain
-            let warnings = await daemon.runtime?.transfers.flush() ?? []
+            var warnings = await daemon.runtime?.transfers.flush() ?? []
+            if let runtime = daemon.runtime, let manager = runtime.manager {
+                warnings += await manager.awaitRebootLeases(of: runtime.id)
+            }
             for warning in warnings { daemon.log.warning("\(warning)") }
             await machine.standAlone()
             daemon.log.notice("no container runs here any more, until swarmd is started again")

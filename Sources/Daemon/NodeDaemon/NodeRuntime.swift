@@ -201,7 +201,8 @@ final class NodeRuntime: Sendable {
                 tasks.imageService, transfers.service, backups.service, worker.leases.service,
             ] + slot.services,
             links: slot.links,
-            tunnels: tunnels, connections: accepted)
+            tunnels: tunnels, carriesCalls: { [worker] in worker.leases.hiddenGrantors.contains($0) },
+            connections: accepted)
         var failure: (any Error)?
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -210,7 +211,9 @@ final class NodeRuntime: Sendable {
                 group.addTask { [backups] in await backups.run() }
                 group.addTask { [self] in await conditions.run(worker, keeper) }
                 group.addTask { [self] in
-                    await worker.leases.run(worker, credentials, connections, address: membership.listenAddress)
+                    await worker.leases.run(worker, credentials, connections, address: membership.listenAddress) {
+                        self.manager?.hiddenGrantors ?? []
+                    }
                 }
                 group.addTask { await self.followVolumeOrders() }
                 group.addTask { await self.attendManagers() }
@@ -233,7 +236,7 @@ final class NodeRuntime: Sendable {
 
     /// Runs until cancelled.
     private func attendManagers() async {
-        await connections.attendManagers(for: membership.listenAddress) { [keeper, slot] in
+        await worker.leases.attend(connections, for: membership.listenAddress) { [keeper, slot] in
             keeper.isBehindNAT.load(ordering: .relaxed) && slot.manager == nil
         }
     }

@@ -12,6 +12,8 @@ extension Simulation {
         /// The leader renews the lease last, so the count of the copy's node ends too early.
         case cutOffFromWorkersFirst
         case shutdown, shutdownWithoutRefresh
+        /// Only the fence process renews the lease.
+        case daemonAway
         /// The managers send the next task before they hear that the data is gone.
         case diskLostAtRestart
         case diskReverted, cutOffWithRevertedCopy
@@ -46,6 +48,9 @@ extension Simulation {
             let end = now + Self.outage
             source.leases.partedFromWorkersUntil = end
             scheduler.after(Self.lease) { [self] in if !isCalm { source.cutOff(until: end) } }
+        case .daemonAway:
+            source.crash(isReboot: false)
+            scheduler.after(Self.outage + Self.lease) { source.start() }
         case .shutdown: source.shutDown(for: Self.outage)
         case .shutdownWithoutRefresh:
             source.leases.partedFromWorkersUntil = now + Self.outage

@@ -5,17 +5,18 @@ import GRPCNIOTransportHTTP2Posix
 public import Primitives
 
 extension NodeListener {
-    /// Serves only renewals of leases at a node's port, until cancelled.
+    /// Serves only renewals of leases at a node's port, and the ``Switchboard`` for their grantors, until cancelled.
     public static func serveRenewals(
-        listener: Int32, credentials: CredentialStore, renew: @escaping @Sendable (NodeID) -> [LeaseID]
+        listener: Int32, credentials: CredentialStore, accepted: AcceptedConnections,
+        carriesCalls: @escaping @Sendable (NodeID) -> Bool, renew: @escaping @Sendable (NodeID) -> [LeaseID]
     ) async throws {
         try SegmentSize.limit(onListener: listener)
-        let (service, accepted) = (AbsentDaemon(renew: renew), AcceptedConnections())
+        let service = AbsentDaemon(renew: renew)
         // Tunnels fail as they do at a socket without a listener.
         let server = try server(
             listener: listener, credentials: credentials, acceptsJoiners: { false }, standing: { .member($0.role) },
             onRefusal: { _ in }, services: [service], links: service,
-            tunnels: TunnelService(socketPath: "/dev/null") { _ in }, connections: accepted)
+            tunnels: TunnelService(socketPath: "/dev/null") { _ in }, carriesCalls: carriesCalls, connections: accepted)
         try await serve(server, accepted)
     }
 }
@@ -28,8 +29,9 @@ private struct AbsentDaemon: RegistrableRPCService, LinkService {
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
         router.answer(NodeCalls.renewLeases) { _, caller in ListMessage(renew(try caller.member())) }
-        for name in AuthorizationTable.callers.keys where name != NodeCalls.renewLeases.descriptor.fullyQualifiedMethod
-        {
+        let served = [NodeCalls.renewLeases.descriptor, NodeCalls.attend.descriptor, NodeCalls.reach.descriptor]
+            .map(\.fullyQualifiedMethod)
+        for name in AuthorizationTable.callers.keys where !served.contains(name) {
             let parts = name.split(separator: "/").map(String.init)
             guard parts.count == 2 else { continue }
             router.registerHandler(

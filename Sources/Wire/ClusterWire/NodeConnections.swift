@@ -18,6 +18,8 @@ public final class NodeConnections: Sendable {
         var privateAddress = ""
         var windowBytes = WireLimits.windowBytes
         var isForSession = false
+        /// This node's own listener, if the connection goes only through its ``Switchboard``.
+        var switchboard: NodeContact?
     }
 
     private struct Connection {
@@ -66,6 +68,17 @@ public final class NodeConnections: Sendable {
     /// The client for a node, which may be a worker.
     public func client(to contact: NodeContact) throws -> Client { try client(to: End(contact)) }
 
+    /// The client for a node behind NAT that attends this one. Its connection depends on no manager.
+    ///
+    /// - Parameter listener: the `HOST:PORT` on which this node listens.
+    public func client(to contact: NodeContact, attending listener: String) throws -> Client {
+        var end = End(contact)
+        end.switchboard = NodeContact(
+            node: credentials.current.identity.node,
+            address: HostPort.replacingWildcard(in: listener, with: "127.0.0.1"))
+        return try client(to: end)
+    }
+
     /// The client for a node's logs. It has a connection of its own with a small window, because the reader of a log
     /// may stall for as long as the user likes.
     public func logClient(to contact: NodeContact) throws -> Client {
@@ -92,7 +105,7 @@ public final class NodeConnections: Sendable {
         }
     }
 
-    private func client(to end: End) throws -> Client {
+    func client(to end: End) throws -> Client {
         if let known = connections.withLock({ $0[end]?.client }) { return known }
         let security = try HTTP2ClientTransport.Posix.TransportSecurity.mTLS(
             certificateReloader: PresentCertificate(credentials: credentials)

@@ -1,4 +1,4 @@
-internal import ClusterModel
+public import ClusterModel
 public import GRPCCore
 public import GRPCNIOTransportHTTP2Posix
 internal import NIOCore
@@ -23,6 +23,7 @@ public struct NodeListener: Sendable {
     ///   - tunnels: serves managers' tunnels.
     ///   - patience: timeout for a connection's first bytes, including the handshake.
     ///   - callerCheck: interval at which the caller of a long-running call or a tunnel is authorized again.
+    ///   - carriesCalls: whether a node behind NAT may take calls through this one, even if that is no manager.
     ///   - connections: tracks accepted connections, for ``serve(_:_:)`` to close.
     public static func server(
         listener: Int32, credentials: CredentialStore, acceptsJoiners: @escaping @Sendable () -> Bool,
@@ -31,6 +32,7 @@ public struct NodeListener: Sendable {
         onRefusal: @escaping @Sendable (String) -> Void,
         services: [any RegistrableRPCService], links: any LinkService, tunnels: TunnelService,
         patience: Duration = WireLimits.firstBytes, callerCheck: Duration = WireLimits.callerCheck,
+        carriesCalls: @escaping @Sendable (NodeID) -> Bool = { _ in false },
         connections: AcceptedConnections
     ) throws -> Server {
         let verification = verification(credentials, acceptsJoiners: acceptsJoiners, root: root, onRefusal: onRefusal)
@@ -46,7 +48,8 @@ public struct NodeListener: Sendable {
         let authorization = Authorization(clock: credentials.clock, standing: standing, period: callerCheck)
         let linkListener = LinkListener(links, tunnels, authorization, patience: patience)
         let pacer = ConnectionPacer()
-        let switchboard = Switchboard(isManager: acceptsJoiners)
+        let switchboard = Switchboard { acceptsJoiners() || carriesCalls($0) }
+        connections.switchboard.withLock { $0 = switchboard }
         let linkSecurity = try credentials.linkSecurity()
         let mover = LinkMover { channel in
             connections.add(channel)
@@ -140,8 +143,12 @@ public struct NodeListener: Sendable {
 /// The open connections that a listener has accepted.
 public final class AcceptedConnections: Sendable {
     private let channels = Mutex<[ObjectIdentifier: any Channel]>([:])
+    fileprivate let switchboard = Mutex<Switchboard?>(nil)
 
     public init() {}
+
+    /// Whether any of them is passed on to a node behind NAT.
+    public var isCarrying: Bool { switchboard.withLock { $0 }?.isCarrying == true }
 
     func add(_ channel: any Channel) {
         let id = ObjectIdentifier(channel)

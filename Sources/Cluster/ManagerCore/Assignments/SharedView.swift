@@ -75,6 +75,7 @@ struct SharedView: Sendable {
             if before.virtualIPs != after.virtualIPs
                 || before.spec.keepsClientAddress != after.spec.keepsClientAddress
                 || before.spec.disconnect(.replaceAfter) != after.spec.disconnect(.replaceAfter)
+                || Disconnect.allCases.contains(where: { before.spec.labels[$0.label] != after.spec.labels[$0.label] })
             {
                 noteTasks(of: after.id, tables)
             }
@@ -95,6 +96,11 @@ struct SharedView: Sendable {
             changedNodes.insert(node.id)
             // The endpoints of its tasks are removed with the node, before the tasks are orphaned.
             noteTasks(on: node.id, tables)
+        case (.cluster(let before), .cluster(let after)) where before.leases != after.leases:
+            // A task on a down node serves as long as its lease is granted.
+            for lease in Set(before.leases).symmetricDifference(after.leases) {
+                noteTasks(of: lease.slot.service, tables)
+            }
         case (nil, nil):
             // Changes were lost: recheck everything in the view and everything in the tables.
             changedTasks.formUnion(endpoints.owners.subtracting(containersOfNode.values.joined()))

@@ -14,15 +14,17 @@ extension Node {
 
 extension ClusterTables {
     /// Whether a task keeps running and serving although its node is down, because no other node can replace it. Services
-    /// that say what is to happen on a lost node, and volumes with a copy elsewhere, follow their own rules.
+    /// that say what is to happen on a lost node follow their own rules. With a copy, it stays as long as its lease.
     public func staysOnLostNode(_ task: ClusterTask) -> Bool {
         guard task.desiredState == .running, task.status.state == .running,
             let node = task.nodeID.flatMap({ nodes[$0] }), node.status.isUnheard, node.spec.availability != .drain,
-            let spec = services[task.serviceID]?.spec, spec.disconnect(.replaceAfter) == nil,
-            spec.disconnect(.stopAfter) == nil, node.satisfies(spec.task.placement)
+            let spec = services[task.serviceID]?.spec, !spec.statesDisconnect, node.satisfies(spec.task.placement)
         else { return false }
         let slot = VolumeTransfer.Slot(of: task)
-        return !transfers.contains { $0.slots.contains(slot) } && hasVolumes(task)
+        if spec.standbyInterval != nil || transfers.contains(where: { $0.slots.contains(slot) }) {
+            return leases.contains { $0.node == node.id && $0.slot == slot && $0.phase == .granted }
+        }
+        return hasVolumes(task)
     }
 
     /// Warnings for an update of a service whose clients may come through a node that the managers do not hear.

@@ -68,6 +68,10 @@ extension VolumeTransfer {
         var next = self
         if let reported = volumes.lazy.compactMap({ source.volumes.named($0)?.sender }).first {
             next.sender = reported
+            // ``LeaseKeeper`` goes on counting for a source without swarmd.
+            if source.status.isUnheard {
+                next.sender?.overdueAt = [reported.overdueAt, sender?.overdueAt].compactMap { $0 }.max()
+            }
             if source.spec.availability != .drain { next.sender?.idleSince = nil }
         } else {
             // Identities show that all nodes can hold copies, also before the source's first report as a sender.

@@ -16,6 +16,8 @@ public struct LeaseKeeper: Sendable {
         var renewedAt: Instant
         var hasGrantor = false
         var isHeld = false
+        /// The last renewal came from swarmd. The fence process names no leases in its requests.
+        var hasDaemon = false
         var hasEndedAtGrantor = false
         var nodeDownSince: Instant?
         var grantorRemovedSince: Instant?
@@ -40,6 +42,7 @@ public struct LeaseKeeper: Sendable {
             var note = notes[lease.id] ?? Notes(renewedAt: now)
             if lease.node == node, lease.phase == .granted {
                 note.renewedAt = now
+                note.hasDaemon = !request.held.isEmpty
                 if request.held.contains(lease.id) { note.isHeld = true }
             }
             if lease.grantor == node, request.ended.contains(lease.id) { note.hasEndedAtGrantor = true }
@@ -47,8 +50,12 @@ public struct LeaseKeeper: Sendable {
         }
         return leases.map {
             let grantor = $0.grantor.flatMap { tables.nodes[$0]?.contact }
-            return LeaseOrder(
+            var order = LeaseOrder(
                 lease: $0, grantorAddress: grantor?.address ?? "", grantorPrivateAddress: grantor?.privateAddress ?? "")
+            if grantor?.isBehindNAT == true, let holder = tables.nodes[$0.node], holder.manager == nil {
+                order.holderAddress = holder.agentAddress ?? ""
+            }
+            return order
         }
     }
 
@@ -72,11 +79,27 @@ public struct LeaseKeeper: Sendable {
             let own = (stored[tenant] ?? []).map { advanced($0, transfers, tables, now) }
             leases += replaced(own, of: tenant, transfers, tables, &random)
         }
-        guard leases != cluster.leases, StoredFeature.refusal(of: [.standbyLease], in: tables) == nil else {
+        let transfers = cluster.transfers.map { aged($0, tables) }
+        guard leases != cluster.leases || transfers != cluster.transfers,
+            StoredFeature.refusal(of: [.standbyLease], in: tables) == nil
+        else {
             return nil
         }
-        cluster.leases = leases
+        (cluster.leases, cluster.transfers) = (leases, transfers)
         return cluster
+    }
+
+    /// Records that a copy has become too old while its source ran on without swarmd, which would have reported that.
+    private func aged(_ transfer: VolumeTransfer, _ tables: ClusterTables) -> VolumeTransfer {
+        guard transfer.phase.isSending, tables.nodes[transfer.source]?.status.isUnheard == true,
+            let lease = tables.leases.last(where: { $0.node == transfer.source && transfer.slots.contains($0.slot) }),
+            let note = notes[lease.id], !note.hasDaemon, let since = note.nodeDownSince, note.renewedAt > since,
+            let dataTime = tables.nodes[transfer.target]?.copy(for: transfer)?.dataTime,
+            tables.shortfall(of: transfer) == nil
+        else { return transfer }
+        var next = transfer
+        next.sender?.overdueAt = dataTime + (note.renewedAt - since)
+        return tables.shortfall(of: next) == .tooOld ? next : transfer
     }
 
     // MARK: Phases
@@ -115,7 +138,10 @@ public struct LeaseKeeper: Sendable {
         let labels = tables.services[lease.slot.service]?.spec.labels ?? [:]
         if let wait = Disconnect.replaceAfter.duration(in: labels), now - since < wait - lease.expiry { return false }
         if now >= note.renewedAt + LeaseLimits.silence { return true }
-        // The machine is alive. Its tasks are killed only for a copy that can take over, and not while they shut down.
+        // The machine is alive. Without swarmd it refreshes no copy, so a takeover would lose confirmed writes.
+        let isExplicit = tables.services[lease.slot.service]?.spec.statesDisconnect == true
+        if node.status.isUnheard, !note.hasDaemon, !isExplicit { return false }
+        // Its tasks are killed only for a copy that can take over, and not while they shut down.
         let hasCopy = transfers.contains { transfer in
             guard let target = tables.nodes[transfer.target], target.copy(for: transfer)?.dataTime != nil else {
                 return false
@@ -177,11 +203,16 @@ public struct LeaseKeeper: Sendable {
         let reachable = transfers.filter { tables.nodes[$0.target].map { $0.status.state != .down } ?? false }
         let best = reachable.first { tables.nodes[$0.target]?.copy(for: $0)?.dataTime != nil } ?? reachable.first
         // An explicit `stop-after` asks for a stop without managers.
-        let grantor = specs.contains { Disconnect.stopAfter.duration(in: $0.labels) != nil } ? nil : best?.target
-        return WriterLease(
+        let needsManagers = specs.contains { Disconnect.stopAfter.duration(in: $0.labels) != nil }
+        let grantor = needsManagers ? nil : best?.target
+        var lease = WriterLease(
             id: LeaseID(value: 0), node: tenant.node, slot: tenant.slot,
             volumes: Set(transfers.flatMap(\.volumes)).sorted(), grantor: grantor,
             duration: grantor == nil ? max(replace, stop + LeaseLimits.stopTime) : LeaseLimits.duration)
+        if !needsManagers, let target = (best ?? transfers.first)?.target, tables.needsRebootLease(from: target) {
+            (lease.grantor, lease.duration) = (target, LeaseLimits.rebootDuration)
+        }
+        return lease
     }
 }
 

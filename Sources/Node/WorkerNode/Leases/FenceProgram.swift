@@ -43,6 +43,7 @@ final class FenceProgram: Sendable {
             $0 = holder
         }
         client.managers.withLock { $0 = plan.managers }
+        client.listener.withLock { $0 = plan.listener }
         var state = FenceState(holder)
         (state.containers, state.generation) = (plan.containers, generation)
         state.killExpired(layout)

@@ -10,7 +10,7 @@ enum FenceLimits {
     static let daemonTimeout = Duration.seconds(2)
     /// swarmd replaces a fence process that has not written its state for this long.
     static let processTimeout = Duration.seconds(10)
-    /// ``GrantorProgram`` frees the node's port after this time without a renewal.
+    /// ``GrantorProgram`` frees the node's port after this time without a renewal or a carried connection.
     static let grantorIdleTimeout = Duration.seconds(30)
     /// How long, and at which interval, swarmd waits for the port of a killed ``GrantorProgram``.
     static let portTimeout = Duration.seconds(5)
@@ -36,6 +36,7 @@ struct FenceState: StructMessage {
     /// The slots of started containers, by cgroup.
     var containers: [String: VolumeTransfer.Slot] = [:]
     var managers: [String] = []
+    var listener = ""
     /// When the fence process started. An older one yields to a newer one.
     var generation: UInt64 = 0
 
@@ -89,5 +90,6 @@ struct FenceState: StructMessage {
         try coder.map(5, "containers", &containers)
         try coder.list(6, "managers", &managers)
         try coder.field(7, "generation", &generation)
+        try coder.field(8, "listener", &listener)
     }
 }

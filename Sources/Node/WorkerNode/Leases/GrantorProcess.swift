@@ -36,6 +36,10 @@ struct GrantorProcess {
         if let pid = child?.pid, waitpid(pid, nil, WNOHANG) != 0 { child = nil }
     }
 
+    mutating func endOwn() {
+        if child != nil { end() }
+    }
+
     /// Kills the process, also that of an earlier daemon.
     ///
     /// - Returns: whether there was one. Its port may stay open for a moment.

@@ -6,6 +6,7 @@ import Primitives
 import Synchronization
 
 /// Takes over the node's port when swarmd closes it, and renews the leases that swarmd has stored as granted.
+/// It also carries the calls to grantors behind NAT, as swarmd did.
 ///
 /// It never reports the end of a lease. The next swarmd kills it to get the port, and counts every lease in full from then.
 final class GrantorProgram: Sendable {
@@ -13,32 +14,37 @@ final class GrantorProgram: Sendable {
     private let file: String
     private let address: (host: String, port: Int)
     private let credentials: CredentialStore
+    /// The ids of those grantors.
+    private let guests: [String]
+    private let accepted = AcceptedConnections()
     private let client = LeaseClient()
     /// The leases that the leader has last called granted; nil until it answers.
     private let confirmed = Mutex<[LeaseID]?>(nil)
     private let lastRenewal = Mutex(Clock.now)
 
-    /// - Parameter arguments: the record of ``GrantorProcess``, the file of leases, the listener's address, and those of
-    ///   the managers.
+    /// - Parameter arguments: the record of ``GrantorProcess``, the file of leases, the listener's address, the
+    ///   guests with commas between them, and the managers' addresses.
     init(_ arguments: [String], credentials: CredentialStore) throws {
-        guard arguments.count >= 3 else { throw Failure(.invalidArgument, "arguments are missing") }
+        guard arguments.count >= 4 else { throw Failure(.invalidArgument, "arguments are missing") }
         record = arguments[0]
         file = arguments[1]
         address = try HostPort.split(arguments[2])
+        guests = arguments[3].split(separator: ",").map(String.init)
         self.credentials = credentials
-        client.managers.withLock { $0 = Array(arguments[3...]) }
+        client.managers.withLock { $0 = Array(arguments[4...]) }
     }
 
-    /// Returns when there is nothing to grant, or no source has asked for long.
+    /// Returns when there is nothing to grant or carry, or no source has asked for long.
     func run() async throws {
         try await Task.sleep(for: LeaseLimits.renewalInterval)
         var isListening = false
         // swarmd can end only the recorded process.
-        while GrantorProcess.recorded(in: record)?.pid == getpid(), !granted.isEmpty {
+        while GrantorProcess.recorded(in: record)?.pid == getpid(), !granted.isEmpty || !guests.isEmpty {
             if !isListening {
                 lastRenewal.withLock { $0 = Clock.now }
                 isListening = listen()
             }
+            if accepted.isCarrying { lastRenewal.withLock { $0 = Clock.now } }
             if Clock.now > lastRenewal.withLock({ $0 }) + FenceLimits.grantorIdleTimeout { return }
             try await Task.sleep(for: LeaseLimits.renewalInterval)
         }
@@ -46,15 +52,12 @@ final class GrantorProgram: Sendable {
 
     private var granted: [WriterLease] {
         let (node, allowed) = (credentials.current.identity.node, confirmed.withLock { $0 })
-        return ((try? NodeLeases.load(file)) ?? []).map(\.lease).filter {
+        return orders.map(\.lease).filter {
             $0.grantor == node && $0.phase == .granted && allowed?.contains($0.id) != false
         }
     }
 
-    private var isBehindNAT: Bool {
-        let node = credentials.current.identity.node
-        return ((try? NodeLeases.load(file)) ?? []).compactMap(\.grantor).contains { $0.node == node && $0.isBehindNAT }
-    }
+    private var orders: [LeaseOrder] { (try? NodeLeases.load(file)) ?? [] }
 
     /// - Returns: false while swarmd has the port.
     private func listen() -> Bool {
@@ -65,12 +68,16 @@ final class GrantorProgram: Sendable {
         let connections = NodeConnections(credentials: credentials) { [client] in client.managers.withLock { $0 } }
         // These tasks end with the process.
         Task { await LeaseClient.repeating { await self.followLeader(connections) } }
-        Task { await connections.attendManagers(for: HostPort.join(address.host, address.port)) { self.isBehindNAT } }
+        Task {
+            await connections.attend(
+                as: credentials.current.identity.node, for: HostPort.join(address.host, address.port),
+                orders: { self.orders }, isBehindNAT: { false })
+        }
         Task {
             do {
-                try await NodeListener.serveRenewals(listener: listener, credentials: credentials) {
-                    self.renew(for: $0)
-                }
+                try await NodeListener.serveRenewals(
+                    listener: listener, credentials: credentials, accepted: accepted,
+                    carriesCalls: { self.guests.contains("\($0)") }, renew: { self.renew(for: $0) })
             } catch { exit(1) }
         }
         return true
@@ -83,6 +90,8 @@ final class GrantorProgram: Sendable {
     }
 
     private func followLeader(_ connections: NodeConnections) async {
+        // The request also renews this node's own leases, which are to end with its tasks.
+        guard orders.contains(where: { $0.lease.grantor == credentials.current.identity.node }) else { return }
         switch await client.askLeader(LeaseRequest(), connections) {
         case .orders(let orders, _):
             let ids = orders.filter { $0.lease.phase == .granted }.map(\.lease.id)

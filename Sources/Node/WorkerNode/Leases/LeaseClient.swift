@@ -11,6 +11,8 @@ final class LeaseClient: Sendable {
     /// Its deadlines are on ``LeaseClock``.
     let holder = Mutex(LeaseHolder())
     let managers = Mutex<[String]>([])
+    /// `HOST:PORT` of this node's listener; empty until it is known.
+    let listener = Mutex("")
     private let leader = Mutex<String?>(nil)
 
     private static var options: CallOptions {
@@ -68,18 +70,24 @@ final class LeaseClient: Sendable {
 
     func renewAtGrantors(_ connections: NodeConnections) async {
         let grantors = Set(holder.withLock { $0.orders }.compactMap(\.grantor))
+        let listener = listener.withLock { $0 }
         await withDiscardingTaskGroup { group in
             for grantor in grantors {
-                group.addTask { await self.renew(at: grantor, connections) }
+                group.addTask { await self.renew(at: grantor.node) { try connections.client(to: grantor) } }
+                // Both ways are always in use, because it takes most of a lease to notice that a manager is lost.
+                guard grantor.isBehindNAT, !listener.isEmpty else { continue }
+                group.addTask {
+                    await self.renew(at: grantor.node) { try connections.client(to: grantor, attending: listener) }
+                }
             }
         }
     }
 
-    private func renew(at grantor: NodeContact, _ connections: NodeConnections) async {
+    private func renew(at grantor: NodeID, _ connect: () throws -> NodeConnections.Client) async {
         let sentAt = LeaseClock.now
-        guard let client = try? connections.client(to: grantor),
+        guard let client = try? connect(),
             let answer = try? await client.ask(NodeCalls.renewLeases, EmptyMessage(), options: Self.options)
         else { return }
-        holder.withLock { $0.onRenewal(of: answer.elements, by: grantor.node, sentAt: sentAt) }
+        holder.withLock { $0.onRenewal(of: answer.elements, by: grantor, sentAt: sentAt) }
     }
 }

@@ -1,11 +1,11 @@
 import AgentCore
-import ClusterModel
+public import ClusterModel
 public import ClusterWire
 import ContainerRuntime
 public import GRPCCore
 import LinuxSystem
 import Logging
-import Primitives
+public import Primitives
 import Synchronization
 
 /// The shell of ``LeaseHolder`` and ``LeaseGrantor``. Renewals never wait for the agent, and kills not for a disk.
@@ -79,19 +79,25 @@ public final class NodeLeases: Sendable {
 
     /// Runs until cancelled. The fence process then carries on.
     ///
-    /// - Parameter address: the address of the node's listener, which must be open.
+    /// - Parameters:
+    ///   - address: the address of the node's listener, which must be open.
+    ///   - carried: the grantors behind NAT whose calls this node carries as a manager.
     public func run(
-        _ worker: Worker, _ credentials: CredentialStore, _ connections: NodeConnections, address: String
+        _ worker: Worker, _ credentials: CredentialStore, _ connections: NodeConnections, address: String,
+        carried: @escaping @Sendable () -> [NodeID]
     ) async {
         // ``GrantorProgram`` may have renewed leases until this daemon had the port.
         grantor.withLock { $0 = LeaseGrantor(orders: $0.orders, now: Clock.now) }
         self.credentials.withLock { $0 = credentials }
+        client.listener.withLock { $0 = address }
         await withDiscardingTaskGroup { group in
             group.addTask { await LeaseClient.repeating { await self.askLeader(connections) } }
             group.addTask { await LeaseClient.repeating { await self.client.renewAtGrantors(connections) } }
             group.addTask { await LeaseClient.repeating { self.complaining(self.enforce) } }
             group.addTask { await LeaseClient.repeating { await worker.followLeases() } }
-            group.addTask { await LeaseClient.repeating { self.complaining { try self.keepStandIn(at: address) } } }
+            group.addTask {
+                await LeaseClient.repeating { self.complaining { try self.keepStandIn(at: address, carried()) } }
+            }
         }
     }
 
@@ -165,6 +171,7 @@ public final class NodeLeases: Sendable {
             let holder = client.holder.withLock { $0 }
             var state = FenceState(holder)
             state.managers = client.managers.withLock { $0 }
+            state.listener = client.listener.withLock { $0 }
             state.containers = containers(in: Set(holder.standings.keys))
             let supervisors = tasks.runtime.supervisorsGroup
             state.killExpired(supervisors.layout)
@@ -197,11 +204,22 @@ public final class NodeLeases: Sendable {
         while !isFree(), Clock.now < deadline, (try? await Task.sleep(for: FenceLimits.portInterval)) != nil {}
     }
 
-    private func keepStandIn(at address: String) throws {
+    /// The nodes behind NAT that grant leases to this one, and take its calls through its own listener.
+    public var hiddenGrantors: [NodeID] { client.holder.withLock { $0.orders }.compactMap(\.hiddenGrantor) }
+
+    /// Takes calls through the managers and the holders of this node's grants, until cancelled.
+    public func attend(_ connections: NodeConnections, for listener: String, isBehindNAT: @Sendable () -> Bool) async {
+        await connections.attend(
+            as: node, for: listener, orders: { self.grantor.withLock { $0.orders } }, isBehindNAT: isBehindNAT)
+    }
+
+    private func keepStandIn(at address: String, _ carried: [NodeID]) throws {
         standIn.withLock { $0.reap() }
         let isGrantor = saved.withLock { $0 }.contains { $0.lease.grantor == node && $0.lease.phase == .granted }
-        guard isGrantor, let credentials = credentials.withLock({ $0 })?.current else { return }
-        let arguments = [file, address] + client.managers.withLock { $0 }
+        let guests = Set(carried + hiddenGrantors).sorted().map { "\($0)" }.joined(separator: ",")
+        guard isGrantor || !guests.isEmpty else { return standIn.withLock { $0.endOwn() } }
+        guard let credentials = credentials.withLock({ $0 })?.current else { return }
+        let arguments = [file, address, guests] + client.managers.withLock { $0 }
         try standIn.withLock {
             try $0.keepRunning(arguments, cgroup: tasks.runtime.supervisorsGroup, credentials: credentials)
         }

@@ -1,5 +1,5 @@
 import ClusterMessages
-import ClusterModel
+public import ClusterModel
 import GRPCCore
 import NIOCore
 import NIOPosix
@@ -8,32 +8,41 @@ import Primitives
 extension NodeConnections {
     /// Takes calls through the ``Switchboard`` of every manager while `isNeeded`, until cancelled.
     ///
-    /// - Parameter listener: the `HOST:PORT` on which this node listens.
-    public func attendManagers(for listener: String, while isNeeded: @Sendable () -> Bool) async {
+    /// - Parameters:
+    ///   - listener: the `HOST:PORT` on which this node listens.
+    ///   - holders: the workers whose leases this node grants. It attends them too.
+    public func attendManagers(
+        for listener: String, and holders: @Sendable () -> [NodeContact], while isNeeded: @Sendable () -> Bool
+    ) async {
         let local = HostPort.replacingWildcard(in: listener, with: "127.0.0.1")
-        var running: [String: Task<Void, Never>] = [:]
+        var running: [End: Task<Void, Never>] = [:]
         defer { for task in running.values { task.cancel() } }
         repeat {
-            let wanted = isNeeded() ? managers() : []
-            for manager in running.keys where !wanted.contains(manager) {
-                running.removeValue(forKey: manager)?.cancel()
+            let addresses = managers()
+            // Two streams to one node would end each other.
+            let workers = holders().filter { !addresses.contains($0.address) }.map { End($0) }
+            let wanted = isNeeded() ? addresses.map { End(address: $0, node: nil) } + workers : []
+            for carrier in running.keys where !wanted.contains(carrier) {
+                running.removeValue(forKey: carrier)?.cancel()
             }
-            for manager in wanted where running[manager] == nil {
-                running[manager] = Task { await self.attend(manager, for: local) }
+            for carrier in wanted where running[carrier] == nil {
+                running[carrier] = Task { await self.attend(carrier, for: local) }
             }
         } while (try? await Task.sleep(for: SwitchboardLimits.attendInterval)) != nil
     }
 
     /// The client's pings keep the router's mapping, and end the stream if the router has lost it.
-    private func attend(_ manager: String, for listener: String) async {
+    private func attend(_ carrier: End, for listener: String) async {
         var options = CallOptions.defaults
         options.waitForReady = false
         var pause: Duration
         repeat {
             pause = SwitchboardLimits.attendInterval
             do {
-                try await client(to: manager).ask(NodeCalls.attend, EmptyMessage(), options: options) { tickets in
-                    for try await ticket in tickets { NodeConnections.callBack(manager, ticket.value, for: listener) }
+                try await client(to: carrier).ask(NodeCalls.attend, EmptyMessage(), options: options) { tickets in
+                    for try await ticket in tickets {
+                        NodeConnections.callBack(carrier.address, ticket.value, for: listener)
+                    }
                 }
             } catch {
                 // Callers report the missing connection, and the agent's session its cause.

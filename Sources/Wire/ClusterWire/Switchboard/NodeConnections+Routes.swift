@@ -11,6 +11,7 @@ import Synchronization
 /// then the managers.
 extension NodeConnections {
     func route(to end: End, on loop: any EventLoop) -> EventLoopFuture<CallRoute> {
+        if let own = end.switchboard, let node = end.node { return detour(to: node, through: End(own), on: loop) }
         let direct = directRoute(to: end, on: loop)
         guard let node = end.node else { return direct }
         return direct.orElse(after: SwitchboardLimits.detourDelay) { self.detour(to: node, on: loop) }
@@ -66,25 +67,29 @@ extension NodeConnections {
         let none: EventLoopFuture<CallRoute> = loop.makeFailedFuture(Failure(.unavailable, "no manager is known"))
         return managers().reduce(none) { earlier, manager in
             earlier.orElse(after: .zero) {
-                loop.makeFutureWithTask { try await self.ticket(for: node, from: manager) }
-                    .flatMap { ticket in
-                        self.resolve(manager, on: loop).map { CallRoute(address: $0, ticket: ticket) }
-                    }
+                self.detour(to: node, through: End(address: manager, node: nil), on: loop)
             }
         }
     }
 
-    private func ticket(for node: NodeID, from manager: String) async throws -> Switchboard.Ticket {
+    private func detour(to node: NodeID, through carrier: End, on loop: any EventLoop) -> EventLoopFuture<CallRoute> {
+        loop.makeFutureWithTask { try await self.ticket(for: node, from: carrier) }
+            .flatMap { ticket in
+                self.resolve(carrier.address, on: loop).map { CallRoute(address: $0, ticket: ticket) }
+            }
+    }
+
+    private func ticket(for node: NodeID, from carrier: End) async throws -> Switchboard.Ticket {
         var options = CallOptions.defaults
         options.waitForReady = false
         options.timeout = SwitchboardLimits.answerTimeout
         do {
-            return try await client(to: manager).ask(NodeCalls.reach, ValueMessage(node), options: options).value
+            return try await client(to: carrier).ask(NodeCalls.reach, ValueMessage(node), options: options).value
         } catch let error as RPCError {
             let reason = error.code == .unimplemented ? "it runs an earlier version: upgrade it" : error.message
             throw Failure(
                 .unavailable,
-                "it does not answer directly, and the manager at \(manager) cannot pass the call on: \(reason)")
+                "it does not answer directly, and the manager at \(carrier.address) cannot pass the call on: \(reason)")
         }
     }
 

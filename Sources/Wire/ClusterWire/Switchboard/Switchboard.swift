@@ -7,7 +7,7 @@ import NIOPosix
 import Primitives
 import Synchronization
 
-/// Connects callers to nodes behind NAT, on a manager.
+/// Connects callers to nodes behind NAT: on a manager, and on a node whose lease such a node grants.
 ///
 /// The caller and the node each get a ticket over gRPC, and present it on a new TCP connection. The manager then copies
 /// bytes between the two. They are the caller's TLS connection to the node, so the manager can neither read nor
@@ -40,15 +40,17 @@ final class Switchboard: RegistrableRPCService {
     }
 
     private let state = Mutex(State())
-    private let isManager: @Sendable () -> Bool
+    private let serves: @Sendable (NodeID) -> Bool
     private let carried = AcceptedConnections()
     private let lifetime: Duration
     private var loop: any EventLoop { MultiThreadedEventLoopGroup.singleton.any() }
 
-    init(lifetime: Duration = SwitchboardLimits.ticketLifetime, isManager: @escaping @Sendable () -> Bool) {
+    init(lifetime: Duration = SwitchboardLimits.ticketLifetime, serves: @escaping @Sendable (NodeID) -> Bool) {
         self.lifetime = lifetime
-        self.isManager = isManager
+        self.serves = serves
     }
+
+    var isCarrying: Bool { state.withLock { !$0.counts.isEmpty } }
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
         router.stream(NodeCalls.attend) { _, writer, caller in
@@ -61,7 +63,7 @@ final class Switchboard: RegistrableRPCService {
 
     /// The tickets for a node. Its earlier stream ends, because a router may have forgotten that connection.
     func attend(_ node: NodeID) throws(Failure) -> AsyncStream<Ticket> {
-        guard isManager() else { throw Failure(.unavailable, "this node is not a manager") }
+        guard serves(node) else { throw Failure(.unavailable, "this node is not a manager") }
         let (tickets, attendant) = AsyncStream.makeStream(
             of: Ticket.self, bufferingPolicy: .bufferingOldest(SwitchboardLimits.queuedTickets))
         attendant.onTermination = { _ in
