@@ -121,6 +121,16 @@ import Testing
         if run != 1 { #expect(try test.tables.shortfall(of: test.transfer()) == .lastWrites) }
     }
 
+    @Test(arguments: [true, false]) mutating func aRebootLeavesTheVolumeAndOneCopy(hasThirdNode: Bool) throws {
+        if !hasThirdNode { try test.set(2, .pause) }
+        try test.set(0, isDown: true)
+        try test.report(1) { $0["data"]?.copy?.lastOfRun = 1 }
+        try test.play(for: 60, step: 20)
+        try test.set(0, isDown: false)
+        try test.play(for: 900, step: 100)
+        #expect(complete == (hasThirdNode ? [1, 2] : [0, 1]) && test.keptAside == [] && test.phases == [.standby])
+    }
+
     @Test mutating func aDrainedSourceIsAwaitedIfItsCopyIsFromBeforeTheTasksEnd() throws {
         try test.update(db) { $0.labels[SlotHomes.label] = "true" }
         try test.set(0, .drain)

@@ -120,6 +120,17 @@ import Testing
         #expect(try File.read(path("data/identity"), maximumBytes: 1_000) == bytes)
     }
 
+    @Test(arguments: ["nothing", "a new file", "a removal", "the run"])
+    func aSealHoldsOnlyWhileNothingChanges(change: String) async throws {
+        let volumes = try fixture.start()
+        _ = try await written("data", in: volumes)
+        await volumes.seal(["data"], inRun: 1)
+        if change == "a new file" { try fixture.write("late", to: path("data/_data/g")) }
+        if change == "a removal" { try File.remove(path("data/_data/f")) }
+        let isSealed = try await fixture.start().isSealed("data", inRun: change == "the run" ? 2 : 1)
+        #expect(isSealed == (change == "nothing"))
+    }
+
     @Test func aFolderMadeByHandIsReported() throws {
         let volumes = try fixture.start()
         try File.createFolders(path("data/_data/table"))

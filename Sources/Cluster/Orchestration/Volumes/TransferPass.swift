@@ -78,7 +78,14 @@ struct TransferPass {
         if let source, case let orphans = orphans(of: transfer, from: source, on: target), !orphans.isEmpty {
             return rescue(orphans, of: transfer, from: source, to: target)
         }
-        return advance(source.map(transfer.witnessing) ?? transfer, from: source, to: target, group, &random)
+        var next = advance(source.map(transfer.witnessing) ?? transfer, from: source, to: target, group, &random)
+        // The last refresh had every write, so the source's volumes need not stay aside if nothing changes them.
+        if let taken = next, taken.phase == .takenOver, source != nil, hasRoom, let copy = target.copy(for: taken),
+            copy.lastOfRun != 0, copy.lastOfRun == taken.sender?.run
+        {
+            next?.keptAs = holdSource(of: taken, dataTime: taken.dataTime, &random)
+        }
+        return next
     }
 
     private mutating func advance(
@@ -159,14 +166,21 @@ struct TransferPass {
             // Older nodes cannot turn a volume into a copy, and the source may be the only place for the next one.
             guard move.sender != nil else { return finished }
             guard hasRoom else { return move.entering(.takenOver, at: now) }
-            var held = VolumeTransfer(
-                id: TransferID(using: &random), volumes: move.volumes, source: move.target, target: move.source,
-                phase: .cancelled, since: now, slots: move.slots)
-            held.keepsCopy = true
-            transfers.append(held)
-            finished.keptAs = VolumeCopy(transfer: held.id, stage: .consistent, dataTime: move.since)
+            finished.keptAs = holdSource(of: move, dataTime: move.since, &random)
             return finished
         }
+    }
+
+    /// The copy into which the source of a handover is to turn its volumes. ``CopyRetention`` decides about its end.
+    private mutating func holdSource(of handover: VolumeTransfer, dataTime: Timestamp?, _ random: inout SeededRandom)
+        -> VolumeCopy
+    {
+        var held = VolumeTransfer(
+            id: TransferID(using: &random), volumes: handover.volumes, source: handover.target, target: handover.source,
+            phase: .cancelled, since: now, slots: handover.slots)
+        held.keepsCopy = true
+        transfers.append(held)
+        return VolumeCopy(transfer: held.id, stage: .consistent, dataTime: dataTime)
     }
 
     /// Stops the tasks that were prepared for a cancelled move, and removes the transfer once its copy is deleted.

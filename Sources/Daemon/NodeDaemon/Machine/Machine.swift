@@ -166,7 +166,7 @@ final class Machine: NodePort {
             description.overlayEndpoint = endpoint
             description.agentPort = membership.agentPort
             description.routes = await networks.routes()
-            description.volumes = nodeVolumes.reported
+            description.volumes = nodeVolumes.settled
             description.removedVolumes = nodeVolumes.removed
             description.frontDoor = network.doorStatus
             return description

@@ -100,7 +100,7 @@ public final class ContainerTasks: Sendable {
         }
     }
     /// The node's volumes that later tasks may need, sorted by name.
-    var reportedVolumes: [NodeVolume] { volumes.reported }
+    var reportedVolumes: [NodeVolume] { volumes.settled }
     var doorStatus: DoorStatus { network.doorStatus }
     var isDoorBehind: Bool { network.isDoorBehind }
     func awaitDoor() async { await network.awaitDoor() }

@@ -21,6 +21,7 @@ public final class NodeVolumes: Sendable {
     let removals: RemovedVolumes
     /// The directories that ``discover()`` has examined.
     let discovered = Mutex<Set<String>>([])
+    let arrivals = Mutex<[String: DataArrival]>([:])
     let writeWatch = Mutex<Task<Void, Never>?>(nil)
     let log: Logger
     let onEvent: @Sendable (VolumeEvent) -> Void

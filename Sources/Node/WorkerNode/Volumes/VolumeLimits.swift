@@ -50,6 +50,12 @@ enum VolumeLimits {
     static let copiedRecordBytes = 64 << 10
     /// How long a node that shuts down or leaves retries a failing refresh, and how long it waits for one that works.
     static let flushTimeout = Duration.seconds(20)
+    /// The time for sealing all volumes at a shutdown. Those that are left stay aside after a takeover.
+    static let sealTimeout = Duration.seconds(10)
+    /// Files that a user brings count as complete after this time without a change.
+    static let restTime = Duration.seconds(3)
+    /// The least pause between two looks at them.
+    static let restInterval = Duration.milliseconds(500)
     static let flushCeiling = Duration.seconds(120)
     /// The delay after which a refresh is overdue, and the interval at which the source then reports its clock.
     static let overdueInterval = Duration.seconds(30)

@@ -34,21 +34,28 @@ final class VolumeWrites: Sendable {
     /// as changed.
     private static func hasChanges(in folder: String, after end: Timestamp) -> Bool {
         var left = VolumeLimits.comparedFiles
+        guard let time = changeTime(of: folder), time <= end else { return true }
+        return !allEntries(below: folder) { _, time in
+            left -= 1
+            return left >= 0 && time <= end
+        }
+    }
+
+    /// Whether all files and directories are readable and pass the test, which gets their inode number and ctime.
+    static func allEntries(below folder: String, pass test: (UInt64, Timestamp) -> Bool) -> Bool {
         var folders = [folder]
         while let next = folders.popLast() {
-            guard let time = changeTime(of: next), time <= end, let names = try? File.names(in: next) else {
-                return true
-            }
-            left -= names.count
-            if left < 0 { return true }
+            guard let names = try? File.names(in: next) else { return false }
             for name in names {
                 let path = "\(next)/\(name)"
                 var status = stat()
-                guard lstat(path, &status) == 0, Timestamp(status.st_ctim) <= end else { return true }
+                guard lstat(path, &status) == 0, test(UInt64(status.st_ino), Timestamp(status.st_ctim)) else {
+                    return false
+                }
                 if status.st_mode & S_IFMT == S_IFDIR { folders.append(path) }
             }
         }
-        return false
+        return true
     }
 
     /// Records that an image has just finished filling a volume.

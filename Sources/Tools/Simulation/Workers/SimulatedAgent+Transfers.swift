@@ -86,7 +86,9 @@ extension SimulatedAgent {
         let name = folder.volume.name
         let handovers = orders.filter { $0.phase.isHandedOver && folder.identity?.handovers.contains($0.id) != true }
         if let order = handovers.first(where: { $0.phase != .switched }), !isUsed(name) {
-            if order.phase == .takenOver || !folder.isLocked {
+            let isSealed = folder.seal.map { $0.run == order.sender?.run && $0.content == folder.content } ?? false
+            let isCopied = order.phase == .takenOver ? isSealed && order.keptAs != nil : folder.isLocked
+            if !isCopied {
                 volumes.keepAside(name)
             } else if let copy = order.keptAs {
                 volumes.folders[name]?.volume.copy = copy
@@ -124,7 +126,10 @@ extension SimulatedAgent {
         guard order.phase == .switching ? isReleased : hasRounds && isDue else { return }
         var copy = VolumeCopy(
             transfer: order.id, stage: order.phase == .switching ? .final : .consistent, dataTime: wallClock)
-        if transfers.isFlushing { copy.lastOfRun = sending.status.run }
+        if transfers.isFlushing {
+            copy.lastOfRun = sending.status.run
+            for folder in originals { volumes.folders[folder.volume.name]?.seal = (copy.lastOfRun, folder.content) }
+        }
         copy.refreshes = countRound(of: originals, isFinal: copy.stage == .final)
         for original in originals { target.store(original, as: copy) }
         transfers.sendings[order.id] = .init(

@@ -9,6 +9,8 @@ struct SimulatedVolumes {
         /// Stands for the creation time, which copies keep, and which a restore or a choice renews.
         var creation: Int
         var isLocked = false
+        /// The content at the last refresh of a daemon's run.
+        var seal: (run: UInt64, content: WriteHistory)?
         var refreshes: UInt64 = 0
         /// The identity on the disk, while the node reports the volume as older than its copy.
         var outdatedIdentity: VolumeIdentity?

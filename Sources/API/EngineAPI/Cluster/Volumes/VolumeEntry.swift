@@ -34,7 +34,9 @@ struct VolumeEntry {
     ///   seconds.
     static func all(in tables: ClusterTables, now: Timestamp, isForProblems: Bool = false) -> [VolumeEntry] {
         var transfers: [Place: VolumeTransfer] = [:]
-        for transfer in tables.transfers {
+        // The record that holds a former source's volumes must not hide the takeover.
+        let held = tables.transfers.filter { $0.phase == .takenOver }.compactMap { $0.keptAs?.transfer }
+        for transfer in tables.transfers where !held.contains(transfer.id) {
             for name in transfer.volumes {
                 let place = Place(node: transfer.phase.isHandedOver ? transfer.target : transfer.source, name: name)
                 if transfers[place]?.phase.isSending != true || transfer.phase.isMoving { transfers[place] = transfer }

@@ -18,7 +18,7 @@ struct ReportedVolume {
     /// The name by which tasks mount the data, or mounted it before it was set aside.
     var mountName: String { data.asideOf.isEmpty ? volume.name : data.asideOf }
     /// A user has put the data there, and no task has used it yet.
-    var isOffered: Bool { data.origin == .restore || data.origin == .user && data.isWritten }
+    var isOffered: Bool { data.origin == .restore || data.origin == .user && data.isWritten && !data.isBeingFilled }
     /// Whether a user could continue with it.
     var hasData: Bool { volume.copy.map { $0.dataTime != nil } ?? data.isWritten }
 }

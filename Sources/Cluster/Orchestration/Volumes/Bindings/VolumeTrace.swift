@@ -91,6 +91,9 @@ struct VolumeTrace {
         if let outcome = newest(of: heirs.filter { fits($0.node) }, for: binding) ?? newest(of: offered, for: binding) {
             return outcome
         }
+        if let filled = namesakes.filter({ $0.data.isBeingFilled && fits($0.node) }).map(\.node).min() {
+            return .wait(.beingFilled(on: hostname(filled)))
+        }
         if let node, node.volumes.named(binding.volume)?.isReverted == true { return .wait(.older(on: node.hostname)) }
         if let node { return .wait(.missing(from: node.hostname)) }
         // The binding was made from a backup, and has never had a node.

@@ -6,6 +6,7 @@ public struct VolumeWait: Hashable, Sendable {
     /// Nodes are given by their hostnames.
     enum Reason: Hashable, Sendable {
         case missing(from: String)
+        case beingFilled(on: String)
         /// The volume has gone back in time.
         case older(on: String)
         /// Only a copy or an aside volume has the data, or its newest state.
@@ -27,7 +28,7 @@ public struct VolumeWait: Hashable, Sendable {
     public var cause: TaskCause {
         switch reason {
         case .renamed, .serviceRenamed: .volumeRenamed
-        case .missing, .older, .leftover, .onlyInBackup, .branches, .scattered, .unheard: .volumeMissing
+        case .missing, .beingFilled, .older, .leftover, .onlyInBackup, .branches, .scattered, .unheard: .volumeMissing
         }
     }
 
@@ -41,6 +42,9 @@ public struct VolumeWait: Hashable, Sendable {
         let choose = "; \(use)` lists the data that it can continue with"
         return switch reason {
         case .missing(let node): "its data in the volume \(volume) is missing on node \(node)" + choose
+        case .beingFilled(let node):
+            "its volume \(volume) on node \(node) is being filled: it starts once no container runs on the volume, "
+                + "and the files have stopped changing"
         case .older(let node): "its volume \(volume) on node \(node) has older data than its copy" + choose
         case .leftover(let node, let name):
             "the data of its volume \(volume) is left only as a copy, such as \(node)/\(name)" + choose

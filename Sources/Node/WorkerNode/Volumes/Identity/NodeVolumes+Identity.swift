@@ -84,7 +84,9 @@ extension NodeVolumes {
             log.warning("the data of the volume \(name) is missing, and a container starts on the empty directory")
             try identities.assign(.random(), .user, isWritten: false, to: name)
         }
-        if byTask { identities.noteUseByTask(name) }
+        guard byTask else { return }
+        identities.noteUseByTask(name)
+        arrivals.withLock { $0[name] = nil }
     }
 
     /// Reports the first write to a task's volume without waiting for a heartbeat: a deployment that renames the

@@ -216,7 +216,7 @@ extension NodeVolumes {
     }
 
     /// Gives up a volume that another node owns now. It is kept aside unless that node has all of its data, and its lock
-    /// proves that nothing was written since.
+    /// or seal proves that nothing was written since.
     ///
     /// - Throws: ``Failure`` `conflict` while a container uses it.
     func giveUp(_ name: String, after transfer: VolumeTransfer) async throws {
@@ -224,7 +224,12 @@ extension NodeVolumes {
             guard catalog.copy(of: name) == nil, let volume = try folders.find(name) else { return }
             // A restored cluster may repeat the order for a volume that has moved back since.
             if data(of: name)?.identity.handovers.contains(transfer.id) == true { return }
-            if transfer.phase != .finished || !catalog.isLocked(name) {
+            var isCopied = transfer.phase == .finished && catalog.isLocked(name)
+            if transfer.phase == .takenOver, transfer.keptAs != nil, let run = transfer.sender?.run {
+                try checkUnused(name)
+                isCopied = await isSealed(name, inRun: run)
+            }
+            if !isCopied {
                 let kept = try keepAside(volume)
                 // An older node takes over without the history, so this data would later pass for the newer one.
                 if transfer.phase == .takenOver, transfer.dataTime != nil, transfer.sender == nil,

@@ -157,6 +157,8 @@ public actor VolumeTransfers {
     /// - Returns: a warning for each copy that lacks writes.
     public func flush() async -> [String] {
         let (start, standbys) = (Clock.now, standbys)
+        let unsealed = standbys.filter { sending in sending.read { $0.endingRun == 0 } }
+        await volumes.seal(unsealed.flatMap(\.order.transfer.volumes), inRun: run)
         for sending in standbys { sending.change { ($0.flushRequest, $0.endingRun) = (Clock.now, run) } }
         func isAwaited(_ state: Sending.State) -> Bool {
             !state.isFlushed
