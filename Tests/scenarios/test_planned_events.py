@@ -1,0 +1,196 @@
+"""Restarts, reboots and repairs by hand lose no writes, and stop no task that could run on."""
+
+from harness import IMAGE, LabCase, Testbed, eventually, networks, slow
+
+VOLUMES = "/var/lib/swarm/volumes"
+# Longer than a lease.
+LEASE_SECONDS = 22
+# Longer than the managers wait for a lost node, and than a lease without a grantor.
+OUTAGE_SECONDS = 60
+
+
+class PlannedCase(LabCase):
+    def create(self, node: str, script: str, mount: str = "") -> None:
+        self.allow(node)
+        options = ["--name", self.name, "--constraint", f"node.labels.{self.name}==yes", "-p", f"{self.port}:80"]
+        options += ["--mount", f"src={self.name},dst=/data{mount}"]
+        command = ["sh", "-c", f"{script}; exec httpd -f -h /data"]
+        self.swarmctl("service", "create", "-d", "--init", "--no-resolve-image", *options, IMAGE, *command)
+        self.addCleanup(self.swarmctl, "service", "rm", self.name)
+        self.becomes(lambda: len(self.tasks(self.name)), 1)
+
+    def allow(self, node: str) -> None:
+        self.swarmctl("node", "update", "--label-add", f"{self.name}=yes", node)
+
+    def protect(self, source: str, copy: str) -> None:
+        """Starts a task that counts its starts, and waits until the copy's node grants its lease."""
+        self.create(source, "echo started >>/data/starts", ",volume-label=swarm.standby=1s")
+        self.allow(copy)
+        self.await_copy(copy)
+        for node in (source, copy):
+            eventually(lambda at=node: self.on(at, "grep", "-q", self.name, "/var/lib/swarm/leases"))
+        self.becomes(self.starts, 1)
+        self.task = self.tasks(self.name)[0]["ID"]
+
+    def await_copy(self, node: str) -> None:
+        listing = ["volume", "ls", "--cluster", "--filter", f"name={self.name}"]
+        eventually(lambda: self.assertIn(f"standby on {node}, as of", self.swarmctl(*listing).text))
+
+    def starts(self, node: str = "n1") -> int:
+        return len(self.page("/starts", node=node).split())
+
+    def assert_runs(self, node: str, seconds: int) -> None:
+        """Asks at the node's own address, which needs neither its swarmd nor its router."""
+        ask = f"timeout 10 busybox wget -qO- http://127.0.0.1:{self.port}/starts"
+        self.assertEqual(self.on(node, "sh", "-c", f"sleep {seconds}; {ask}", seconds=seconds + 30).text, "started")
+
+    def switch_off(self, node: str) -> None:
+        self.bed.control("partition", node)
+        self.kill(node)
+
+    def assert_outlasts(self, away: list[str], node: str, seconds: int) -> None:
+        """Brings the nodes back after that time. The first task must have run all along."""
+        try:
+            self.assert_runs(node, seconds)
+        finally:
+            self.bed.control("heal")
+            for other in away:
+                self.start(other)
+            self.bed.wait_for_nodes()
+        self.assert_runs(node, 5)
+        self.assertEqual([task["ID"] for task in self.tasks(self.name)], [self.task])
+
+
+class LastNodeAtHome(networks.TwoHomes):
+    def homes(self, bed: Testbed) -> list[str]:
+        return bed.lab.nodes[-1:]
+
+
+@slow
+class CopyAtHome(PlannedCase):
+    managers, workers, budget_seconds = 1, 2, 200
+    profile = LastNodeAtHome()
+
+    def test_task_on_a_worker_outlasts_the_managers_machine(self) -> None:
+        self.protect("n2", "n3")
+        self.switch_off("n1")
+        self.assert_outlasts(["n1"], "n2", LEASE_SECONDS)
+
+    def test_it_needs_no_daemon_for_that(self) -> None:
+        self.protect("n2", "n3")
+        self.assert_runs("n2", 3)
+        self.switch_off("n1")
+        self.kill("n2")
+        self.kill("n3")
+        self.assert_outlasts(self.nodes, "n2", LEASE_SECONDS)
+
+    def test_task_on_the_manager_outlasts_its_daemon(self) -> None:
+        self.protect("n1", "n3")
+        self.assert_runs("n1", 3)
+        self.kill("n1")
+        self.assert_outlasts(["n1"], "n1", LEASE_SECONDS)
+
+
+@slow
+class TaskAndCopyAtHome(PlannedCase):
+    managers, workers, budget_seconds = 1, 2, 200
+    profile = networks.TwoHomes()
+
+    def test_task_outlasts_the_managers_daemon(self) -> None:
+        self.protect("n2", "n3")
+        self.assert_runs("n2", 3)
+        self.kill("n1")
+        self.assert_outlasts(["n1"], "n2", OUTAGE_SECONDS)
+
+    def test_task_outlasts_the_managers_reboot(self) -> None:
+        self.protect("n2", "n3")
+        self.swarmctl("system", "stop")
+        self.switch_off("n1")
+        self.assert_outlasts(["n1"], "n2", LEASE_SECONDS)
+
+
+@slow
+class PlannedOutages(PlannedCase):
+    managers, workers, budget_seconds = 1, 2, 400
+
+    def test_task_serves_while_its_daemon_is_away(self) -> None:
+        self.protect("n2", "n3")
+        self.assert_runs("n2", 3)
+        self.kill("n2")
+        self.assert_runs("n2", OUTAGE_SECONDS)
+        self.assertEqual(self.starts("n3"), 1)
+        self.assert_outlasts(["n2"], "n2", 0)
+
+    def test_task_outlasts_the_reboot_of_the_manager_with_its_copy(self) -> None:
+        self.protect("n2", "n1")
+        self.swarmctl("system", "stop")
+        self.switch_off("n1")
+        self.assert_outlasts(["n1"], "n2", OUTAGE_SECONDS)
+
+    def reboot_source(self, meanwhile: str = "true") -> None:
+        self.protect("n2", "n3")
+        self.swarmctl("system", "stop", node="n2")
+        self.kill("n2")
+        self.on("n2", "sh", "-c", meanwhile)
+        self.becomes(self.starts, 2)
+
+    def folders(self) -> list[str]:
+        return [name for name in self.on("n2", "ls", VOLUMES).text.split() if name.startswith(self.name)]
+
+    def test_rebooted_node_has_the_next_copy_and_nothing_else(self) -> None:
+        self.reboot_source()
+        self.start("n2")
+        self.await_copy("n2")
+        self.assertEqual(self.folders(), [self.name])
+
+    def test_rebooted_node_keeps_nothing_if_a_third_has_the_copy(self) -> None:
+        self.reboot_source()
+        self.allow("n1")
+        self.await_copy("n1")
+        self.start("n2")
+        self.becomes(self.folders, [])
+
+    def test_write_after_the_last_refresh_is_kept_aside(self) -> None:
+        self.reboot_source(f"echo late >{VOLUMES}/{self.name}/_data/starts")
+        self.start("n2")
+        self.await_copy("n2")
+        self.assertEqual(self.on("n2", "sh", "-c", f"cat {VOLUMES}/{self.name}-aside-*/_data/starts").text, "late")
+
+
+class HalfCopiedVolumes(PlannedCase):
+    managers, workers, at_once = 1, 1, 3
+
+    def lose_data(self) -> None:
+        self.create("n1", "found=$(ls /data); echo $found >/data/found")
+        eventually(lambda: self.page("/found"))
+        self.swarmctl("service", "scale", f"{self.name}=0")
+        self.becomes(lambda: self.swarmctl("ps", "-qf", f"name={self.name}").text, "")
+        self.on("n1", "sh", "-c", f"cd {VOLUMES}/{self.name}; mv _data lost; mkdir _data")
+        self.swarmctl("service", "scale", "-d", f"{self.name}=1")
+        self.await_status("is missing on node")
+
+    def await_status(self, text: str) -> None:
+        eventually(lambda: self.assertIn(text, self.swarmctl("service", "ps", "--no-trunc", self.name).output))
+
+    def fill_by_container(self, node: str) -> None:
+        self.lose_data()
+        self.allow(node)
+        command = [IMAGE, "sh", "-c", "touch /data/first; exec sleep 1d"]
+        helper = self.swarmctl("run", "-d", "--init", "-v", f"{self.name}:/data", *command, node=node).text
+        self.await_status(f"on node {node} is being filled")
+        self.swarmctl("exec", helper, "touch", "/data/last", node=node)
+        self.swarmctl("stop", helper, node=node)
+        self.becomes(lambda: self.page("/found").split(), ["first", "last"])
+
+    def test_task_waits_for_a_container_that_fills_its_volume(self) -> None:
+        self.fill_by_container("n1")
+
+    def test_task_waits_for_one_on_another_node(self) -> None:
+        self.fill_by_container("n2")
+
+    @slow
+    def test_task_waits_for_files_that_are_copied_by_hand(self) -> None:
+        self.lose_data()
+        script = "for i in $(seq 60); do echo $i >>first; sleep 0.2; done; touch last"
+        self.on("n1", "sh", "-c", f"cd {VOLUMES}/{self.name}/_data; {script}")
+        self.becomes(lambda: self.page("/found").split(), ["first", "last"])
