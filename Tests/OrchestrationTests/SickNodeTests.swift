@@ -143,6 +143,17 @@ import Testing
         #expect(places(web) == Array(both.dropFirst()))
     }
 
+    /// The tasks' ids differ with the number of earlier services.
+    @Test(arguments: 0..<8) mutating func aDrainThatIsUndoneKeepsThePredecessor(earlier: Int) throws {
+        test.schedule.reach = ReachChecks(isEnabled: true)
+        for _ in 0..<earlier { _ = try deploy(.global) }
+        let web = try begin(.drain)
+        try test.play(for: 5)
+        try test.set(0, .active)
+        try test.play(for: 1)
+        #expect(places(web) == [0])
+    }
+
     @Test(arguments: [Handover.update, .drain])
     mutating func noTimeLimitGivesUpATaskWhoseSuccessorFitsOnlyANodeThatIsCutOff(handover: Handover) throws {
         let web = try deploy { $0.update.failureAction = .continue }

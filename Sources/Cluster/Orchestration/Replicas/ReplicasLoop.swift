@@ -325,7 +325,9 @@ private struct Pass {
             if task.status.isServing { return tables.isUnreached(task) ? .max - 1 : .max }
             return 1 + task.status.state.rawValue
         }
-        guard let best = current.max(by: { (worth($0), $1.id) < (worth($1), $0.id) }) else { return }
+        // Of equals the predecessor stays, because no round trip has shown that clients reach its successor.
+        let best = current.max { (worth($0), $1.meta.createdAt, $1.id) < (worth($1), $0.meta.createdAt, $0.id) }
+        guard let best else { return }
         for task in current where task.id != best.id { batch.add(.update(task.desiring(.shutdown))) }
     }
 }
