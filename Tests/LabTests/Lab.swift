@@ -34,6 +34,27 @@ final class Lab: Sendable {
         }
     }
 
+    /// Gives the lab's cgroup twice the default CPU weight for each node: for its containers, and its network process.
+    ///
+    /// Otherwise all of them together get as much time as one daemon of another suite, and requests queue for many
+    /// seconds. The cgroup exists once a container runs.
+    func weighByNodes() throws {
+        let script = """
+            node=$(tr '\\0' '\\n' </proc/$(cat \(folder)/n1/swarmd.pid)/cmdline | grep -A 1 -x -e --cgroup-parent)
+            dirname "${node##*[[:space:]]}"
+            """
+        let result = try exec("n1", ["sh", "-ec", script])
+        let group = result.output.trimmingCharacters(in: .newlines)
+        guard group.hasPrefix("/swarm-lab-") else { throw LabError("the lab's cgroup is not to be found: \(result)") }
+        for (file, weight) in [
+            ("/sys/fs/cgroup/cpu\(group)/cpu.shares", 1024), ("/sys/fs/cgroup\(group)/cpu.weight", 100),
+        ]
+        where FileManager.default.fileExists(atPath: file) {
+            let written = try Command.run(["sh", "-c", "echo \(2 * weight * nodes.count) >\(file)"])
+            guard written.status == 0 else { throw LabError("cannot write \(file): \(written.errors)") }
+        }
+    }
+
     /// Removes the lab. A crashed daemon, or a busy thread in an idle one, fails the test.
     func down() throws {
         let check = try swarmctl(["lab", "check"])

@@ -93,6 +93,7 @@ struct RequestWatch {
         self.lab = lab
         self.timeoutSeconds = timeoutSeconds
         base = "\(lab.folder)/requests-\(service)"
+        try lab.weighByNodes()
         try RequestWatch.script.write(toFile: "\(base).py", atomically: true, encoding: .utf8)
         // Remove the stop file of an earlier watch.
         try? FileManager.default.removeItem(atPath: "\(base).stop")

@@ -71,6 +71,7 @@ class Load:
     """Runs web-load.py on a host of the lab; a thread reads its output."""
 
     def __init__(self, lab, host, rate, ways, diary, inside=None, reuses_ports=False):
+        lab.weigh_by_nodes()
         enter = ["nsenter", f"--net=/proc/{inside}/ns/net", "--"] if inside else []
         arguments = [*(["--reuse-ports"] if reuses_ports else []), str(rate), *ways]
         self.process = subprocess.Popen(

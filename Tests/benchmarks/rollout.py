@@ -199,7 +199,6 @@ def measure(lab):
     inside = lab.on(CLIENT, "inspect", "client", "--format", "{{.State.Pid}}").strip()
     cluster.wait(f"{REPLICAS} tasks run", lambda: len(cluster.tasks()) == REPLICAS)
     cluster.wait("the front door serves", lambda: all(node["Serving"] for node in cluster.get("/swarm/http")["Nodes"]))
-    lab.weigh_by_nodes()
     hosts = ",".join(f"{lab.prefix}.{11 + index}" for index in range(len(lab.nodes)))
     diary.say("requests begin")
     loads = [

@@ -116,7 +116,6 @@ def main():
             lab.ctl("stack", "allow", "shop", "--port", PORT)
             lab.ctl("git", "follow", "shop", forge.url("shop"), "-c", "compose.yml", "-c", "compose.git.yml")
             lab.expect("shop", "deployed", commit=commit)
-            lab.weigh_by_nodes()
             load = Load(lab, "outside", RATE, [f"nginx={','.join(map(lab.address, lab.nodes))}:{PORT}/healthz"], diary)
             kills = trial(lab, repository, diary)
             lanes = load.end()

@@ -97,6 +97,7 @@ class LabCase(unittest.TestCase):
             cls.image_archive = Path(shutil.copy(archive, work / "box.tar"))
 
         lab.import_image(extend)
+        lab.weigh_by_nodes()
 
     @classmethod
     def start_forge(cls) -> Forge:

@@ -144,7 +144,7 @@ class Lab:
         return int.from_bytes(credentials[:4], "little")
 
     def weigh_by_nodes(self):
-        """Gives the lab's cgroup the default CPU weight once for each node. Call when a container runs.
+        """Gives the lab's cgroup the default CPU weight once for each node. Call when the cluster has formed.
 
         On real machines, each node's containers, proxy and network process have that weight against other programs. In
         a lab, all nodes share it.

@@ -315,7 +315,6 @@ def main():
             shop.build()
             diary.say("deploys the shop")
             shop.deploy(VERSIONS[0])
-            lab.weigh_by_nodes()
             trial = Trial(shop, lab, diary)
             try:
                 for work in (shop.updates, shop.drains, shop.scaling, shop.upgrades):
