@@ -243,6 +243,11 @@ extension NodeVolumes {
                 // The lock ends with the order.
                 do throws(Failure) { try folders.mark(name, as: copy) } catch {
                     guard error.code == .resourceExhausted else { throw error }
+                    // After a takeover, nothing says that the target still has the data.
+                    guard transfer.phase == .finished else {
+                        try keepAside(volume)
+                        return
+                    }
                     // The target has all of the data, and a copy on a full disk could not be refreshed.
                     log.notice("the volume \(name) has moved, and this node's disk is too full to keep it as a copy")
                     return try await delete(volume)
