@@ -74,7 +74,8 @@ def measure(programs: str, mebibytes: int) -> Figures:
         replace_disk(lab, SOURCE, FILE_SYSTEM, disk, folder=lab.work)
         lab.import_image(add_python)
         lab.on(SOURCE, "volume", "create", NAME)
-        run(*lab.entering(SOURCE), "sh", "-c", f"yes row | head -c {mebibytes}M >{path}; sync {path}", timeout=COPY_SECONDS)
+        source = lab.entering(SOURCE)
+        run(*source, "sh", "-c", f"yes row | head -c {mebibytes}M >{path}; sync {path}", timeout=COPY_SECONDS)
         wait("the manager knows the volume", lambda: lab.get("/swarm/volumes")["Volumes"])
         lab.on(
             MANAGER, "service", "create", "--quiet", "--name", NAME, "--no-resolve-image", "--init",
@@ -82,17 +83,19 @@ def measure(programs: str, mebibytes: int) -> Figures:
             "--mount", "type=bind,src=/usr,dst=/usr,readonly", "box:1", PYTHON, "-c", WRITER, "/d/table")
         wait_refresh(lab)
         if writes := AGED_WRITES * mebibytes // SIZE_MIB:
-            run(*lab.entering(SOURCE), PYTHON, "-c", f"{OPEN}for _ in range({writes}): write()", path, timeout=COPY_SECONDS)
+            run(*source, PYTHON, "-c", f"{OPEN}for _ in range({writes}): write()", path, timeout=COPY_SECONDS)
             wait_refresh(lab)
         wait_refresh(lab)
         start = time.time()
         freezes = watch_freezes(lab)
         seconds = time.time() - start
         delays = [line.split() for line in lab.on(MANAGER, "service", "logs", "--raw", NAME).splitlines()]
+        delay = max((float(length) for at, length in delays if float(at) > start), default=0)
         return {
-            "freezes": len(freezes), "median_ms": round(1000 * median(freezes)), "longest_ms": round(1000 * max(freezes)),
+            "freezes": len(freezes),
+            "median_ms": round(1000 * median(freezes)), "longest_ms": round(1000 * max(freezes)),
             "frozen_percent": round(100 * sum(freezes) / seconds, 1),
-            "longest_delay_ms": round(1000 * max((float(length) for at, length in delays if float(at) > start), default=0)),
+            "longest_delay_ms": round(1000 * delay),
             "problems": lab.get("/swarm/volumes")["Volumes"][0]["Problems"]}
 
 
@@ -101,7 +104,7 @@ def main(programs: str) -> Figures:
         raise Fault("FILE_SYSTEM is xfs, btrfs or ext4, and SIZE_MIB is at least 10")
     require(f"mkfs.{FILE_SYSTEM}")
     results = {f"{size} MiB": measure(programs, size) for size in (SIZE_MIB // 10, SIZE_MIB)}
-    table([(FILE_SYSTEM, "freezes", "median ms", "longest ms", "% of the time", "longest delay of the task, ms", "problems")] + [
+    table([(FILE_SYSTEM, "freezes", "median ms", "longest ms", "% of the time", "longest delay, ms", "problems")] + [
         (size, *(figures | {"problems": len(figures["problems"])}).values()) for size, figures in results.items()])
     print(json.dumps(results))
     return results

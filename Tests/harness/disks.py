@@ -8,7 +8,9 @@ STATE = "/var/lib/swarm"
 VOLUMES = f"{STATE}/volumes"
 
 
-def replace_disk(lab: Lab, node: str, system: str, mebibytes: int, place: str = VOLUMES, folder: str = "/var/tmp") -> None:
+def replace_disk(
+    lab: Lab, node: str, system: str, mebibytes: int, place: str = VOLUMES, folder: str = "/var/tmp"
+) -> None:
     """Restarts a node's swarmd with its files of `place` on a new file system, in an unnamed file of `folder`.
 
     Only the node's mount namespace has it, so the file and its loop device end with the lab.

@@ -8,6 +8,7 @@ from harness import IMAGE, PYTHON, LabCase, eventually, slow
 from harness.disks import STATE, VOLUMES, replace_disk
 
 SOURCE, COPY = "n2", "n3"
+FILLER = f"{VOLUMES}/.filler"
 PAGE, STRIDE = 8192, 7919
 # Writes 1, 2, 3, … to scattered pages, in turns by a system call and through a mapping.
 WRITER = f"""
@@ -51,7 +52,7 @@ class DiskCase(LabCase):
     def remove(self) -> None:
         self.swarmctl("service", "rm", self.name)
         self.becomes(lambda: self.bed.get("/containers/json", SOURCE), [])
-        self.on(SOURCE, "rm", "-rf", f"{VOLUMES}/.filler", f"{VOLUMES}/{self.name}/_data/table")
+        self.on(SOURCE, "rm", "-rf", FILLER, f"{VOLUMES}/{self.name}/_data/table")
 
     def listing(self) -> str:
         return self.swarmctl("volume", "ls", "--cluster", "--filter", f"name={self.name}").output
@@ -92,7 +93,7 @@ class DiskCase(LabCase):
             expected = {number * STRIDE % len(numbers): number for number in range(1, max(numbers) + 1)}
             self.assertEqual({page: number for page, number in enumerate(numbers) if number}, expected)
             lasts.add(max(numbers))
-        self.assertLess(sum(reads) / len(reads), size, "refreshes read the whole file")
+        self.assertLess(sum(reads) / len(reads), size / 2, "refreshes read the whole file")
 
     def check_move(self, system: str, fill: str = "", place: str = VOLUMES, has_standby: bool = True) -> None:
         self.prepare(system, 40 if system in ("tmpfs", "ext4") and place == VOLUMES else 320, "echo first >rows", place)
@@ -104,7 +105,7 @@ class DiskCase(LabCase):
 
     def fill(self, script: str = "") -> None:
         blocks = 'n=0; for size in 16M 1M 64K 4K; do while fallocate -l $size $((n += 1)); do :; done; done'
-        self.on(SOURCE, "sh", "-c", f"mkdir {VOLUMES}/.filler && cd {VOLUMES}/.filler && {{ {script or blocks}; true; }}")
+        self.on(SOURCE, "sh", "-c", f"mkdir {FILLER} && cd {FILLER} && {{ {script or blocks}; true; }}")
 
     def move(self) -> None:
         self.swarmctl("volume", "move", self.name, COPY)

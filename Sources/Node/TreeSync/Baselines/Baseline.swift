@@ -121,9 +121,11 @@ extension OpenEntry {
 
     /// Btrfs clones only between files that agree in `chattr +C`, which is common for databases.
     fileprivate func adoptCopyOnWrite(of source: OpenEntry) throws(Errno) {
-        var flags = 0
+        var (flags, own) = (0, 0)
+        try checked(ioctl(number, FileConstants.getFlags, &own))
         try checked(ioctl(source.number, FileConstants.getFlags, &flags))
         flags &= FileConstants.noCopyOnWrite
+        if own & FileConstants.noCopyOnWrite == flags { return }
         // Btrfs refuses to replace an inherited flag for compression in one step.
         var none = 0
         try checked(ioctl(number, FileConstants.setFlags, &none))

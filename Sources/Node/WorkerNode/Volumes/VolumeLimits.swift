@@ -65,7 +65,7 @@ enum VolumeLimits {
 
     /// Frozen time that may exceed the allowed share, so that one slow freeze postpones no refresh.
     static let freezeBurst = Duration.seconds(1)
-    /// Freezes of this length are reported, until they take less than half of it.
+    /// Freezes of this length are reported. Half of it keeps the report, or begins one if refreshes are postponed.
     static let longFreeze = Duration.milliseconds(500)
     /// Successive refreshes after which that report begins or ends.
     static let freezesUntilReport = 2

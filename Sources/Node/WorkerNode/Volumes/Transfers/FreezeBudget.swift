@@ -23,10 +23,10 @@ struct FreezeBudget {
         lastStart = freeze.lowerBound
         // A machine that was suspended during a freeze must not go without refreshes for ten times as long.
         balancedAt = max(balancedAt, lastStart) + min(duration, ModelLimits.freeze) * FreezeCost.timeShare
-        let threshold = cost == nil ? VolumeLimits.longFreeze : VolumeLimits.longFreeze / 2
         let postpones = duration * FreezeCost.timeShare > interval && !allowsFreeze(at: lastStart + interval)
+        let threshold = cost != nil || postpones ? VolumeLimits.longFreeze / 2 : VolumeLimits.longFreeze
         let found = FreezeCost(duration: duration, readsWholeFiles: readsWholeFiles)
-        observe(duration >= threshold || postpones ? found : nil)
+        observe(duration >= threshold ? found : nil)
     }
 
     mutating func noteRefreshWithoutFreeze() { observe(nil) }
