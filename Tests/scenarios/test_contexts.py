@@ -81,7 +81,13 @@ class LostManager(ContextCase):
         self.assertIn("using the manager", self.laptop("config", "create", self.name, "-", input="text").stderr)
         self.assertIn(self.name, self.swarmctl("config", "ls", node="n3").stdout)
         self.becomes(lambda: self.laptop("exec", "web.1", "echo", "here").text, "here")
-        self.refused("is not a task", "exec", "plain", "true")
+        self.laptop("cp", self.write("sent", "text"), "web:/file")
+        self.laptop("cp", "web.1:/file", "received")
+        self.assertEqual((self.folder / "received").read_text(), "text")
+        self.assertIn("sleep 999", self.laptop("top", "web").stdout)
+        self.assertIn("n1 was not checked", self.laptop("network", "check", "--all", must_succeed=False).stderr)
+        for line in ("exec plain true", "cp sent plain:/data", "cp plain:/data .", "top plain"):
+            self.refused("is not a task", *line.split())
         self.refused("name the node", "node", "update", "--label-add=a=b", "self")
         for line in ("leave --force", "rm -f plain", "volume rm data", "system prune -f", "http logs"):
             self.refused("cannot reach the daemon", *line.split())

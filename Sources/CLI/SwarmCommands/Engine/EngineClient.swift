@@ -288,6 +288,7 @@ struct EngineClient: Sendable {
 
     fileprivate static func reason(_ error: any Error) -> String {
         if error as? HTTPClientError == .remoteConnectionClosed { return "it closed the connection" }
+        if error as? HTTPClientError == .connectTimeout { return "it does not answer" }
         return (error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(error)"
     }
 }

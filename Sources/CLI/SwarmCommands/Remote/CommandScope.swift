@@ -37,6 +37,13 @@ enum CommandScope: Hashable {
         case let exec as ExecCommand: self = .container(ContainerName(exec.words[0]))
         case let logs as LogsCommand: self = .container(logs.container)
         case let forward as PortForwardCommand: self = .container(forward.container)
+        case let top as TopCommand: self = top.words.first.map { CommandScope.container(ContainerName($0)) } ?? .both
+        case let copy as CopyCommand:
+            switch (CopyEndpoint(copy.source), CopyEndpoint(copy.destination)) {
+            case (.container(let name, _), _), (_, .container(let name, _)): self = .container(name)
+            default: self = .node
+            }
+        case let check as NetworkCheck: self = check.all ? .cluster : .node
         case let list as VolumeList: self = list.cluster || list.backups ? .cluster : .node
         case let create as NetworkCreate: self = create.driver == "overlay" && !create.configOnly ? .cluster : .node
         default: self = isAmong(CommandScope.clusterCommands) ? .cluster : .node
