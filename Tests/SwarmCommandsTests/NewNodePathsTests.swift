@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test func noAnswerAtAllIsNeverASuccess() {
-        #expect(NewNodePaths(paths: []).findings.count == 1)
+        #expect(NewNodePaths(paths: []).findings.map(\.severity) == [.warning])
         #expect(NewNodePaths(paths: paths([.untested])).findings.map(\.severity) == [.warning])
     }
 

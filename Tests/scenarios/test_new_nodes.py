@@ -3,7 +3,7 @@
 import re
 
 from harness import IMAGE, LabCase, Result, slow
-from harness.networks import Ufw, chain, script
+from harness.networks import OneToOneNAT, Ufw, chain, script
 
 JOINED = "This node joined a swarm as a worker.\n"
 
@@ -63,8 +63,51 @@ class NewNodesBehindUfw(Rejoining, LabCase):
         self.mend("n2", joined, "80/tcp", "443/tcp")
         self.becomes(lambda: self.on("outside", *visit).text, "hello")
 
+    def test_denial_that_would_win_over_the_command_is_named(self) -> None:
+        script(self.bed, "n2", "ufw allow 80/tcp", "ufw allow 443/tcp", "ufw insert 1 deny 443")
+        joined = self.join_again()
+        self.assertIn("ufw delete NUMBER", joined.stderr)
+        script(self.bed, "n2", "ufw --force delete 1")
+        self.mend("n2", joined, "443/tcp")
+
     def test_init_names_the_ports_that_it_has_chosen(self) -> None:
         self.swarmctl("leave", "--force")
         result = self.on("n1", "swarmctl", "init", "--listen-addr", "0.0.0.0:2400", "--data-path-port", "4800")
         self.assertNotIn("firewall", result.stdout)
         self.mend("n1", result, "2400/tcp", "4800/udp", "80/tcp", "443/tcp")
+
+
+@slow
+class ForgottenPublicAddress(LabCase):
+    """A manager behind NAT needs `--advertise-addr`. Each test omits it, and then follows the remedy."""
+
+    workers, profile = 1, OneToOneNAT()
+
+    def found_cluster(self, *options: str) -> None:
+        for node in ("n2", "n1"):
+            self.swarmctl("leave", "--force", node=node)
+        self.swarmctl("init", *options)
+
+    def join(self, role: str, *options: str) -> str:
+        return self.on("n2", "swarmctl", "join", *options, self.swarmctl("token", role, "-q").text).stderr
+
+    def test_manager_that_the_leader_does_not_reach(self) -> None:
+        self.found_cluster("--advertise-addr", self.bed.address("n1"))
+        said = self.join("manager")
+        self.swarmctl("node", "demote", "n2")
+        self.swarmctl("leave", "--force", node="n2")
+        self.assertNotIn("warning", self.join("manager", "--advertise-addr", self.bed.address("n2")))
+        state = ("node", "inspect", "self", "--format={{.ManagerStatus.Reachability}}")
+        self.becomes(lambda: self.swarmctl(*state, node="n2").text, "reachable")
+        self.assertRegex(said, f"warning: .* at {self.profile.address('n2')}\n.*node demote")
+
+    def test_worker_that_reaches_no_advertised_address(self) -> None:
+        self.found_cluster()
+        said = self.join("worker", "--manager", f"{self.bed.address('n1')}:2377")
+        self.kill("n1")
+        self.start("n1", "--advertise-addr", self.bed.address("n1"))
+        self.becomes(lambda: self.bed.get("/nodes/n1")["ManagerStatus"]["Addr"], f"{self.bed.address('n1')}:2377")
+        self.join("worker", "--renew")
+        self.bed.wait_for_nodes()
+        self.becomes(lambda: "n2: path to n1: direct" in self.swarmctl("network", "check", "--all").stdout, True)
+        self.assertRegex(said, "warning: no manager .*\n.*--advertise-addr.*join --renew")

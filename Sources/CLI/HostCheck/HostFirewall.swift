@@ -91,7 +91,12 @@ struct HostFirewall {
     /// Returns the command that opens the port, for the tool that manages the chain.
     func command(opening port: Port, in chain: Chain) -> String {
         if chain.table == "inet firewalld" { return FirewallCommand.firewalld(port.name) }
-        if chains["\(chain.table) ufw-user-input"] != nil { return FirewallCommand.ufw(port.name) }
+        if let own = chains["\(chain.table) ufw-user-input"] {
+            // ufw appends a new rule, so an earlier denial would still win.
+            let isDenied = outcome(of: own, for: port, within: FirewallRule.Match(), jumps: 0) == .dropped
+            let removal = "delete the rule that denies it (ufw status numbered, ufw delete NUMBER), then: "
+            return (isDenied ? removal : "") + FirewallCommand.ufw(port.name)
+        }
         return "nft insert rule \(chain.name) \(port.kind.rawValue) dport \(port.number) accept, and make it permanent"
     }
 }

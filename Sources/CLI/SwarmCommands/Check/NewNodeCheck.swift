@@ -31,6 +31,11 @@ struct NewNodeCheck: ParsableArguments {
                 }
                 if let success = paths?.success { passed.insert(success, at: 0) }
                 findings += paths?.findings ?? []
+                // The leader sends a new manager the state over a connection of its own.
+                let info: Docker.Info = try await NewNodeCheck.get(["info"], engine)
+                if info.Swarm.ControlAvailable, info.Swarm.Cluster == nil {
+                    findings.append(.unreachedManager(info.Swarm))
+                }
             }
         } catch {
             findings.append(.untested("\(error)"))
@@ -42,5 +47,24 @@ struct NewNodeCheck: ParsableArguments {
     private static func get<Value: Decodable>(_ path: [String], _ engine: EngineClient) async throws -> Value {
         let answer = try await engine.answer("GET", path, within: NewNodePaths.timeoutSeconds)
         return try await engine.decoded(answer, as: Value.self)
+    }
+}
+
+/// The findings of a node that the cluster has admitted, but cannot work with.
+extension MachineFinding {
+    static let withoutLeader = MachineFinding(
+        severity: .warning, message: "no manager has told this node of the other nodes yet, so it may get no tasks",
+        remedy: "If that lasts, `swarmctl info` shows the managers' addresses, which this node must reach. If they are "
+            + "behind NAT, restart their swarmd with --advertise-addr PUBLIC_ADDRESS, and then run here: "
+            + "swarmctl join --renew TOKEN")
+
+    fileprivate static func unreachedManager(_ swarm: Docker.SwarmInfo) -> MachineFinding {
+        MachineFinding(
+            severity: .warning,
+            message: "this manager has not received the cluster's state yet: the leader may not reach it at "
+                + swarm.NodeAddr,
+            remedy: "If `swarmctl node ls` on another manager shows it as Unreachable, open its TCP port for the other "
+                + "nodes. If it is behind NAT, run `swarmctl node demote \(swarm.NodeID)` there and "
+                + "`swarmctl leave --force` here, and join again with --advertise-addr PUBLIC_ADDRESS")
     }
 }

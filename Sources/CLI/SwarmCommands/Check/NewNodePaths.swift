@@ -31,7 +31,7 @@ struct NewNodePaths: Sendable {
     var success: String? { names(.direct, .relayed).map { "traffic to and from \($0)" } }
 
     var findings: [MachineFinding] {
-        guard let first = paths.first else { return [.untested("the node has not learned of the other nodes yet")] }
+        guard let first = paths.first else { return [.withoutLeader] }
         let port = "\(ClusterSetup.split(first.Address).port ?? MachineLimits.defaultDataPort)/udp"
         let opening =
             "open \(port) at both ends, in the provider's firewall and in the machine's "
@@ -49,7 +49,9 @@ struct NewNodePaths: Sendable {
             add(success == nil ? .warning : .note, "no answer yet from \(nodes) on port \(port)", "If that lasts")
         }
         if let nodes = names(.relayed) {
-            add(.note, "traffic to and from \(nodes) goes through a relay, which is slower", "For a direct path")
+            add(
+                .note, "traffic to and from \(nodes) goes through a relay, which is slower",
+                "For a direct path, let a home's router forward the port. Elsewhere")
         }
         return found
     }
