@@ -84,6 +84,26 @@ class PrivateNetwork(SubnetCase):
 
 
 @slow
+class SubnetsAfterAnElection(SubnetCase):
+    managers = 3
+
+    def test_network_with_an_mtu_does_not_wait_for_the_lost_leader_and_avoids_its_routes(self) -> None:
+        leader = self.lab.leader()
+        others = [node for node in self.nodes if node != leader]
+        hidden = IPv4Network("10.0.16.0/20")
+        self.route(leader, hidden)
+        self.route(leader, "172.18.5.0/24")
+        for node in others:
+            self.becomes(lambda node=node: self.next_subnet("--driver", "bridge", node=node), "172.19.0.0/16")
+        self.kill(leader)
+        for words in (["waiting"], ["--opt=com.docker.network.driver.mtu=1300", "narrow"]):
+            self.swarmctl("network", "create", *words, node=others[0])
+        subnet = self.subnet("narrow", others[0])
+        self.assertFalse(self.bed.get("/networks/waiting", others[0])["IPAM"].get("Config"))
+        self.assertFalse(subnet.overlaps(hidden), subnet)
+
+
+@slow
 class OverlappingSubnets(SubnetCase):
     workers, budget_seconds = 1, 120
 

@@ -56,11 +56,10 @@ public struct LoopSchedule: Sendable {
         next = entries.count
     }
 
-    /// Sets the routes that automatic subnets avoid. While they are nil, such networks wait.
-    public mutating func give(routes: [IPv4Network]?) {
+    /// Sets the routes that automatic subnets avoid.
+    public mutating func give(routes: [IPv4Network]) {
         for index in entries.indices where entries[index].kind == .allocation {
             guard var loop = entries[index].loop as? AllocationLoop, loop.routes != routes else { continue }
-            if loop.routes == nil { entries[index].pending = nil }
             loop.routes = routes
             entries[index].loop = loop
         }

@@ -52,6 +52,7 @@ public final class Manager: Sendable {
     /// Recent cluster events on this manager, as shown to users.
     public let history = EventHistory()
     private let leading = Mutex<Leader?>(nil)
+    private let clusterRoutes = Mutex<[IPv4Network]>([])
     let roleChanges = RoleChangeGate()
     /// The number of callers that currently pause ``RolePlan``.
     let rolePauses = Mutex(0)
@@ -179,9 +180,13 @@ public final class Manager: Sendable {
         }
     }
 
+    /// Keeps the routes that the leader shares with this node, so that this manager knows them when it is elected.
+    public func remember(clusterRoutes routes: [IPv4Network]) { clusterRoutes.withLock { $0 = routes } }
+
     private func lead() async {
         let leader = Leader(
-            replica: replica, hostRoutes: settings.hostRoutes, ownRoutes: settings.ownRoutes, mtu: settings.overlayMTU,
+            replica: replica, hostRoutes: settings.hostRoutes, ownRoutes: settings.ownRoutes,
+            inheritedRoutes: clusterRoutes.withLock { $0 }, mtu: settings.overlayMTU,
             seed: UInt64.random(in: .min ... .max), log: log,
             // A sole voter has no other leader to send its agents to.
             isStuck: { [raft] in raft.isStuck(at: Clock.now) && raft.replica.view.membership.voters.count > 1 }

@@ -202,7 +202,11 @@ public actor Daemon {
         let task = Task {
             let keeping = Task { await keeper.run() }
             defer { keeping.cancel() }
-            let routing = Task { await self.machine.networks.exchangeRoutes(through: runtime.worker) }
+            let routing = Task {
+                await self.machine.networks.exchangeRoutes(through: runtime.worker) {
+                    runtime.manager?.remember(clusterRoutes: $0)
+                }
+            }
             defer { routing.cancel() }
             do {
                 try await runtime.run()

@@ -40,20 +40,24 @@ public struct LeaderDuties: Sendable {
     private var usage: [NodeID: [TaskUsage]] = [:]
     /// The latest question that each node has answered since the last pass.
     private var reachAnswers: [NodeID: UInt64] = [:]
+    /// The routes that count besides the reported ones, until all nodes have registered in this term.
+    private let provisionalRoutes: [IPv4Network]
     public private(set) var hasEnded = false
 
     /// - Parameters:
     ///   - ownRoutes: the routes that this machine had when the manager started.
+    ///   - inheritedRoutes: the routes of all nodes, as the former leader has shared them.
     ///   - mtu: the network MTU that this manager's underlay allows.
     ///   - checksReach: whether the shell passes on ``takeReachQuestions(wallClock:)`` and their answers.
     ///   - zones: time zones for scheduled jobs.
     public init(
-        hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], mtu: UInt16, checksReach: Bool = false,
-        zones: @escaping TimeZones = { _ in .utc }
+        hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], inheritedRoutes: [IPv4Network] = [], mtu: UInt16,
+        checksReach: Bool = false, zones: @escaping TimeZones = { _ in .utc }
     ) {
         schedule = LoopSchedule(hostRoutes: hostRoutes, mtu: mtu, zones: zones)
         underlays = UnderlaySurvey(own: mtu)
         routes = RouteSurvey(initial: ownRoutes)
+        provisionalRoutes = ownRoutes + inheritedRoutes
         schedule?.reach = ReachChecks(isEnabled: checksReach)
     }
 
@@ -100,8 +104,8 @@ public struct LeaderDuties: Sendable {
         }
         let (mtu, usage) = (underlays.mtu(tables, now: now), exchange(&self.usage, with: [:]))
         directives += settleRoutes(tables)
-        // A registration has both the MTU and the routes, so a new leader waits for them together.
-        let routed = mtu == nil ? nil : routes.all
+        // A registration has both the MTU and the routes, so the routes are complete once the MTU is known.
+        let routed = mtu == nil ? routes.all + provisionalRoutes : routes.all
         let answers = exchange(&reachAnswers, with: [:])
         withSchedule { schedule in
             for (node, number) in answers { schedule.reach.onAnswer(number, of: node) }

@@ -11,8 +11,8 @@ public import Primitives
 public struct AllocationLoop: CachingLoop {
     /// The subnets of this manager's interfaces; no subnet is allocated that overlaps them.
     public var hostRoutes: [IPv4Network]
-    /// The routes of all nodes. While they are nil, networks without an explicit subnet wait.
-    var routes: [IPv4Network]? = []
+    /// The routes of all nodes, which automatic subnets avoid.
+    var routes: [IPv4Network] = []
     /// The MTU of new networks, in bytes. While it is nil, networks without an explicit MTU wait.
     public var mtu: UInt16?
 
@@ -108,8 +108,8 @@ public struct AllocationLoop: CachingLoop {
         let missing = tables.networks.sorted.filter { $0.allocation == nil && !$0.isRemoved }
             .sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
         for var network in missing {
-            guard let mtu = network.spec.mtu ?? mtu, routes != nil || network.spec.subnet != nil else { continue }
-            var current = plan ?? NetworkAllocator(tables, hostRoutes: hostRoutes, routes: routes ?? [])
+            guard let mtu = network.spec.mtu ?? mtu else { continue }
+            var current = plan ?? NetworkAllocator(tables, hostRoutes: hostRoutes, routes: routes)
             do throws(Failure) {
                 network.allocation = try current.allocate(network.spec, mtu: mtu)
                 batch.add(.update(.network(network), bySpec: false))

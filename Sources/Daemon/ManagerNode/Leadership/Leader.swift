@@ -41,8 +41,8 @@ actor Leader {
 
     /// - Parameter isStuck: whether the Raft thread hangs, in which case another manager may lead by now.
     init(
-        replica: Replica, hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], mtu: UInt16, seed: UInt64,
-        log: Logger,
+        replica: Replica, hostRoutes: [IPv4Network], ownRoutes: [IPv4Network] = [], inheritedRoutes: [IPv4Network] = [],
+        mtu: UInt16, seed: UInt64, log: Logger,
         isStuck: @escaping @Sendable () -> Bool, propose: @escaping Propose
     ) {
         self.replica = replica
@@ -51,7 +51,9 @@ actor Leader {
         self.isStuck = isStuck
         self.log = log
         random = SeededRandom(seed: seed)
-        duties = LeaderDuties(hostRoutes: hostRoutes, ownRoutes: ownRoutes, mtu: mtu, checksReach: true) {
+        duties = LeaderDuties(
+            hostRoutes: hostRoutes, ownRoutes: ownRoutes, inheritedRoutes: inheritedRoutes, mtu: mtu, checksReach: true
+        ) {
             SystemTimeZones.rules(of: $0)
         }
     }

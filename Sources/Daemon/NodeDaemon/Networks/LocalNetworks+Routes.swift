@@ -22,13 +22,14 @@ extension LocalNetworks {
     func routes() -> NodeRoutes? { Self.readRoutes(log).map { table.report(of: $0) } }
 
     /// Reports this machine's routes and learns those of the other nodes, until cancelled.
-    func exchangeRoutes(through worker: Worker) async {
+    func exchangeRoutes(through worker: Worker, onLearning: @Sendable ([IPv4Network]) -> Void) async {
         defer { clusterRoutes = [] }
         var interval = Duration.zero
         while (try? await Task.sleep(for: interval)) != nil {
             let own = Self.readRoutes(log)
             if let own { await worker.report(routes: table.report(of: own)) }
             clusterRoutes = await worker.clusterRoutes
+            onLearning(clusterRoutes)
             interval = own.map { Self.routeInterval + Self.intervalPerRoute * $0.count } ?? Self.routeRetryInterval
         }
     }
