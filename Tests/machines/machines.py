@@ -440,7 +440,7 @@ def other_systems():
 
 def lost_managers():
     with Lab(options.programs, "abc") as lab:
-        lab.swarmctl("init", "--package", today().deb, *THREE)
+        push.init_with_logins(lab, today())
         run("ip", "link", "set", "p-a", "down")
         has(lab.swarmctl("config", "create", "kept", "-", stdin="text"), "using the manager")
         run("ip", "link", "set", "p-a", "up")

@@ -140,19 +140,24 @@ def read_until(process, text):
         seen += line
 
 
-def set_up(lab, package):
-    """A cluster of managers, and a repository with two services."""
+def init_with_logins(lab, package):
+    """Makes all machines managers whose sshd admits the cluster's users."""
     for machine in lab.machines.values():
         machine.sh("cd /etc/ssh; mkdir -p sshd_config.d; sed -i '1i Include /etc/ssh/sshd_config.d/*.conf' sshd_config")
     logins = [f"root@{name}" for name in lab.machines]
     lab.swarmctl("init", "--package", package.deb, "--managers", len(logins), *logins)
+    for machine in lab.machines.values():
+        machine.sh("systemctl kill -s HUP --kill-whom=main lab-sshd")
+        wait_for(f"sshd of {machine.name}", machine.answers)
+
+
+def set_up(lab, package):
+    """A cluster of managers, and a repository with two services."""
+    init_with_logins(lab, package)
     run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", lab.folder / "dev")
     lab.swarmctl("user", "add", "dev", "--deploy", "shop", "--deploy", "tiny", "--ssh-key", lab.folder / "dev.pub")
     for stack in ("shop", "tiny"):
         lab.swarmctl("stack", "allow", stack, "--http-host", f"{stack}.test")
-    for machine in lab.machines.values():
-        machine.sh("systemctl kill -s HUP --kill-whom=main lab-sshd")
-        wait_for(f"sshd of {machine.name}", machine.answers)
     shop = Clone(lab, "shop", "shop")
     shop.add_server("web")
     shop.add_server("side")
