@@ -138,10 +138,7 @@ class Ufw(NetworkProfile):
 
 
 class NarrowPath(NetworkProfile):
-    """The nodes' links have 1,500 bytes. The path between them has 1,280, and drops ICMP and fragments.
-
-    Its router lowers TCP's segment size, as tunnels do: otherwise not even SSH would work between the machines.
-    """
+    """The nodes' links have 1,500 bytes. The path between them has 1,280, and drops ICMP and fragments."""
 
     mtu = 1280
 
@@ -153,7 +150,6 @@ class NarrowPath(NetworkProfile):
             "echo 1 >/proc/sys/net/ipv4/conf/eth0/forwarding",
             *(f"ip route add {address} dev eth0 mtu lock {self.mtu}" for address in addresses.values()),
             chain("filter", "postrouting", "ip protocol icmp drop"),
-            chain("filter", "forward", f"tcp flags syn tcp option maxseg size set {self.mtu - 40}"),
         )
         for node in addresses:
             routes = [f"ip route add {addresses[other]} via {bed.lab.prefix}.2" for other in addresses if other != node]

@@ -65,6 +65,7 @@ final class NodeRuntime: Sendable {
         let record = agent.record
         await agent.worker.leases.reclaimPort { (try? checkListening(record.value.listenAddress, besides: nil)) != nil }
         let listener = try listen(record.value.listenAddress)
+        try SegmentSize.limit(onListener: listener.number)
         let credentials = CredentialStore(credentials) { Clock.wallTime }
         let own = record.value.translatedContact(of: credentials.current.identity.node, Interfaces.all())
         let connections = NodeConnections(credentials: credentials, own: own) { record.value.knownManagers }
