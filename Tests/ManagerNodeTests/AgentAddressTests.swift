@@ -18,6 +18,16 @@ import Testing
         #expect(node.overlayEndpoints == ["10.0.0.5:4789"])
     }
 
+    @Test func aSeparateDataPathIsNoNAT() {
+        var node = node(binding: "10.0.0.5:4789", seenAt: "192.0.2.5")
+        #expect(node.needsAddressTest(by: []))
+        node.description?.otherAddresses = ["192.0.2.5"]
+        #expect(node.contact == NodeContact(node: node.id, address: "192.0.2.5:2377"))
+        #expect(!node.needsAddressTest(by: []))
+        node.manager = ManagerStatus(raftID: 5, address: "192.0.2.5:2377")
+        #expect(node.overlayEndpoints == ["10.0.0.5:4789"])
+    }
+
     @Test func aWorkerBehindNATHasItsOwnAddressAndTheObservedOne() {
         let node = node(binding: "[fd00::5]:4789", seenAt: "2001:db8::5")
         #expect(node.contact?.address == "[2001:db8::5]:2377")

@@ -61,6 +61,7 @@ extension [Change] {
             description.volumes = description.volumes?.map { $0.isCounted ? $0.uncounted : $0 }
             description.conditions = []
             description.routes = nil
+            description.otherAddresses = []
             return .observeNode(id, status, description)
         }
         return older != self ? older : map(\.forOlderNodes)

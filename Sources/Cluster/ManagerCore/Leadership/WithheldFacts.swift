@@ -27,9 +27,12 @@ struct WithheldFacts {
         _ description: NodeDescription, of node: NodeID, in session: SessionID, _ tables: ClusterTables
     ) -> NodeDescription {
         var description = description
-        // The digest is stored with the first session after all nodes can read it.
+        // The digest and the address are stored with the first session after all nodes can read them.
         if description.certificate != nil, StoredFeature.refusal(of: [.nodeKey], in: tables) != nil {
             description.certificate?.keyDigest = []
+        }
+        if !description.otherAddresses.isEmpty, StoredFeature.refusal(of: [.otherAddress], in: tables) != nil {
+            description.otherAddresses = []
         }
         let report = description.volumes.map { Volumes(present: $0, removed: description.removedVolumes) }
         let stored = report.flatMap { readable($0, of: node, tables) }

@@ -51,6 +51,7 @@ final class AgentHello: Sendable {
         }
         var description = registration.machine
         description.certificate?.keyDigest = try certificate?.keyDigest() ?? []
+        description.otherAddresses = description.otherAddresses.contains(address) ? [address] : []
         self.init(
             node: node, marks: SessionMarks(shown: registration.mark, earlier: registration.earlierMarks),
             description: description, address: address, answers: registration.answers,

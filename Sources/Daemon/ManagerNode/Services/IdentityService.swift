@@ -67,6 +67,7 @@ struct IdentityService: RegistrableRPCService {
         // The node's first session reports its generic resources, if the cluster can store them.
         description?.resources.generic = []
         description?.routes = nil
+        description?.otherAddresses = []
         let node = Node(
             id: id, spec: NodeSpec(labels: request.labels, role: role, availability: request.availability),
             description: description,

@@ -165,6 +165,8 @@ final class Machine: NodePort {
             description.overlayKey = overlayKeys.publicKey.bytes
             description.overlayEndpoint = endpoint
             description.agentPort = membership.agentPort
+            description.otherAddresses = Interfaces.all().filter(\.isShared).map(\.address.description)
+                .filter { $0 != membership.dataPathAddress }
             description.routes = await networks.routes()
             description.volumes = nodeVolumes.settled
             description.removedVolumes = nodeVolumes.removed
