@@ -27,6 +27,8 @@ public enum EngineLimits {
     public static let infoWait = Duration.seconds(3)
     /// Timeout for a demoted manager to leave Raft before its node is removed.
     static let demotionWait = Duration.seconds(10)
+    /// Timeout for a promoted node to pass the test of its advertised address.
+    static let promotionTimeout = Duration.seconds(15)
     static let demotionPollInterval = Duration.milliseconds(100)
     /// Objects that the error for an ambiguous name or ID lists.
     static let listedMatches = 10

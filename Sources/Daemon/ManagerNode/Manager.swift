@@ -46,6 +46,7 @@ public final class Manager: Sendable {
     let raft: RaftThread
     private let transport: PeerTransport
     let calls: LeaderCalls
+    let connections: NodeConnections
     let answers = PendingAnswers()
     let proposalLinks = ProposalLinks()
     let peers: PeerBook
@@ -72,6 +73,7 @@ public final class Manager: Sendable {
         self.credentials = credentials
         self.log = log
         let raft = RaftThread()
+        self.connections = connections
         calls = LeaderCalls(connections)
         self.raft = raft
         let book = PeerBook(peers)

@@ -36,11 +36,15 @@ extension ClusterModel.Node: UpdatableKind {
     static func update(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let version = try exchange.query.version()
         let spec = try NodeSpec(try await exchange.body(Docker.NodeSpec.self).value)
+        var tested: ClusterModel.Node?
         try await api.write { tables in
             var node = try Lookup.node(name, in: tables)
             try EngineAPI.checkVersion(version, node.meta, "node \(name)")
             if node.spec.role == .manager, spec.role == .worker { try Self.checkDemotion(of: node, tables) }
-            if node.spec.role == .worker, spec.role == .manager { try Self.checkPromotion(of: node, tables) }
+            if node.spec.role == .worker, spec.role == .manager {
+                try Self.checkPromotion(of: node, tables)
+                if node.status.state == .ready, node.needsAddressTest(by: tables.roster.managers) { tested = node }
+            }
             if spec.labels[FrontDoor.entryLabel] != node.spec.labels[FrontDoor.entryLabel] {
                 try FrontDoor.checkEntryLabel(in: spec.labels)
                 try Self.checkEntryNodes(giving: node, spec, tables, now: api.cluster.now())
@@ -48,7 +52,34 @@ extension ClusterModel.Node: UpdatableKind {
             node.spec = spec
             return [.update(.node(node), bySpec: true)]
         }
+        if let tested { try await awaitPromotion(of: tested, to: spec, api) }
         return Reply.empty()
+    }
+
+    /// Takes the update back unless the node passes the test of its address in time. The test cannot come first,
+    /// because a worker tells its advertised address only when it asks for a manager's certificate.
+    private static func awaitPromotion(of former: Self, to spec: NodeSpec, _ api: EngineAPI) async throws {
+        func waiting(in tables: ClusterTables) -> Self? {
+            tables.nodes[former.id].flatMap { $0.spec == spec && $0.manager == nil ? $0 : nil }
+        }
+        let deadline = ContinuousClock.now + EngineLimits.promotionTimeout
+        while ContinuousClock.now < deadline {
+            if waiting(in: try await api.managerTables()) == nil { return }
+            try await Task.sleep(for: EngineLimits.demotionPollInterval)
+        }
+        let undone = try await api.write { tables in
+            guard var node = waiting(in: tables) else { return [] }
+            node.spec = former.spec
+            return [.update(.node(node), bySpec: true)]
+        }
+        if undone == nil { return }
+        throw Failure(
+            .failedPrecondition,
+            "\(former.hostname) stays a worker: not all managers have reached it at its advertised address within "
+                + "\(EngineLimits.promotionTimeout.components.seconds) s, and its log has the details. Behind NAT, "
+                + "restart its swarmd with `--advertise-addr PUBLIC_ADDRESS` (the leader sees it at "
+                + "\(former.status.address)), let \(former.description?.agentPort ?? usualPort)/tcp in, and promote it again"
+        )
     }
 
     /// Refuses a label that would move the served hosts to nodes that are all down.

@@ -5,7 +5,7 @@ import Primitives
 
 extension ProblemSurvey {
     func ofNodes() -> [Problem] {
-        var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) } + ofConditions()
+        var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) ?? promotion(of: $0) } + ofConditions()
         if let majority = majority() { found.append(majority) }
         return found
     }
@@ -49,6 +49,24 @@ extension ProblemSurvey {
             since: nil)
         problem.details = [.open(node.status.message)]
         problem.remedies = [Docker.Remedy("On the second machine", "swarmctl", "leave", "--force")]
+        return problem
+    }
+
+    /// No command has reported this for a node that was promoted while it was down, or has joined as a manager.
+    private func promotion(of node: Node) -> Problem? {
+        let since = max(node.meta.updatedAt, node.status.since)
+        let hasVote = node.manager != nil && (managers[node.id].map { $0.isReachable != nil } ?? true)
+        guard node.spec.role == .manager, !hasVote, node.status.state == .ready,
+            now - since > ProblemLimits.promotionGrace, node.needsAddressTest(by: tables.roster.managers)
+        else { return nil }
+        let name = tables.shownName(of: node.id)
+        var problem = Problem(
+            .promotionWaiting, .warning, of: .node(node.id), name: name,
+            "Node \(name) is to be a manager, but has no vote yet", since: since)
+        problem.details = [
+            .open("Behind NAT, its swarmd needs --advertise-addr with an address at which all managers reach it")
+        ]
+        problem.remedies = [Docker.Remedy("To keep it as a worker", "swarmctl", "node", "demote", argument(for: node))]
         return problem
     }
 

@@ -1,5 +1,7 @@
+import ClusterMessages
 import ClusterModel
 import ClusterState
+import ClusterWire
 import Consensus
 import LinuxSystem
 import ManagerCore
@@ -11,6 +13,16 @@ extension Manager {
     /// Adds the member as a learner. Waits for other membership changes first, since only one can be in flight.
     func addLearner(_ id: RaftID) async throws {
         try await change { $0.membership.contains(id) ? nil : .addLearner(id) }
+    }
+
+    /// Throws unless the managers reach a worker at the address that it would have as a manager. Other nodes would call
+    /// it only there, and a voter that only the leader reaches is lost with that leader.
+    func testAddress(_ address: String, of node: Node) async throws {
+        let managers = roster.managers
+        guard node.needsAddressTest(by: managers) else { return }
+        let others = managers.filter { $0.status.state == .ready }.compactMap(\.manager)
+            .filter { $0.raftID != settings.raftID }
+        try await connections.run(AddressTest(node: node.id, address: address), alsoOn: others.map(\.address))
     }
 
     /// Removes the Raft member of a manager that lost its log, and gives the node a new raft id. It must not vote under

@@ -17,6 +17,10 @@ struct IdentityService: RegistrableRPCService {
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
         router.answer(NodeCalls.join) { request, caller in try await join(request, caller) }
         router.answer(NodeCalls.renew) { request, caller in try await renew(request, caller) }
+        router.answer(NodeCalls.testAddress) { test, _ in
+            try await slot.require().connections.run(test)
+            return EmptyMessage()
+        }
     }
 
     private func join(_ request: AdmissionRequest, _ caller: Caller) async throws -> AdmissionAnswer {
@@ -146,6 +150,7 @@ struct IdentityService: RegistrableRPCService {
     /// The manager's existing raft id, or a new one.
     private func member(for node: Node, _ address: String, _ manager: Manager) async throws -> RaftID {
         if let known = node.manager?.raftID { return known }
+        try await manager.testAddress(address, of: node)
         var random = SystemRandomNumberGenerator()
         let raftID = RaftID.random(in: 1 ... .max, using: &random)
         var promoted = node
