@@ -767,7 +767,6 @@ import Testing
     private func everything(for node: NodeID) -> [AssignmentKey: AssignmentItem] {
         let own = tables.ownAssignments(of: node, ingress: tables.ingressNetworks)
         var items = own.items
-        if own.networks.isEmpty { return items }
         let ofTasks = tables.tasks.sorted.flatMap { tables.endpoints(of: $0.id) }
         for endpoint in ofTasks + tables.nodes.sorted.flatMap(\.endpoints)
         where own.networks.contains(endpoint.network) {

@@ -7,7 +7,7 @@ import Primitives
 /// containers, the orders for its volumes, and its part of the front door.
 struct OwnAssignments: Hashable, Sendable {
     var items: [AssignmentKey: AssignmentItem] = [:]
-    /// Networks whose endpoints the node needs. If there is any, it also needs the overlay peers.
+    /// Networks whose endpoints the node needs.
     var networks: Set<NetworkID> = []
 
     /// - Returns: the item if it is new or changed, otherwise nothing.

@@ -3,6 +3,7 @@ import ClusterState
 import Primitives
 
 /// The assignments that all nodes of a network share: its endpoints, and the overlay address of every node.
+/// A node without networks gets these addresses too, so that it answers handshakes and, as a manager, relays.
 ///
 /// Holds the state last sent to all sessions. It is updated incrementally, so the cost of sending depends on the
 /// changes, not on the cluster's size.
@@ -22,7 +23,6 @@ struct SharedView: Sendable {
 
         /// Whether the delta affects a node in these networks.
         func concerns(_ networks: Set<NetworkID>) -> Bool {
-            if networks.isEmpty { return false }
             if !peers.isEmpty || !lostPeers.isEmpty { return true }
             return endpoints.concerns(networks) || services.concerns(networks)
         }
@@ -189,10 +189,8 @@ struct SharedView: Sendable {
         }
         items += endpoints.step(.init(), from: [], to: missing).updates
         if withServices { items += services.step(.init(), from: [], to: missing).updates }
-        if !networks.isEmpty {
-            let digest = ViewDigest(.peers, value: peerDigest &- (peers[node]?.digest ?? 0))
-            if held.contains(digest) { kept.append(digest) } else { items += peers(of: node) }
-        }
+        let digest = ViewDigest(.peers, value: peerDigest &- (peers[node]?.digest ?? 0))
+        if held.contains(digest) { kept.append(digest) } else { items += peers(of: node) }
         return (items, kept.sorted { $0.part < $1.part })
     }
 
@@ -207,14 +205,8 @@ struct SharedView: Sendable {
         var updates = tasks.updates + names.updates
         var removals = tasks.removals.map { AssignmentKey.endpoint($0.network, $0.owner) }
         removals += names.removals.map { .service($0.network, $0.owner) }
-        switch (before.isEmpty, after.isEmpty) {
-        case (true, true): break
-        case (true, false): updates += peers(of: node)
-        case (false, true): removals += Set(peers.keys).union(delta.lostPeers).subtracting([node]).map { .peer($0) }
-        case (false, false):
-            updates += delta.peers.lazy.filter { $0.key != node }.map(\.value)
-            removals += delta.lostPeers.filter { $0 != node }.map { .peer($0) }
-        }
+        updates += delta.peers.lazy.filter { $0.key != node }.map(\.value)
+        removals += delta.lostPeers.filter { $0 != node }.map { .peer($0) }
         return (updates, removals)
     }
 }
