@@ -137,8 +137,37 @@ import Testing
         #expect(!hops.contains { $0.contains(secret) } && world.nodes[0].allSatisfy { $0.counters.framesOpened == 0 })
         world.log = []
         world.now = world.now + .seconds(1)
-        for _ in 0..<OverlayLimits.relayedDatagramBurst + 7 { world.deliver(hops[0], to: 0, from: stranger) }
+        world.broken = [[1, 0]]
+        for _ in 0..<OverlayLimits.relayedDatagramBurst + 7 { _ = world.carries(1, 2) }
+        let burst = world.log
+        world.log = []
+        for sent in burst { world.deliver(sent.bytes, to: 0, from: stranger) }
         #expect(world.log.count == OverlayLimits.relayedDatagramBurst && world.nodes[0][0].counters[.relayLimit] == 7)
+    }
+
+    @Test func `Replays are not relayed, and leave the limit to others`() throws {
+        var world = try RoutedNodes([.manager, .home, .home])
+        world.losses()
+        let recorded = world.log.filter { $0.to == world.bound(0) && $0.bytes[RelayEnvelope.hopOffset] != 0 }
+        try #require(recorded.contains { $0.bytes[1] == DatagramHeader.Kind.initiation.rawValue })
+        world.log = []
+        for turn in 0...Int(OverlayLimits.relayedDatagramBurst) {
+            world.deliver(recorded[turn % recorded.count].bytes, to: 0, from: stranger)
+        }
+        try #require(world.log.count == 0 && world.nodes[0][0].counters[.relayLimit] == 0)
+        #expect(world.losses() == [])
+    }
+
+    @Test func `A relay forgets only idle keys`() {
+        var counters = RelayedCounters()
+        func admits(_ key: Int) -> Bool {
+            DatagramHeader(kind: .frame, keyID: UInt32(key)).encoded.withUnsafeBytes {
+                counters.admit($0, in: RelayEnvelope(hop: .toRelay, sender: 1, destination: 2))
+            }
+        }
+        #expect(admits(0))
+        let wrong = (1...3 * OverlayLimits.relayedStreams).filter { !admits($0) || admits(0) }
+        #expect(wrong.isEmpty && counters.streamCount <= 2 * OverlayLimits.relayedStreams)
     }
 
     @Test(arguments: 0..<40)

@@ -133,6 +133,8 @@ public enum OverlayLimits {
     /// Rate limit for all that a manager forwards: 1.7 Gb/s in full datagrams. It leaves processor time for Raft.
     static let relayedDatagramsPerSecond: UInt64 = 150_000
     static let relayedDatagramBurst: UInt64 = 15_000
+    /// A relay remembers the counters of at least this many keys and handshakes, and at most twice as many: 4 MiB.
+    static let relayedStreams = 2_048
 
     // MARK: Frames that wait for a session
 

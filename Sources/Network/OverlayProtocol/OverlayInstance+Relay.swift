@@ -55,6 +55,7 @@ extension OverlayInstance {
         }
         guard track == 0 else { return refuse(.malformed) }
         guard let peer = indexByLabel[envelope.destination] else { return refuse(.unknownPeer) }
+        guard relayed.admit(UnsafeRawBufferPointer(datagram), in: envelope) else { return refuse(.replayed) }
         guard relayLimit.take(at: now) else { return refuse(.relayLimit) }
         return wrap(datagram, .fromRelay, next: peer, destination: peer) ? .forward(peer: peer) : .nothing
     }

@@ -57,6 +57,7 @@ public struct OverlayInstance: Sendable {
     var indexByLabel: [UInt64: Int] = [:]
     /// The indexes of the peers that relay.
     var relays: [Int] = []
+    var relayed = RelayedCounters()
     var relayLimit = TokenBucket(
         perSecond: OverlayLimits.relayedDatagramsPerSecond, burst: OverlayLimits.relayedDatagramBurst)
     var plan = ForwardingPlan()
