@@ -33,7 +33,7 @@ import Testing
         view.endpoints = []
         #expect(states(after: 5) == [.silent])
         view.networks.removeAll { $0.spec.isIngress }
-        #expect(states(after: 5).isEmpty)
+        #expect(states(after: 5) == [.untested])
     }
 
     @Test func `The longest report of paths leaves room for the counters`() throws {

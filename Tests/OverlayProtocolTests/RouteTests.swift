@@ -66,6 +66,21 @@ import Testing
         #expect(world.route(1, 2) == .direct(world.bound(2)) && world.route(2, 1) == .direct(world.bound(1)))
     }
 
+    @Test func `A test of idle paths confirms those that work, and finds a way around the others`() throws {
+        var world = try RoutedNodes([.manager, .open, .open, .open])
+        func confirmed() -> [Bool] {
+            world.nodes[1][0].peerStatuses().dropFirst().map { $0.isConfirmed(at: world.now) }
+        }
+        world.broken = [[1, 2], [2, 1]]
+        world.wait(.seconds(20))
+        #expect(confirmed() == [false, false])
+        world.nodes[1][0].testIdlePaths(now: world.now)
+        world.wait(.milliseconds(200))
+        #expect(confirmed() == [false, true])
+        world.wait(.seconds(3))
+        #expect(world.route(1, 2) == .relayed(world.id(0)))
+    }
+
     @Test func `Another manager takes over from a lost relay`() throws {
         var world = try RoutedNodes([.manager, .manager, .home, .home])
         let lost = world.route(2, 3) == .relayed(world.id(0)) ? 0 : 1

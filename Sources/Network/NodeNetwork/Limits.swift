@@ -39,6 +39,9 @@ enum NetworkLimits {
     /// How long a node waits for the round trip that a handover needs, and how often it looks for the answer.
     static let roundTripTimeout = Duration.seconds(3)
     static let roundTripPoll = Duration.milliseconds(5)
+    /// Time that a network check waits for the answers on idle paths.
+    static let pathTestTimeout = Duration.seconds(1)
+    static let pathTestInterval = Duration.milliseconds(100)
     /// Maximum number of reconciliation rounds. Each round performs the steps that the previous one made possible.
     static let reconcileRounds = 6
     static let storedViewBytes = 64 << 20

@@ -29,8 +29,8 @@ public struct NetworkPath: Hashable, Sendable {
 }
 
 extension NetworkView {
-    /// The paths to the peers that share a network with this node, sorted by host name. Other peers may not know this
-    /// node, so their silence means nothing.
+    /// The paths to the peers, sorted by host name. A peer that shares no network with this node never counts as
+    /// silent: nothing needs that path, and a leader before 0.6.0 may not have told the peer of this node.
     func paths(_ readings: [PathReading], unreachableSince: [NodeID: Instant], now: Instant) -> [NetworkPath] {
         var members = Set(endpoints.map(\.node))
         for allocation in networks.compactMap(\.allocation) { members.formUnion(allocation.nodeAddresses.keys) }
@@ -39,11 +39,11 @@ extension NetworkView {
         for peer in peers where !peer.hostname.isEmpty { names[peer.node] = peer.hostname }
         func name(_ node: NodeID) -> String { names[node] ?? node.description }
 
-        let paths = peers.filter { members.contains($0.node) }.map { peer in
+        let paths = peers.map { peer in
             var path = NetworkPath(
                 node: peer.node, hostname: name(peer.node), endpoint: peer.endpoint, state: .untested)
             if let since = unreachableSince[peer.node] {
-                if now >= since + OverlayHealth.lastingSilence { path.state = .silent }
+                if members.contains(peer.node), now >= since + OverlayHealth.lastingSilence { path.state = .silent }
             } else if let reading = readings[peer.node] {
                 path.state = reading.relay.map { .relayed(hostname: name($0)) } ?? .direct
                 (path.endpoint, path.figures) = (reading.endpoint, reading.figures)
@@ -55,8 +55,23 @@ extension NetworkView {
 }
 
 extension NodeNetwork {
-    func paths(_ readings: [PathReading]) -> [NetworkPath] {
-        guard let part, let view = part.view else { return [] }
-        return view.paths(readings, unreachableSince: part.unreachableSince, now: Clock.now)
+    /// The paths after a test of the idle ones. Nil if the managers have named neither networks nor peers, so that no
+    /// client waits for a result.
+    ///
+    /// - Parameter first: the current readings; nil if the network process does not answer.
+    func testedPaths(_ first: [PathReading]?) async throws -> [NetworkPath]? {
+        let deadline = Clock.now + NetworkLimits.pathTestTimeout
+        var readings = first
+        while let part, let view = part.view, let process = threads?.process {
+            if part.isViewCurrent, view.networks.isEmpty, view.peers.isEmpty { return nil }
+            let paths = view.paths(readings ?? [], unreachableSince: part.unreachableSince, now: Clock.now)
+            let isOpen = paths.contains { $0.state == .untested && part.unreachableSince[$0.node] == nil }
+            guard isOpen, readings != nil, Clock.now < deadline else { return paths }
+            process.testIdlePaths()
+            try await Task.sleep(for: NetworkLimits.pathTestInterval)
+            // If the process has just failed, the paths are untested, and the next check gives the reason.
+            readings = try? await process.counters().paths
+        }
+        return []
     }
 }

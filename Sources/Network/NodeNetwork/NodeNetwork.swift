@@ -283,6 +283,12 @@ public actor NodeNetwork {
     /// Compares the kernel's state with the desired state, and queries the network process. The kernel follows this
     /// node's own changes a moment later, so only a second comparison's differences and errors count.
     public func check() async throws -> NetworkFindings {
+        var findings = try await settledFindings()
+        findings.paths = try await testedPaths(findings.counters?.paths)
+        return findings
+    }
+
+    private func settledFindings() async throws -> NetworkFindings {
         if let findings = try? await compare(), findings.differences.isEmpty { return findings }
         try await Task.sleep(for: .milliseconds(NetworkLimits.settleMilliseconds))
         return try await compare()
@@ -303,7 +309,6 @@ public actor NodeNetwork {
             findings.counters = try await threads.process.counters()
             findings.differences += threads.process.refusals
         } catch { findings.differences.append("\(error)") }
-        findings.paths = paths(findings.counters?.paths ?? [])
         findings.repairs = threads.kernel.repairs
         return findings
     }

@@ -11,7 +11,8 @@ public struct NetworkFindings: Hashable, Sendable {
     public var counters: NetworkCounters?
     /// Oldest first.
     public var repairs: [NetworkRepair] = []
-    public var paths: [NetworkPath] = []
+    /// Nil if there are none to expect.
+    public var paths: [NetworkPath]? = []
 }
 
 /// An external change that was repaired.

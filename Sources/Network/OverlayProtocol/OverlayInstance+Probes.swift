@@ -13,6 +13,20 @@ extension OverlayInstance {
         needsTick = true
     }
 
+    /// Probes the peers that have been unheard for longest, on a user's request. The probe counts as data, so
+    /// ``PeerWatch`` follows it up. Only track 0 does this.
+    public mutating func testIdlePaths(now: Instant) {
+        let times = peerStatuses().map(\.lastSignAt)
+        let idle = peers.indices.filter {
+            if case .idle = peers[$0].handshake { now >= times[$0] + PathLimits.retestTime } else { false }
+        }
+        for peer in idle.sorted(by: { times[$0] < times[$1] }).prefix(PathLimits.testsAtOnce) {
+            call(PeerCall(peers[peer].node, needsKeys: false), now: now)
+            peers[peer].lastSentAt = now
+            peers[peer].unansweredSince = peers[peer].unansweredSince ?? now
+        }
+    }
+
     /// An echo request for the peer's kernel; this node's kernel ignores the reply. Nil if either node has no ingress
     /// address.
     private func echoRequest(to node: NodeID) -> (frame: [UInt8], vni: UInt32)? {
@@ -29,6 +43,18 @@ extension OverlayInstance {
             let address = nodeAddresses.addresses[node]
         else { return false }
         return EchoRequest.isReply(frame, from: address)
+    }
+}
+
+extension OverlayPeerStatus {
+    /// When the peer was last heard. The status of track 0 includes the frames of the other tracks.
+    fileprivate var lastSignAt: Instant {
+        [heardAt, roundTripAt].compactMap { $0 }.reduce(max(use.markedAt, use.unmarkedAt)) { max($0, $1) }
+    }
+
+    /// Whether a round trip has succeeded, and the peer has been heard just now.
+    public func isConfirmed(at now: Instant) -> Bool {
+        (roundTripAt != nil || figures?.roundTrip != nil) && now < lastSignAt + PathLimits.confirmedTime
     }
 }
 

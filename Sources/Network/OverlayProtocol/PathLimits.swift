@@ -26,6 +26,15 @@ enum PathLimits {
     static let recordedRounds = 100
     static let roundsPerTick = 50
 
+    // MARK: Tests of idle paths
+
+    /// A path is reported as working for this long after the peer was last heard.
+    static let confirmedTime: Duration = .seconds(3)
+    /// A test skips peers that were heard within this time. They stay confirmed while the check waits for the others.
+    static let retestTime: Duration = .milliseconds(1_500)
+    /// Below ``OverlayLimits/initiationsPerTick``, so that no peer seems silent because its handshake is still queued.
+    static let testsAtOnce = 32
+
     // MARK: Pieces
 
     /// Incomplete frames per peer and track. A further one displaces the oldest.

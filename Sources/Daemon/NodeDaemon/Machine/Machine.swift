@@ -281,7 +281,7 @@ final class Machine: NodePort {
         var check = Docker.NetworkCheck(NodeID: "", Hostname: hostname, Differences: findings.differences)
         check.Dropped = findings.counters?.dropped
         check.SendFailures = findings.counters?.failedSends
-        check.Paths = findings.paths.map { Docker.NetworkCheck.Path($0) }
+        check.Paths = findings.paths?.map { Docker.NetworkCheck.Path($0) }
         check.Repairs = findings.repairs.map {
             Docker.NetworkCheck.Repair(Difference: $0.difference, Time: $0.time.rfc3339, Count: $0.count)
         }

@@ -162,6 +162,8 @@ public final class Dataplane: Sendable {
     /// Stops serving a network; its TAP descriptor is closed.
     public func removeNetwork(vni: UInt32) { for thread in threads { thread.post(.remove(vni: vni)) } }
 
+    func testIdlePaths() { threads[0].post(.testIdlePaths) }
+
     /// Has each thread call `answer` from its loop, and returns the number of calls to expect.
     func probe(_ answer: @escaping @Sendable () -> Void) -> Int { threads.count { $0.post(.probe(answer)) } }
 

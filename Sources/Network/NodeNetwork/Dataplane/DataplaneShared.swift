@@ -12,6 +12,7 @@ enum DataplaneCommand: Sendable {
     case parcel(Parcel)
     /// Calls back from the thread, which shows that its loop runs.
     case probe(@Sendable () -> Void)
+    case testIdlePaths
     case stop(handsOver: Bool)
 
     fileprivate var isTables: Bool { if case .tables = self { true } else { false } }
@@ -65,7 +66,7 @@ final class DataplaneShared: Sendable {
                 if mailbox.parcels == DataplaneLimits.waitingParcels { return false }
                 mailbox.parcels += 1
             case .tables: mailbox.dropTables()
-            case .add, .remove, .message, .probe: break
+            case .add, .remove, .message, .probe, .testIdlePaths: break
             }
             mailbox.commands.append(command)
             isMailWaiting.store(true, ordering: .releasing)

@@ -147,6 +147,7 @@ struct DataplaneWorker: ~Copyable {
                 if network.isRead, overlay_poll_add(poll, network.tap, Token.tap(network.vni)) < 0 { lose(network) }
             case .remove(let vni): remove(vni)
             case .probe(let answer): answer()
+            case .testIdlePaths: path.testIdlePaths(now: now)
             }
         }
     }

@@ -104,6 +104,11 @@ package struct PacketPath: ~Copyable {
         perform(instance.takeDirectives())
     }
 
+    mutating func testIdlePaths(now: Instant) {
+        instance.testIdlePaths(now: now)
+        perform(instance.takeDirectives())
+    }
+
     mutating func measurePaths(_ statuses: [OverlayPeerStatus], silent: Set<NodeID>, now: Instant) {
         guard let largest = networks.values.map(\.largestFrameBytes).max() else { return }
         let frameBytes = min(largest, DataplaneLimits.bytesPerItem - OverlayLimits.overheadBytes)

@@ -155,6 +155,7 @@ final class NetworkCarrier {
             // Wait for the relays, so that dropped ports are free by the time of the reply.
             try relays.settle()
             if number == ProcessLimits.probeNumber { try probeThreads() }
+            if number == ProcessLimits.pathTestNumber { member?.dataplane.testIdlePaths() }
             try channel.send(ProcessReply.counted(number, counters).bytes)
         case .handOver: if let socket = transferSocket(message) { handOver(to: socket) }
         case .inherit: if let socket = transferSocket(message) { inherit(from: socket) }
@@ -198,7 +199,7 @@ final class NetworkCarrier {
         if let dataplane = member?.dataplane {
             counters = NetworkCounters(
                 dataplane.counters(), sessions: dataplane.peers().count { $0.sessionSince != nil })
-            counters.paths = PathReading.all(of: dataplane.peers())
+            counters.paths = PathReading.all(of: dataplane.peers(), now: Clock.now)
         }
         counters.values.merge(names.figures.values) { first, _ in first }
         return counters

@@ -37,6 +37,7 @@ final class NetworkProcess: Sendable {
         var untold: Set<String> = []
         var questions: [UInt32: Question] = [:]
         var lastQuestion: UInt32 = 0
+        var isPathTestDue = false
         var settling: [CheckedContinuation<Void, Never>] = []
         var isUnneeded = false
         var isClosed = false
@@ -195,6 +196,12 @@ final class NetworkProcess: Sendable {
         }
     }
 
+    /// Has the process probe its idle paths. Later counters have the results.
+    func testIdlePaths() {
+        state.withLock { $0.isPathTestDue = true }
+        wakeUp.signal()
+    }
+
     /// Disconnects from the process, which keeps running.
     func close() async {
         await settle()
@@ -222,6 +229,7 @@ final class NetworkProcess: Sendable {
                 state.reported[name] = nil
                 return .drop(name)
             }
+            if held == nil, exchange(&state.isPathTestDue, with: false) { return .count(ProcessLimits.pathTestNumber) }
             let unasked = state.questions.filter { !$0.value.isAsked }.keys
             guard held == nil, let number = unasked.min() else { return nil }
             state.questions[number]?.isAsked = true

@@ -2,7 +2,7 @@ import ClusterModel
 import OverlayProtocol
 import Primitives
 
-/// The network process's report on a peer with which a round trip has succeeded.
+/// The network process's report on a peer whose path is known to work.
 struct PathReading: Hashable, Sendable {
     var node: NodeID
     /// The `ADDRESS:PORT` in use.
@@ -13,8 +13,8 @@ struct PathReading: Hashable, Sendable {
 
 extension PathReading {
     /// The readings that fit one message, beginning with the measured paths.
-    static func all(of peers: [OverlayPeerStatus]) -> [PathReading] {
-        let reached = peers.filter { $0.roundTripAt != nil || $0.figures?.roundTrip != nil }
+    static func all(of peers: [OverlayPeerStatus], now: Instant) -> [PathReading] {
+        let reached = peers.filter { $0.isConfirmed(at: now) }
         let ordered = reached.filter { $0.figures != nil } + reached.filter { $0.figures == nil }
         return ordered.prefix(ProcessLimits.paths).map {
             PathReading(node: $0.node, endpoint: $0.endpoint.description, relay: $0.relay, figures: $0.figures)

@@ -24,6 +24,8 @@ enum ProcessLimits {
     /// The number of the count request that probes for a hang. The carrier answers it once each of its threads has
     /// responded. Releases up to 0.5.0 answer it like any other.
     static let probeNumber = UInt32.max
+    /// The number of the count request that makes the carrier test its idle paths.
+    static let pathTestNumber = UInt32.max - 1
     /// Timeout for receiving the old process's sessions, after which new ones are negotiated. It is shorter than
     /// `answerSeconds`, because the carrier cannot reply to `swarmd` meanwhile.
     static let handoverSeconds: Int64 = 2
