@@ -39,6 +39,13 @@ import Testing
         #expect(place.exists("identity/node.conf"))
     }
 
+    @Test(arguments: ["192.0.2.9:99999", "192.0.2.9:", "tcp://192.0.2.9:2377"])
+    func aMalformedAddressIsReportedAndNotAdvertised(told: String) {
+        let (settled, complaint) = Relocation(told: told, interfaces: .init("eth0 10.0.0.1")).look(at: .manager)
+        #expect(settled.advertiseAddress == "10.0.0.1:2377")
+        #expect(complaint?.contains(told) == true)
+    }
+
     @Test func theInterfaceOfTheAddressIsNoted() throws {
         #expect(try settle(of: .init("eth1 10.0.0.1")).interface == "eth1")
     }

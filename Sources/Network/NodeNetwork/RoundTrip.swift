@@ -17,8 +17,11 @@ extension NodeNetwork {
             .monitoredPeers(of: node, among: view.peers.map(\.node))
         if peers.isEmpty { return true }
         let addresses = ingress.nodeAddresses.filter { peers.contains($0.key) }
-        // A local failure is no round trip, and the leader asks again.
-        guard let calls = try? await threads.call(addresses) else { return false }
+        let calls: OverlayCalls
+        do { calls = try await threads.call(addresses) } catch {
+            threads.process.tell("updates wait for this node, which cannot test its overlay: \(error)")
+            return false
+        }
         let end = Clock.now + NetworkLimits.roundTripTimeout
         while !calls.takeRefusal() {
             guard Clock.now < end, (try? await Task.sleep(for: NetworkLimits.roundTripPoll)) != nil else {

@@ -29,7 +29,12 @@ struct Relocation {
     func look(at membership: NodeMembership) -> (settled: NodeMembership, complaint: String?) {
         var settled = membership
         var complaint: String?
-        let told = told.map { text in (try? HostPort.read(text)) ?? (host: text, port: nil) }
+        let told: (host: String, port: Int?)?
+        do {
+            told = try self.told.map(read)
+        } catch {
+            return (membership, "--advertise-addr: \(error). This node stays at \(membership.host)")
+        }
         if let told, if_nametoindex(told.host) != 0, !interfaces.contains(where: { $0.name == told.host }) {
             complaint =
                 "the interface \(told.host) of --advertise-addr has no address yet: this node stays at \(membership.host)"
@@ -50,6 +55,11 @@ struct Relocation {
             }
         }
         return (settled, complaint)
+    }
+
+    private func read(_ text: String) throws -> (host: String, port: Int?) {
+        // An interface's label, such as `eth0:a`, may contain a colon.
+        interfaces.contains { $0.name == text } ? (text, nil) : try HostPort.read(text)
     }
 
     /// The replacement address: the first one of the same interface or, if that interface no longer exists, the
