@@ -88,6 +88,16 @@ private struct ProblemScene {
         #expect(scene.kinds(at: 5) == "node-down majority-at-risk")
     }
 
+    @Test func `A promotion behind NAT is a problem while it waits`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        scene.nodes[2].description?.overlayEndpoint = "10.0.0.3:4789"
+        scene.nodes[2].status = NodeStatus(state: .ready, address: "192.0.2.3", since: ProblemScene.time(0))
+        #expect(scene.kinds(at: 31) == "")
+        scene.nodes[2].manager = nil
+        #expect(scene.kinds(at: 29) == "" && scene.kinds(at: 31) == "promotion-waiting")
+    }
+
     @Test func `A fault that other nodes measure is one problem`() {
         var scene = ProblemScene()
         scene.next(.running, at: 0)

@@ -185,7 +185,7 @@ class TwoNodesInOneHome(Calls, LabCase):
 
 @slow
 class ManagersBehindNAT(Calls, LabCase):
-    managers, workers, budget_seconds = 3, 1, 150
+    managers, workers, budget_seconds = 3, 1, 240
     profile = networks.OneToOneNAT()
 
     def test_volume_moves_to_a_worker_in_another_cloud(self) -> None:
@@ -203,6 +203,27 @@ class ManagersBehindNAT(Calls, LabCase):
             status = self.bed.get(f"/nodes/{manager}")["ManagerStatus"]
             self.assertEqual(status["Addr"], f"{self.bed.address(manager)}:2377")
 
+    def assert_promotion_is_refused(self) -> None:
+        refusal = self.swarmctl("node", "promote", "n4", must_succeed=False)
+        self.assertEqual(refusal.status, 1)
+        self.assertRegex(refusal.stderr, f"n4 stays a worker.*--advertise-addr.*{self.bed.address('n4')}")
+        node = self.bed.get("/nodes/n4")
+        self.assertEqual((node["Spec"]["Role"], node.get("ManagerStatus")), ("worker", None))
+
+    def test_worker_that_advertises_its_private_address_stays_a_worker(self) -> None:
+        self.create("n4")
+        self.assert_promotion_is_refused()
+        self.assertEqual(self.starts(), ["n4"])
+
+    def test_worker_that_only_some_managers_reach_stays_a_worker(self) -> None:
+        self.kill("n4")
+        self.start("n4", "--advertise-addr", self.bed.address("n4"))
+        self.bed.wait_for_nodes()
+        follower = self.bed.address("n3" if self.lab.leader() == "n2" else "n2")
+        networks.script(self.bed, "n4", networks.drop_on_arrival(f"ip saddr {follower} tcp dport 2377"))
+        self.addCleanup(self.on, "n4", "nft", "delete table ip profile")
+        self.assert_promotion_is_refused()
+
     def test_worker_that_advertises_its_public_address_is_promoted(self) -> None:
         self.kill("n4")
         self.start("n4", "--advertise-addr", self.bed.address("n4"))
@@ -211,3 +232,28 @@ class ManagersBehindNAT(Calls, LabCase):
         options = ["--name", self.name, "--constraint", "node.hostname==n4", "-p", f"{self.port}:80"]
         self.swarmctl("service", "create", "-d", "--no-resolve-image", *options, IMAGE, "httpd", "-f", "-h", "/www")
         self.becomes(self.page, "hello")
+
+
+class SeparateDataPath(networks.PrivateBesidePublic):
+    """The nodes call each other at their public addresses, and keep the overlay in the private network."""
+
+    def options(self, bed: Testbed, node: str) -> list[str]:
+        return ["--advertise-addr", bed.address(node), "--data-path-addr", self.address(node)]
+
+
+@slow
+class TwoNetworksWithoutNAT(Calls, LabCase):
+    managers, workers = 1, 1
+    profile = SeparateDataPath()
+
+    def test_overlay_stays_off_the_public_network(self) -> None:
+        def paths() -> list[tuple[str, str]]:
+            checks = [self.bed.get("/swarm/network/check", node) for node in ("n2", "n1")]
+            return [(path["State"], path["Address"]) for check in checks for path in check["Paths"]]
+
+        private = [f"{self.profile.address(node)}:4789" for node in ("n1", "n2")]
+        self.create("n2")
+        self.becomes(paths, [("direct", address) for address in private])
+        self.on("outside", "sh", "-c", "echo 0 | tee /proc/sys/net/ipv4/conf/to-n*/forwarding")
+        self.becomes(paths, [("silent", address) for address in private], RECOVERY_SECONDS)
+        self.assertEqual(self.starts(), ["n2"])

@@ -1,14 +1,24 @@
 """Containers keep reaching each other when the route between their nodes changes."""
 
+import re
 import unittest
 from pathlib import Path
 
-from harness import IMAGE, LabCase, eventually, releases, slow
+from harness import IMAGE, PYTHON, LabCase, eventually, releases, slow
 from harness.networks import TwoHomes, on_router
 
 # The manual's limit for a router that forgets its mappings or gets a new address.
 RECOVERY_SECONDS = 30
 LARGE_BYTES = 2_000_000
+FLOOD_SECONDS = 8
+# Each call sends 60 small datagrams (UDP_SEGMENT).
+FLOOD = f"""
+import socket, time
+link, target = socket.socket(type=socket.SOCK_DGRAM), (socket.gethostbyname("on-n5"), 9)
+link.setsockopt(socket.SOL_UDP, 103, 100)
+end = time.monotonic() + {FLOOD_SECONDS}
+while time.monotonic() < end: link.sendto(bytes(6000), target)
+"""
 
 
 class RouteCase(LabCase):
@@ -95,6 +105,61 @@ class LostRelay(RouteCase):
         self.bed.control("partition", relay)
         eventually(lambda: self.inside("n4", "ping -c1 -W1 on-n5"), RECOVERY_SECONDS)
         eventually(lambda: self.assertIn(self.route("n4", "n5"), {"n1", "n2", "n3"} - {relay}))
+
+
+@slow
+class SaturatedRelay(RouteCase):
+    managers = 3
+
+    def terms(self) -> list[str]:
+        curl = ["curl", "-fsS", "http://node/metrics", "--unix-socket"]
+        pages = [self.execute(*curl, self.bed.socket(node).removeprefix("unix://")).stdout for node in self.nodes[:3]]
+        return [re.findall(r"^swarm_raft_term (\d+)", page, re.MULTILINE)[0] for page in pages]
+
+    def test_leader_that_relays_at_its_limit_keeps_its_term(self) -> None:
+        leader = self.lab.leader()
+        for other in set(self.nodes) - {leader, "n4"}:
+            self.block("n4", other)
+        eventually(lambda: self.inside("n4", "ping -c1 -W1 on-n5"))
+        self.becomes(lambda: self.route("n4", "n5"), leader)
+        before = self.terms()
+        self.swarmctl("run", "--rm", "--network=mesh", "-v/usr:/usr:ro", IMAGE, PYTHON, "-c", FLOOD, node="n4")
+        self.swarmctl("node", "update", "--label-add=flooded=yes", "n5")
+        self.assertEqual(self.terms(), before)
+        self.assertGreater(self.bed.get("/swarm/network/check", leader)["Dropped"]["relay_limit"], 0)
+
+
+@slow
+class WithoutIngress(RouteCase):
+    """The manager has no container, and so no network."""
+
+    budget_seconds = 100
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.lab.on("n1", "rm", "-f", "on-n1")
+        cls.lab.on("n1", "network", "rm", "ingress")
+
+    def test_check_finds_a_broken_idle_path(self) -> None:
+        self.routes_become("n2", "n3", "direct", "direct")
+        self.addCleanup(self.unblock, "n3")
+        for sender in ("n1", "n2"):
+            self.block(sender, "n3")
+        self.becomes(lambda: self.route("n2", "n3"), "silent", RECOVERY_SECONDS)
+
+    def test_idle_manager_relays(self) -> None:
+        self.addCleanup(self.unblock, "n3")
+        self.block("n2", "n3")
+        eventually(lambda: self.inside("n2", "ping -c1 -W1 on-n3"), RECOVERY_SECONDS)
+        self.becomes(lambda: self.route("n2", "n3"), "n1")
+
+    def test_join_tests_its_paths(self) -> None:
+        self.swarmctl("rm", "-f", "on-n3", node="n3")
+        self.swarmctl("leave", node="n3")
+        self.swarmctl("node", "rm", "--force", "n3")
+        joined = self.swarmctl("join", self.swarmctl("token", "worker", "-q").text, node="n3")
+        self.assertIn("traffic to and from n", joined.stderr)
 
 
 @slow

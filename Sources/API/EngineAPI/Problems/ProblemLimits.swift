@@ -2,7 +2,7 @@
 enum ProblemLimits {
     /// Time for a new node's first heartbeat.
     static let joinGrace = Duration.seconds(60)
-    /// Time for a new manager to get its vote.
+    /// Time for a promoted worker to become a manager.
     static let promotionGrace = Duration.seconds(30)
     /// Time for the other nodes to notice that a node which has returned answers through the overlay again.
     static let overlayGrace = Duration.seconds(25)

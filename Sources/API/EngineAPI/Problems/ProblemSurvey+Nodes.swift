@@ -4,6 +4,9 @@ import DockerSchema
 import Primitives
 
 extension ProblemSurvey {
+    private static let natAdvice =
+        "Behind NAT, its swarmd needs --advertise-addr with an address at which all managers reach it"
+
     func ofNodes() -> [Problem] {
         var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) ?? promotion(of: $0) } + ofConditions()
         if let majority = majority() { found.append(majority) }
@@ -31,6 +34,7 @@ extension ProblemSurvey {
             .nodeDown, node.spec.availability == .drain ? .warning : .failure, of: .node(node.id), name: name,
             "Node \(name) \(state)", since: status.state == .ready ? nil : status.since)
         if let message = Docker.NodeStatus(of: node, now: now).Message { problem.details = [.open(message)] }
+        if status.state == .ready, node.overlayEndpoints.count > 1 { problem.details.append(.open(Self.natAdvice)) }
         problem.remedies = [Docker.Remedy("Start the machine, and check there", "systemctl", "status", "swarmd")]
         if let disk = diskFault(of: node) { (problem.cause, problem.remedies) = (disk, []) }
         guard status.state == .down else { return problem }
@@ -52,20 +56,17 @@ extension ProblemSurvey {
         return problem
     }
 
-    /// No command has reported this for a node that was promoted while it was down, or has joined as a manager.
+    /// No command has reported this for a node that was promoted while it was down.
     private func promotion(of node: Node) -> Problem? {
         let since = max(node.meta.updatedAt, node.status.since)
-        let hasVote = node.manager != nil && (managers[node.id].map { $0.isReachable != nil } ?? true)
-        guard node.spec.role == .manager, !hasVote, node.status.state == .ready,
+        guard node.spec.role == .manager, node.manager == nil, node.status.state == .ready,
             now - since > ProblemLimits.promotionGrace, node.needsAddressTest(by: tables.roster.managers)
         else { return nil }
         let name = tables.shownName(of: node.id)
         var problem = Problem(
             .promotionWaiting, .warning, of: .node(node.id), name: name,
-            "Node \(name) is to be a manager, but has no vote yet", since: since)
-        problem.details = [
-            .open("Behind NAT, its swarmd needs --advertise-addr with an address at which all managers reach it")
-        ]
+            "Node \(name) was promoted, but is still a worker", since: since)
+        problem.details = [.open(Self.natAdvice)]
         problem.remedies = [Docker.Remedy("To keep it as a worker", "swarmctl", "node", "demote", argument(for: node))]
         return problem
     }
