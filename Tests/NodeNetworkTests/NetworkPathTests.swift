@@ -36,6 +36,12 @@ import Testing
         #expect(states(after: 5) == [.untested])
     }
 
+    @Test func `A silent peer behind NAT is named by its public address`() {
+        var view = Example.view
+        view.peers[0].fallbackEndpoints = ["198.51.100.2:4789"]
+        #expect(view.paths([], unreachableSince: [Example.other: now], now: now).first?.endpoint == "198.51.100.2:4789")
+    }
+
     @Test func `The longest report of paths leaves room for the counters`() throws {
         var longest = Self.reading
         longest.endpoint = "[2001:1db8:1111:2222:3333:4444:5555:6666]:65535"

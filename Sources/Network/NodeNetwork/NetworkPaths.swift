@@ -28,6 +28,11 @@ public struct NetworkPath: Hashable, Sendable {
     }
 }
 
+extension OverlayPeer {
+    /// The endpoint to name while none answers. Behind NAT that is the public one, where a firewall has to be opened.
+    var outerEndpoint: String { fallbackEndpoints.first ?? endpoint }
+}
+
 extension NetworkView {
     /// The paths to the peers, sorted by host name. A peer that shares no network with this node never counts as
     /// silent: nothing needs that path, and a leader before 0.6.0 may not have told the peer of this node.
@@ -41,7 +46,7 @@ extension NetworkView {
 
         let paths = peers.map { peer in
             var path = NetworkPath(
-                node: peer.node, hostname: name(peer.node), endpoint: peer.endpoint, state: .untested)
+                node: peer.node, hostname: name(peer.node), endpoint: peer.outerEndpoint, state: .untested)
             if let since = unreachableSince[peer.node] {
                 if members.contains(peer.node), now >= since + OverlayHealth.lastingSilence { path.state = .silent }
             } else if let reading = readings[peer.node] {

@@ -65,8 +65,10 @@ extension NetworkView {
     func differences(from unreachable: Set<NodeID>) -> [String] {
         let serving = Set(endpoints.lazy.filter(\.isServing).map(\.node))
         return peers.filter { unreachable.contains($0.node) && serving.contains($0.node) }.map {
-            "node \($0.node) does not answer this one at \($0.endpoint)/udp: clients here are led to tasks on other nodes. If it is up, let "
-                + "UDP pass between the two"
+            let name = $0.hostname.isEmpty ? "" : " (\($0.hostname))"
+            return
+                "node \($0.node) does not answer this one at \($0.outerEndpoint)/udp\(name): clients here are led to "
+                + "tasks on other nodes. If it is up, let UDP pass between the two"
         }
     }
 }
