@@ -100,7 +100,8 @@ class SubnetsAfterAnElection(SubnetCase):
             self.swarmctl("network", "create", *words, node=others[0])
         subnet = self.subnet("narrow", others[0])
         self.assertFalse(self.bed.get("/networks/waiting", others[0])["IPAM"].get("Config"))
-        self.assertFalse(subnet.overlaps(hidden), subnet)
+        for chosen in (subnet, self.subnet("waiting", others[0])):
+            self.assertFalse(chosen.overlaps(hidden), chosen)
 
 
 @slow

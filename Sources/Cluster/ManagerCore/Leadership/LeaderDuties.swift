@@ -40,7 +40,7 @@ public struct LeaderDuties: Sendable {
     private var usage: [NodeID: [TaskUsage]] = [:]
     /// The latest question that each node has answered since the last pass.
     private var reachAnswers: [NodeID: UInt64] = [:]
-    /// The routes that count besides the reported ones, until all nodes have registered in this term.
+    /// The routes that count besides the reported ones, until this leader knows those of every node.
     private let provisionalRoutes: [IPv4Network]
     public private(set) var hasEnded = false
 
@@ -104,8 +104,7 @@ public struct LeaderDuties: Sendable {
         }
         let (mtu, usage) = (underlays.mtu(tables, now: now), exchange(&self.usage, with: [:]))
         directives += settleRoutes(tables)
-        // A registration has both the MTU and the routes, so the routes are complete once the MTU is known.
-        let routed = mtu == nil ? routes.all + provisionalRoutes : routes.all
+        let routed = routes.hasHeardAll ? routes.all : routes.all + provisionalRoutes
         let answers = exchange(&reachAnswers, with: [:])
         withSchedule { schedule in
             for (node, number) in answers { schedule.reach.onAnswer(number, of: node) }

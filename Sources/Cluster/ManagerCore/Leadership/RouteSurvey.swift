@@ -15,6 +15,8 @@ struct RouteSurvey {
     private(set) var all: [IPv4Network] = []
     /// The routes that the nodes' local networks avoid. They are coarse, because each change goes to every node.
     private(set) var shared = NodeRoutes()
+    /// Whether ``all`` has once covered every node that can report its routes, including those that are down.
+    private(set) var hasHeardAll = false
     private var reports: [NodeID: NodeRoutes] = [:]
     private var unstored: Set<NodeID> = []
     private var initial: [IPv4Network]
@@ -61,9 +63,15 @@ struct RouteSurvey {
         reports = reports.filter { tables.nodes[$0.key] != nil }
         unstored.formIntersection(reports.keys)
         var found = Set(initial)
-        tables.nodes.forEachUnordered {
-            found.formUnion((reports[$0.id] ?? $0.description?.routes)?.destinations ?? [])
+        var isComplete = true
+        tables.nodes.forEachUnordered { node in
+            if let routes = reports[node.id] ?? node.description?.routes {
+                found.formUnion(routes.destinations)
+            } else if isComplete, let version = EngineVersion(node.description?.engineVersion ?? "") {
+                isComplete = version < StoredFeature.nodeRoutes.since
+            }
         }
+        if isComplete { hasHeardAll = true }
         all = found.sorted { ($0.address, $0.prefixLength) < ($1.address, $1.prefixLength) }
         let blocks = all.filter(NodeRoutes.isPrivate).compactMap {
             IPv4Network(address: $0.address, prefixLength: min($0.prefixLength, Self.localPrefixLength))
