@@ -163,9 +163,45 @@ import Testing
     @Test func anyServiceMayReplaceOneThatLeftTheSameFile() throws {
         let text =
             "services: {a: {image: a, volumes: [\"/d:/d\"], command: node}, b: {image: a, volumes: [\"/d:/d\"], command: npm}}"
-        let writers = try plan([text]).services.map { VolumeWriter(Docker.ServiceSpec($0.spec), of: "/d:/d") }
+        let writers = try plan([text]).services.map { VolumeWriter(Docker.ServiceSpec($0.spec), of: "/d") }
         #expect(writers[0].mayBeSame(as: writers[1], isNextVersion: true))
         #expect(!writers[0].mayBeSame(as: writers[1], isNextVersion: false))
+    }
+
+    private static let groups: [(String, [String?])] = [
+        ("a: {I, volumes: ['x:/x']}, b: {I, volumes: ['x:/x']}", [nil, nil]),
+        (
+            "a: {I, volumes: ['x:/x']}, b: {I, volumes: ['/y:/y']}, c: {I, volumes: ['x:/x', '/y/z:/z:ro']}",
+            ["a", "a", "a"]
+        ),
+        (
+            "a: {I, volumes: ['x:/x']}, b: {I, volumes: ['/y:/y:ro']}, c: {I, volumes: ['x:/x', '/y:/y:ro']}",
+            [nil, nil, nil]
+        ),
+        (
+            "a: {I, volumes: ['x:/x']}, b: {I, volumes: ['x:/x'], deploy: {placement: {constraints: [node.role==worker]}}}",
+            ["a", "a"]
+        ),
+    ]
+
+    @Test(arguments: groups)
+    func groupsAreLabelledIfTheSchedulerCannotSeeThem(services: String, names: [String?]) throws {
+        var plan = try plan(["{volumes: {x: {}}, services: {\(services.replacing("I", with: "image: a"))}}"])
+        plan.labelGroups()
+        let groups = plan.services.map { SharingGroup(labels: $0.spec.labels) }
+        #expect(groups.map { $0?.name } == names)
+        let constraints = plan.services.flatMap(\.spec.task.placement.constraints)
+        for case let group? in groups { #expect(group.constraints == constraints) }
+    }
+
+    @Test func aBindThatAnotherServiceMayCreateIsWaitedFor() throws {
+        let text = """
+            services:
+              outer: {image: a, volumes: ["./d:/d"]}
+              inner: {image: a, volumes: ["./d/e:/e"]}
+              absolute: {image: a, volumes: ["/mnt/f:/f"]}
+            """
+        #expect(MissingBindWatch(of: try plan([text]).services).services == ["app_outer"])
     }
 
     private static let sharers: [(String, Bool)] = [

@@ -52,6 +52,17 @@ import Testing
         }
     }
 
+    @Test(arguments: [("web:1", "together with app_db"), ("backup:1", "both write to volume /srv/pg")])
+    func aBindAtAnotherTargetIsStillTheSameFolder(image: String, text: String) async throws {
+        try await FakeEngine.serve { engine in
+            let folder = try ComposeFolder()
+            _ = try await folder.stack("deploy", file(service("db", mount: "/srv/pg:/old")), on: engine)
+            let next = service("next", mount: "/srv/pg/:/new").replacing("web:1", with: image)
+            let result = try await folder.stack("deploy", file(next), on: engine)
+            #expect(result.stderr.contains(text) && (result.status == 0) == (image != "web:1"), "\(result)")
+        }
+    }
+
     @Test func harmlessLeftOversAreAccepted() async throws {
         let postgres = service("postgres")
         let cases: [(String, String)] = [

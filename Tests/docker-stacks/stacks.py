@@ -84,8 +84,9 @@ SPELLINGS = {
     "Image": image, "Source": path, "Target": path, "SecretName": unversioned, "ConfigName": unversioned,
     "Constraints": lambda texts: [re.sub(r"\s*([!=]=)\s*", r"\1", text) for text in texts],
     # Drop swarmctl's own labels: the content hash of a config with a user-given name, and the mode in which a service's
-    # name resolves (docs/networks.md).
-    "Labels": lambda labels: {name: text for name, text in labels.items() if name not in ("swarm.stack.content", "swarm.names")},
+    # name resolves (docs/networks.md), and the group of services that share files (docs/placement.md).
+    "Labels": lambda labels: {name: text for name, text in labels.items()
+                              if name not in ("swarm.stack.content", "swarm.names", "swarm.stack.group")},
     "Configs": lambda uses: [{**use, "File": {**use["File"], "Name": "/" + use["File"]["Name"].lstrip("/")}} for use in uses]}
 
 

@@ -74,6 +74,8 @@ public enum OrchestrationLimits {
     /// How long a task on a drained node keeps running without a successor that serves, or that is assigned and ready
     /// to start.
     public static let drainHandoverTimeout = Duration.seconds(120)
+    /// How long a replica waits for the node with its own volumes, if that was shut down or is drained.
+    public static let replicaHomeTimeout = Duration.seconds(600)
     /// How long a rebalance waits for a moved task to serve, and a task on a drained node for its successor to be
     /// prepared. Allows for an image pull.
     static let moveTimeout = Duration.seconds(600)

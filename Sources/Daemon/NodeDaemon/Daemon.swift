@@ -88,7 +88,9 @@ public actor Daemon {
                 try ServiceValidation.validate(spec, existing: existing, in: tables)
                 try ServiceValidation.checkRepositories(spec, existing, tables, zones: SystemTimeZones.rules)
                 try spec.checkSeccompProfile(replacing: existing?.spec)
-                let warnings = ServiceValidation.warningsOfAliases(in: spec)
+                let warnings =
+                    ServiceValidation.warningsOfAliases(in: spec)
+                    + spec.warningsOfReplicaVolumes(replacing: existing?.spec)
                 guard let existing else { return warnings }
                 return warnings + tables.warningsOfUnheardNodes(updating: existing)
                     + tables.warningsOfPlacement(updating: existing, to: spec)

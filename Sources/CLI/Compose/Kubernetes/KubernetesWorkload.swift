@@ -53,7 +53,9 @@ struct KubernetesWorkload {
 
     mutating func write() {
         if name != objects.short(spec.name) { note("its name becomes \(name), also for its clients") }
-        let derived = [StackLabels.namespace, StackLabels.image, StackLabels.folder, ServiceSpec.spellingLabel]
+        let derived = [
+            StackLabels.namespace, StackLabels.image, StackLabels.folder, SharingGroup.label, ServiceSpec.spellingLabel,
+        ]
         for label in derived + [StableNames.label] { rest.labels[label] = nil }
         container.labels[StackLabels.namespace] = nil
         let converted = KubernetesExport.converted

@@ -123,7 +123,7 @@ extension StackWriter {
     // MARK: deploy
 
     private func deploy(_ spec: ServiceSpec) -> Element? {
-        let derived = [StackLabels.image, StackLabels.dependencies, StackLabels.folder]
+        let derived = [StackLabels.image, StackLabels.dependencies, StackLabels.folder, SharingGroup.label]
         var labels = spec.labels.filter { !derived.contains($0.key) }
         if spec.hasStableNames { labels[StableNames.label] = nil }
         let endpoint = spec.hasStableNames ? StableNames.mode : "\(spec.endpointMode)"

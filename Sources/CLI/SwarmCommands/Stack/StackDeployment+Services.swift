@@ -55,7 +55,8 @@ extension StackDeployment {
                     progress.printer.show(stack.line(progress.waits), problems: [], activity: stack.activity)
                     let names = Set(left.flatMap(\.dependencies).map { "\(plan.name)_\($0.service)" })
                     let awaited = look.services.filter { names.contains($0.Spec.Name ?? "") && requested[$0.ID] != nil }
-                    if var failure = await data.failure(among: awaited.flatMap { look.tasks(of: $0).all }, engine) {
+                    let lack = await data.failure(among: awaited.flatMap { look.tasks(of: $0).all }, engine)
+                    if var failure = lack ?? binds.failure(in: look, among: awaited.map(\.ID)) {
                         failure.message += "\nThen deploy again, for " + left.map(\.spec.name).joined(separator: ", ")
                         throw failure
                     }

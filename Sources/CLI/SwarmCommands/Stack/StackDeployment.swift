@@ -45,6 +45,7 @@ struct StackDeployment {
     var pinnedImages: [String: PinnedImage] = [:]
     /// See ``StackWait/listenerTimeouts``.
     var listenerTimeouts: [String: Duration] = [:]
+    var binds = MissingBindWatch()
     var serviceWarnings = ServiceWarnings()
     /// Set once the plan's relative binds are mounts of images.
     var shipment: Shipment?
@@ -58,6 +59,7 @@ struct StackDeployment {
         plan.runAwaitedServicesOnce()
         plan.labelDependencies()
         plan.labelFolder()
+        plan.labelGroups()
         self.plan = plan
         notes = DeploymentNotes(stack: plan.name, services: plan.services.map(\.spec.name))
         self.resolution = resolution
@@ -75,7 +77,7 @@ struct StackDeployment {
             try await StackWait(
                 engine: engine, stack: plan.name, options: wait, requested: requested, notes: notes,
                 beginning: beginning, watches: try watches(), crashes: try crashWatch(),
-                listenerTimeouts: listenerTimeouts
+                listenerTimeouts: listenerTimeouts, binds: binds
             ).run()
             if undoes { try await finish(prunes: prunes) }
         } catch let failure as CommandFailure where undoes {
@@ -88,6 +90,7 @@ struct StackDeployment {
 
     mutating func run(prunes: Bool) async throws {
         prunesServices = prunes
+        binds = try await missingBindWatch()
         try await fetchAfterConcurrentJobs()
         if let verdict, !verdict.findings.isEmpty { throw verdict.failure }
         if prunes { try checkPruning() }

@@ -157,6 +157,8 @@ struct StackObjects {
         // The folder label alone causes no update, which would run jobs and x-pre-deploy again.
         var kept = desired
         kept.labels[StackLabels.folder] = existing.Spec.Labels?[StackLabels.folder]
+        // Nor does the group's, which only places new tasks.
+        kept.labels[SharingGroup.label] = existing.Spec.Labels?[SharingGroup.label]
         // Nor do other inputs of a build that led to the same image.
         if kept.task.container.image == existing.Spec.TaskTemplate?.ContainerSpec?.Image {
             kept.labels[CommitBuilds.label] = existing.Spec.Labels?[CommitBuilds.label]

@@ -18,6 +18,7 @@ struct StackWait {
     /// The start periods of the services whose new command has to listen, by ID. The managers do not know that the
     /// deployment is to be rolled back if it fails, so they accept a command that listens nowhere.
     var listenerTimeouts: [String: Duration] = [:]
+    var binds = MissingBindWatch()
 
     /// - Throws: ``CommandFailure`` naming every service that failed, that was not done in time, or that another command has changed.
     func run() async throws {
@@ -28,7 +29,7 @@ struct StackWait {
         var since: ContinuousClock.Instant?
         var failedSince: ContinuousClock.Instant?
         var canaryTime = Duration.zero
-        var (watches, crashes) = (watches, crashes)
+        var (watches, crashes, binds) = (watches, crashes, binds)
         var data = DataWait()
         while true {
             let look = try await look()
@@ -57,6 +58,10 @@ struct StackWait {
                 throw await engine.explained(
                     CommandFailure((progress.failures + rest).joined(separator: "; "), status: .notReached),
                     by: look.culprits(among: progress.open, requested))
+            }
+            if let failure = binds.failure(in: look, among: progress.open) {
+                printer.end()
+                throw failure
             }
             let open = Set(progress.open)
             if let failure = await data.failure(among: look.tasks.filter { open.contains($0.ServiceID ?? "") }, engine)

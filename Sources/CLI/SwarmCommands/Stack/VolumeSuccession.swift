@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import Primitives
 
 /// The volumes that get a new writer when a stack's services change, as when a service is renamed. A deployment knows
 /// which services have left its files, so it can refuse more cases than the managers' `VolumeRivals` find, and earlier.
@@ -121,15 +122,21 @@ struct VolumeSuccession {
 
 extension Docker.TaskSpec {
     /// The named volumes that are mounted writable, except for those whose placeholders differ between services. A
-    /// writable bind counts as the volume `SOURCE:TARGET`, unless it is of the system, which many services share.
+    /// writable bind counts as a volume named by its source, unless it is of the system, which many services share.
     fileprivate var writableVolumes: Set<String> {
         var volumes: Set<String> = []
         for mount in ContainerSpec?.Mounts ?? [] where mount.ReadOnly != true {
-            guard let name = mount.Source, WrittenStore.mayHoldData(name) else { continue }
-            if mount.mountType == "volume" { volumes.insert(name) }
-            if mount.mountType == "bind" { volumes.insert("\(name):\(mount.Target ?? "")") }
+            if let name = mount.storeName, WrittenStore.mayHoldData(name) { volumes.insert(name) }
         }
         return volumes
+    }
+}
+
+extension Docker.Mount {
+    /// A volume's name, or a bind's source in its shortest spelling; nil for other mounts.
+    var storeName: String? {
+        if mountType == "bind" { return Source.map { "/" + $0.pathNames.joined(separator: "/") } }
+        return mountType == "volume" ? Source : nil
     }
 }
 

@@ -169,7 +169,7 @@ public struct NodesLoop: HandoverLoop {
 
 extension Node {
     /// Whether the node keeps the tasks whose placement it satisfies.
-    fileprivate var isInService: Bool { status.state != .down && spec.availability != .drain }
+    var isInService: Bool { status.state != .down && spec.availability != .drain }
 }
 
 extension ClusterTask {

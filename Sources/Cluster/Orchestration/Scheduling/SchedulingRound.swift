@@ -14,8 +14,14 @@ struct SchedulingRound {
     private var slotData: [TaskID: SlotData] = [:]
     /// For tasks that continue with a standby copy: the moment that it shows.
     private var dataTimes: [TaskID: Timestamp] = [:]
-    /// The nodes that replicas prefer because their volumes are there.
+    /// The nodes that tasks prefer because their volumes or binds are there.
     private var preferredHomes: [TaskID: NodeID] = [:]
+    /// The answers of ``isCovered(_:)``.
+    private var covered: [ServiceID: Bool] = [:]
+    /// Created for the first task that may share files.
+    private var sharing: SharingServices?
+    /// The nodes of the tasks with mounts that this round has assigned.
+    private var newPlaces: [ServiceID: NodeID] = [:]
     /// The nodes on which tasks assigned in this round will create their volumes.
     private var comingVolumes: [String: NodeID] = [:]
     private let predecessors: Predecessors
@@ -29,7 +35,7 @@ struct SchedulingRound {
     private var batch: ChangeBatch
     /// See ``SteadyClock``.
     var steadySince = Timestamp.zero
-    /// When a task's wait for a former writer ends without any change.
+    /// When a task's wait for a former writer or for its node ends without any change.
     private(set) var wakeAt: Timestamp?
 
     /// - Parameter loads: the loads of the nodes to consider; nil to compute those of all.
@@ -76,8 +82,11 @@ struct SchedulingRound {
                     data = tables.slotData(of: task, users)
                 } else if tie != .none, let users, spec.volumeTie != .none || users.services.contains(task.serviceID) {
                     preferredHomes[task.id] = tables.preferredHome(of: task, users)
-                } else {
+                } else if tie == .none || spec.task.container.mounts.isEmpty {
                     untied.insert(task.serviceID)
+                }
+                if tie != .none, let node = preferredHomes[task.id] ?? tables.placeOfBinds(of: task) {
+                    preferredHomes[task.id] = node
                 }
             }
             if data == nil, transfer == nil { continue }
@@ -305,14 +314,15 @@ struct SchedulingRound {
         return nil
     }
 
-    /// Assigns the task to its preferred node, or lets it wait for its predecessor's resources there. Returns false if
-    /// it has no such node or cannot use it, so that the task is placed normally.
+    /// Assigns the task to its preferred node, or lets it wait for that node. Returns false if it has no such node or
+    /// cannot use it, so that the task is placed normally.
     private mutating func placePreferred(_ task: ClusterTask) -> Bool {
         guard let index = loads.position(of: task.preferredNode ?? preferredHomes[task.id]) else { return false }
         if let obstacle = obstacle(to: task, boundTo: index) {
-            guard task.preferredNode == nil, isHeldByPredecessor(index, of: task, obstacle) else { return false }
+            guard task.preferredNode == nil, let text = reasonToWait(task, forPreferred: index, obstacle) else {
+                return false
+            }
             let name = loads[index].node.hostname
-            let text = "its volumes are on node \(name), which \(obstacle) until the task before it has ended"
             batch.explain(
                 task, text, Cause(TaskCause.volumeNodeUnavailable, subject: name).storable(in: tables), now: now)
             return true
@@ -323,9 +333,53 @@ struct SchedulingRound {
         return true
     }
 
-    /// Whether the node lacks only resources or ports that the slot's previous task may still hold there.
+    private mutating func reasonToWait(_ task: ClusterTask, forPreferred index: Int, _ obstacle: PlacementObstacle)
+        -> String?
+    {
+        let node = loads[index].node
+        if isHeldByPredecessor(index, of: task, obstacle) {
+            return "its volumes are on node \(node.hostname), which \(obstacle) until the task before it has ended"
+        }
+        guard tables.services[task.serviceID]?.spec.hasReplicaVolumes == true else { return nil }
+        let isCovered = covered[task.serviceID] ?? isCovered(task.serviceID)
+        covered[task.serviceID] = isCovered
+        let wait = ReplicaWait(of: task, for: node, tables, now: now, steadySince: steadySince, isCovered: isCovered)
+        if let end = wait?.end { wakeAt = min(end, wakeAt ?? end) }
+        return wait?.text
+    }
+
+    /// Whether a replica is on a node in service, or returns to one. It need not serve yet: when the machines of a
+    /// cluster start, the first one must not get all replicas.
+    private func isCovered(_ service: ServiceID) -> Bool {
+        tables.activeTasks(of: service).contains { task in
+            let node = task.nodeID ?? preferredHomes[task.id] ?? tables.lastContainer(in: TaskSlot(of: task))?.nodeID
+            return node.flatMap { tables.nodes[$0] }?.isInService == true
+        }
+    }
+
+    /// The node of the services with which the task shares files. The first of them gets a node that suits them all.
+    private mutating func placeOfGroup(of task: ClusterTask) -> Int? {
+        guard !task.spec.container.mounts.isEmpty, let service = tables.services[task.serviceID],
+            SharedFiles(of: service.spec) != nil
+        else { return nil }
+        let sharing = sharing ?? SharingServices(tables)
+        self.sharing = sharing
+        let (others, constraints) = sharing.group(of: service)
+        let version = ServiceVersion(of: task)
+        for other in others {
+            guard let index = loads.position(of: newPlaces[other] ?? tables.lastPlace(of: other)) else { continue }
+            if isOpen(loads[index].id, to: task), candidate(version, index).handicap != .rejecting { return index }
+        }
+        if constraints.isSubset(of: task.spec.placement.constraints) { return nil }
+        let fitting = loads.indices.filter { index in
+            constraints.allSatisfy { $0.isSatisfied(by: loads[index].node) } && isOpen(loads[index].id, to: task)
+        }
+        return fitting.map { candidate(version, $0) }.min()?.index
+    }
+
+    /// Whether the node lacks only room or ports that the slot's previous task may still hold there.
     private func isHeldByPredecessor(_ index: Int, of task: ClusterTask, _ obstacle: PlacementObstacle) -> Bool {
-        guard [.resources, .hostPorts].contains(obstacle.filter) else { return false }
+        guard [.resources, .hostPorts, .maxReplicas].contains(obstacle.filter) else { return false }
         return tables.tasks(in: TaskSlot(of: task)).contains {
             $0.id != task.id && $0.nodeID == loads[index].id && !$0.isActive && $0.takesResources
         }
@@ -350,6 +404,10 @@ struct SchedulingRound {
                 batch.explain(first, text, now: now)
                 return []
             }
+        }
+        if group.count == 1, let index = placeOfGroup(of: first) {
+            assign(first, to: index)
+            return []
         }
         loads.rank()
         var search = Search(version: version, demand: demand)
@@ -461,6 +519,7 @@ struct SchedulingRound {
         loads.change(at: index, for: task.serviceID) { $0.add(task) }
         if !former.isEmpty { shareRoom(of: task) }
         for mount in task.spec.container.mounts {
+            newPlaces[task.serviceID] = loads[index].id
             if let name = mount.folderName { comingVolumes[name] = loads[index].id }
         }
         batch.add(.update(task))

@@ -113,6 +113,7 @@ extension TransferPass {
             return transfer.cancelled(obstacle, at: now)
         }
         if let job = group.job { return next.with("the job \(job.serviceName) uses the volume: waiting for its end") }
+        if awaitsOtherReplica(next) { return next }
         let isUpdating = group.tasks.count { !$0.isUnassigned && !$0.status.state.isTerminal } > group.slots.count
         return isUpdating || source.fault(of: transfer) != nil ? next : next.entering(.switching, at: now)
     }

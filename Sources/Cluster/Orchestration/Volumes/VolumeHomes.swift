@@ -164,6 +164,7 @@ extension ClusterTables {
         let formerNames = Set(former?.spec.container.mounts.compactMap(\.folderName) ?? [])
         let hasTemplates = names.contains { $0.contains("{{") }
         let slotName = "\(task.serviceName).\(task.slot)"
+        let named = hasTemplates ? users.map { placesByName(of: task, $0.index) } ?? [] : []
         var best: VolumePlace?
         func look(at node: Node) {
             var place = VolumePlace(node: node.id)
@@ -188,20 +189,36 @@ extension ClusterTables {
             }
             place.isInUse = place.isFormer && (place.isOwn || names.contains(where: formerNames.contains))
             let isOfSlot = place.isFormer || place.isOwn
-            guard place.count > 0, users == nil || isOfSlot else { return }
+            guard place.count > 0, users == nil || isOfSlot || named.contains(node.id) else { return }
             place.isFit = node.satisfies(task.spec.placement)
             // A node that violates the placement counts only if it has the slot's own data.
             guard place.isFit || isOfSlot else { return }
             best = best.map { max($0, place) } ?? place
         }
         if let users {
-            for node in Set([former?.nodeID].compactMap { $0 } + users.nodes(of: slotName)) {
+            for node in Set([former?.nodeID].compactMap { $0 } + users.nodes(of: slotName) + named) {
                 if let node = nodes[node] { look(at: node) }
             }
         } else {
             nodes.forEachUnordered(look)
         }
         return best?.node
+    }
+
+    /// The nodes with data under a name that only the task's slot mounts, whoever has put it there: a restore, a user or
+    /// the service under a former name. A volume that every fitting node has does not choose among them.
+    private func placesByName(of task: ClusterTask, _ index: VolumeIndex) -> [NodeID] {
+        task.slotVolumes.flatMap { name -> [NodeID] in
+            let found = (index.byName[name] ?? []).filter {
+                $0.volume.name == name && isOwn($0.volume, of: $0.node) && ($0.hasData || $0.isOffered)
+            }
+            let restored = found.filter { $0.data.origin == .restore }
+            let places = (restored.isEmpty ? found : restored).map(\.node)
+            let isEverywhere =
+                places.count > 1
+                && nodes.sorted.allSatisfy { places.contains($0.id) || !$0.satisfies(task.spec.placement) }
+            return isEverywhere ? [] : places
+        }
     }
 }
 

@@ -106,12 +106,20 @@ extension ClusterTables {
     public func takesVolumesAlong(_ task: ClusterTask) -> Bool {
         guard let node = task.nodeID.flatMap({ nodes[$0] }), !node.volumes.isEmpty, task.slot > 0,
             let service = services[task.serviceID],
-            task.isActive ? task.status.state == .starting || task.status.state == .running : service.isAsleep,
-            !service.spec.isSticky, service.spec.localVolumeTie == .firm,
+            service.movesVolumes(of: task),
             StoredFeature.refusal(of: [.volumeTransfer], in: self) == nil,
             let group = Residents(of: node, self).group(around: volumeNames(of: task, on: node))
         else { return false }
         return group.slots.count == 1 && group.obstacle == nil
+    }
+}
+
+extension Service {
+    fileprivate func movesVolumes(of task: ClusterTask) -> Bool {
+        // A replica's successor would not wait for the node without end, so the volumes also move between two starts.
+        if spec.hasReplicaVolumes { return task.isInPlace && !task.slotVolumes.isEmpty }
+        guard !spec.isSticky, spec.localVolumeTie == .firm else { return false }
+        return task.isActive ? task.status.state == .starting || task.status.state == .running : isAsleep
     }
 }
 

@@ -43,6 +43,7 @@ struct LaunchDiagnosis {
     func cause(of failure: LaunchFailure) -> TaskCause {
         let files: [String]
         switch (failure.stage, failure.errno) {
+        case ("mount", ENOENT) where isBound(failure.subject): return .bindMissing
         case ("exec", E2BIG): return .invalidSpec
         case ("exec", ENOEXEC) where !isNative: return .other
         case ("exec", ENOENT), ("exec", ENOTDIR), ("exec", EACCES), ("exec", ELOOP), ("exec", ENOEXEC):
@@ -53,6 +54,10 @@ struct LaunchDiagnosis {
         default: return .other
         }
         return files.contains(where: mayChange) ? .other : .cannotExecute
+    }
+
+    private func isBound(_ source: String) -> Bool {
+        spec.mounts.contains { if case .bind(source, _, _) = $0.source { true } else { false } }
     }
 
     private var searchPath: [Substring] {
@@ -89,7 +94,10 @@ extension ContainerTasks {
             spec: asOnThisNode(task).spec.container, imageEnvironment: image.config.environment,
             imageDirectory: image.config.workingDirectory,
             isNative: image.config.platform.architecture == ImagePlatform.host.architecture)
-        return TaskFailure(error, diagnosis.cause(of: launch))
+        let cause = diagnosis.cause(of: launch)
+        guard cause == .bindMissing else { return TaskFailure(error, cause) }
+        let remedy = "create it on the node, a folder with mkdir or with the bind's option `create_host_path: true`"
+        return TaskFailure(Failure(.failedPrecondition, "\(launch): \(remedy)"), cause)
     }
 
     /// Creates the task's container.

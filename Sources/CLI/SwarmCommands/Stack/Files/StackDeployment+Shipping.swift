@@ -24,7 +24,7 @@ struct Shipment {
         checkout = try plan.checkout.map { try Checkout($0) }
         for index in plan.services.indices {
             let service = plan.services[index]
-            for bind in service.relativeBinds where checkout != nil || !bind.asksToWrite {
+            for bind in service.relativeBinds where plan.canShip(bind) {
                 let mounts = service.spec.task.container.mounts
                 guard let place = mounts.firstIndex(where: { $0.target == bind.target }),
                     case .bind = mounts[place].source
@@ -100,6 +100,22 @@ struct Shipment {
             for use in uses { points.append((use.target.hasPrefix("/") ? use.target : folder + use.target, false)) }
         }
         return points
+    }
+}
+
+extension StackPlan {
+    fileprivate func canShip(_ bind: RelativeBind) -> Bool { checkout != nil || !bind.asksToWrite }
+
+    /// The services with only those binds that stay paths of a node.
+    var servicesWithoutShippedBinds: [ServicePlan] {
+        guard shipsFiles else { return services }
+        return services.map { service in
+            let targets = service.relativeBinds.filter(canShip).map(\.target)
+            var rest = service
+            rest.relativeBinds.removeAll(where: canShip)
+            rest.spec.task.container.mounts.removeAll { targets.contains($0.target) }
+            return rest
+        }
     }
 }
 

@@ -8,6 +8,7 @@ struct VolumeWriter {
     private let environment: Set<String>
     private let command: [String]
     private let runsOnce: Bool
+    private let isBind: Bool
     private let targets: Set<String>
 
     /// - Parameter volume: as ``VolumeSuccession`` names it.
@@ -18,9 +19,8 @@ struct VolumeWriter {
         image = String((taggedImage.split(separator: "/").last ?? "").prefix { $0 != ":" })
         command = (container?.Command ?? []) + (container?.Args ?? [])
         runsOnce = spec.Mode?.ReplicatedJob != nil || spec.Mode?.GlobalJob != nil
-        let mounts = (container?.Mounts ?? []).filter {
-            $0.Source == volume || "\($0.Source ?? ""):\($0.Target ?? "")" == volume
-        }
+        let mounts = (container?.Mounts ?? []).filter { $0.storeName == volume }
+        isBind = mounts.contains { $0.mountType == "bind" }
         targets = Set(mounts.map(\.dataTarget))
     }
 
@@ -31,6 +31,8 @@ struct VolumeWriter {
     func mayBeSame(as other: VolumeWriter, isNextVersion: Bool) -> Bool {
         let isRelated = image.hasPrefix(other.image) || other.image.hasPrefix(image)
         if isRelated, command == other.command { return true }
+        // Different programs often work on one folder of the node, each at its own path.
+        if isBind, !isRelated, targets.isDisjoint(with: other.targets) { return false }
         if runsOnce != other.runsOnce { return false }
         if isNextVersion || !environment.isEmpty && environment == other.environment { return true }
         guard isRelated else {

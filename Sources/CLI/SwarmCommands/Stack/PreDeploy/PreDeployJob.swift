@@ -18,6 +18,7 @@ extension PreDeploy {
         var labels = [PreDeploy.label: spec.name]
         labels[StackLabels.namespace] = spec.stack
         labels[StackLabels.encrypted] = spec.labels[StackLabels.encrypted]
+        labels[SharingGroup.label] = spec.labels[SharingGroup.label]
         if spec.isSticky, hasTasks { labels[Affinity.with.label] = spec.name }
         var task = spec.task
         task.container = container(for: spec.task.container)

@@ -78,7 +78,8 @@ struct SpecFields {
         spec.TaskTemplate?.Placement?.Platforms = nil
         spec.EndpointSpec?.Ports = nil
         spec.Name = nil
-        // The folder label is not a setting of the service.
+        // These labels are not settings of the service.
+        spec.Labels?[SharingGroup.label] = nil
         spec.Labels?[StackLabels.folder] = nil
         if spec.EndpointSpec?.Mode == "dnsrr", spec.Labels?[StableNames.label] == StableNames.value {
             spec.EndpointSpec?.Mode = StableNames.mode

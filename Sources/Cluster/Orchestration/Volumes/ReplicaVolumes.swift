@@ -1,0 +1,77 @@
+public import ClusterModel
+import ClusterState
+import Primitives
+
+/// Keeps a replica with volumes of its own from starting on empty ones while their node is away on purpose.
+struct ReplicaWait {
+    let text: String
+    /// Nil if the end of a move ends the wait.
+    let end: Timestamp?
+
+    /// Nil if the task need not wait.
+    ///
+    /// - Parameters:
+    ///   - steadySince: see ``SteadyClock``. The time during which the whole cluster was off does not count.
+    ///   - isCovered: whether another replica keeps the service up meanwhile.
+    init?(
+        of task: ClusterTask, for home: Node, _ tables: ClusterTables, now: Timestamp, steadySince: Timestamp,
+        isCovered: Bool
+    ) {
+        let isDown = home.status.state == .down
+        guard isDown ? home.status.cause == .shutDown : home.spec.availability == .drain else { return nil }
+        let own = task.slotVolumes.compactMap(home.volumes.named).filter { tables.isOwn($0, of: home.id) }
+        let isMoving = tables.transfers.contains { move in
+            move.phase.isMoving && move.source == home.id && own.contains { move.volumes.contains($0.name) }
+        }
+        let place = "its volumes are on node \(home.hostname), which \(isDown ? "was shut down" : "is drained")"
+        if isMoving, !isDown {
+            (text, end) = (place + "; it starts once they have moved", nil)
+            return
+        }
+        let since = (isDown ? home.status.since : task.meta.createdAt).past(at: now)
+        let limit = max(since, steadySince) + OrchestrationLimits.replicaHomeTimeout
+        // A volume that is reported as unwritten counts too: many programs first save their data when they are stopped.
+        guard limit > now, !own.isEmpty, home.satisfies(task.spec.placement), isCovered else { return nil }
+        end = limit
+        text =
+            "\(place); after \(OrchestrationLimits.replicaHomeTimeout.inWords) it starts elsewhere, on empty ones. "
+            + "With the label \(SlotHomes.label)=true it waits without a limit, with false not at all"
+    }
+}
+
+extension ClusterTask {
+    /// The names of the local volumes that only this task's slot mounts.
+    var slotVolumes: [String] {
+        spec.container.mounts.compactMap(\.folderName).filter(Mount.isOfSlot).map {
+            expanded($0, on: NodeNames(NodeID(value: 0), nil))
+        }
+    }
+}
+
+extension TransferPass {
+    /// Whether a drain's move has to let another replica of its service arrive first, so that only one is away at a time.
+    mutating func awaitsOtherReplica(_ move: VolumeTransfer) -> Bool {
+        guard move.isOfDrain else { return false }
+        for other in transfers where other.phase == .switching || other.phase == .switched {
+            for slot in other.slots
+            where move.slots.contains(where: { $0.service == slot.service && $0.number != slot.number }) {
+                if other.phase == .switching { return true }
+                let isAway = !tables.tasks(in: slot).contains { $0.isActive && $0.status.isServing }
+                if isAway, !hasPassed(OrchestrationLimits.drainHandoverTimeout, since: other.since) { return true }
+            }
+        }
+        return false
+    }
+}
+
+extension ServiceSpec {
+    /// Says once, when the replicas get volumes of their own, in which cases they start without them.
+    public func warningsOfReplicaVolumes(replacing former: ServiceSpec?) -> [String] {
+        guard hasReplicaVolumes, former?.hasReplicaVolumes != true else { return [] }
+        return [
+            "a replica of \(name) starts on an empty volume if its node is lost, or is shut down for more than "
+                + "\(OrchestrationLimits.replicaHomeTimeout.inWords): to let it wait for its data, set `x-sticky: true` "
+                + "(the label \(SlotHomes.label)=true)"
+        ]
+    }
+}

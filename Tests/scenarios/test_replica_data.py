@@ -1,0 +1,207 @@
+"""Replicas keep their own volumes, and the services of a compose file see each other's files on several nodes."""
+
+from typing import Any
+
+from harness import IMAGE, LabCase, Result, eventually, slow
+
+# The first task on a volume leaves its host name there.
+MARK = "[ -e /d/mark ] || hostname >/d/mark"
+
+
+def service(
+    *volumes: object, script: str = "true", node: str = "", **keys: Any
+) -> dict[str, Any]:
+    deploy = {
+        "update_config": {"monitor": "1s"},
+        "restart_policy": {"delay": "1s"},
+    } | keys.pop("deploy", {})
+    if node:
+        deploy["placement"] = {"constraints": [f"node.hostname=={node}"]}
+    command = ["sh", "-c", f"{script}; exec sleep 1d"]
+    return {
+        "image": IMAGE,
+        "init": True,
+        "command": command,
+        "volumes": volumes,
+        "deploy": deploy,
+    } | keys
+
+
+class DataCase(LabCase):
+    managers, workers = 1, 1
+
+    def places(self, key: str) -> list[str]:
+        """The nodes of a service's running tasks, by slot."""
+        names = {
+            node["ID"]: node["Description"]["Hostname"]
+            for node in self.bed.get("/nodes")
+        }
+        tasks = sorted(self.tasks(f"{self.name}_{key}"), key=lambda task: task["Slot"])
+        return [names[task["NodeID"]] for task in tasks]
+
+    def read(self, task: str, *paths: str) -> str:
+        return self.swarmctl("exec", f"{self.name}_{task}", "cat", *paths).text
+
+
+class SharedFiles(DataCase):
+    budget_seconds, at_once = 60, 3
+
+    def test_services_that_a_later_one_joins_start_where_it_may_run(self) -> None:
+        keys = ["a", "b", "c"]
+        services = {
+            key: service(f"{key}:/v", script=f"echo {key} >/v/f") for key in keys
+        }
+        services["all"] = service(
+            *[f"{key}:/{key}" for key in keys], node="n2", depends_on=keys
+        )
+        file = {"services": services, "volumes": {key: {} for key in keys}}
+        self.deploy(file)
+        self.becomes(lambda: self.read("all.1", "/a/f", "/b/f", "/c/f").split(), keys)
+        self.assertNotIn("Updating", self.deploy(file).output)
+
+    def test_a_missing_relative_folder_ends_the_deployment_with_the_remedy(
+        self,
+    ) -> None:
+        failed = self.deploy(
+            {"services": {"app": service("./inbox:/inbox")}},
+            "--timeout=50s",
+            must_succeed=False,
+        )
+        self.assertNotEqual(failed.status, 0)
+        self.assertIn("create_host_path", failed.stderr.splitlines()[-1])
+        self.assertNotIn("not complete after", failed.stderr)
+        (self.folder / "inbox").mkdir()
+        self.deploy({"services": {"app": service("./inbox:/inbox")}})
+
+    @slow
+    def test_a_folder_that_another_service_creates_is_waited_for(self) -> None:
+        (self.folder / "data").mkdir()
+        maker = service("./data:/data", script="sleep 6; mkdir /data/inbox")
+        self.deploy(
+            {"services": {"maker": maker, "app": service("./data/inbox:/inbox")}}
+        )
+
+    @slow
+    def test_a_folder_that_only_one_node_has_is_found(self) -> None:
+        for node in self.nodes:
+            self.on(node, "mkdir", f"/var/lib/swarm/only-{node}")
+            (self.folder / node).symlink_to(f"/var/lib/swarm/only-{node}")
+        self.deploy(
+            {"services": {node: service(f"./{node}:/d") for node in self.nodes}}
+        )
+        self.assertEqual([self.places(node) for node in self.nodes], [["n1"], ["n2"]])
+
+    def test_a_writer_and_a_reader_stay_with_their_bind(self) -> None:
+        bind = {"type": "bind", "source": f"/var/lib/swarm/{self.name}", "target": "/d"}
+        bind["bind"] = {"create_host_path": True}
+        for version, lines in [("1", ["1"]), ("2", ["1", "2"])]:
+            writer = service(bind, script=f"echo {version} >>/d/log")
+            self.deploy(
+                {
+                    "services": {
+                        "writer": writer,
+                        "reader": service(bind | {"read_only": True}),
+                    }
+                }
+            )
+            self.becomes(lambda: self.read("reader.1", "/d/log").split(), lines)
+
+    @slow
+    def test_a_job_sees_the_volume_of_its_service(self) -> None:
+        job = {
+            "image": IMAGE,
+            "command": "touch /d/migrated",
+            "volumes": ["d:/d"],
+            "depends_on": ["db"],
+        }
+        job["deploy"] = {"mode": "replicated-job"}
+        self.deploy(
+            {"services": {"db": service("d:/d"), "migrate": job}, "volumes": {"d": {}}}
+        )
+        self.read("db.1", "/d/migrated")
+
+    def test_a_renamed_service_is_noticed_at_another_target(self) -> None:
+        self.deploy({"services": {"db": service(f"{self.folder}:/old")}})
+        refused = self.deploy(
+            {"services": {"store": service(f"{self.folder}:/new")}}, must_succeed=False
+        )
+        self.assertIn(f"together with {self.name}_db", refused.stderr)
+
+
+class ReplicaVolumes(DataCase):
+    budget_seconds = 120
+
+    def up(self, **keys: Any) -> Result:
+        members = service("d:/d", script=MARK, deploy={"replicas": 2}, **keys)
+        return self.deploy(
+            {
+                "services": {"m": members},
+                "volumes": {"d": {"name": self.name + "-{{.Task.Slot}}"}},
+            }
+        )
+
+    def marks(self) -> list[str]:
+        return [self.read(f"m.{slot}", "/d/mark") for slot in (1, 2)]
+
+    def begin(self, **keys: Any) -> list[str]:
+        """Returns the replicas' data, once the managers know their volumes."""
+        self.assertEqual("x-sticky" in self.up(**keys).stderr, not keys)
+        self.assertEqual(sorted(self.places("m")), ["n1", "n2"])
+        self.becomes(
+            lambda: self.swarmctl("volume", "ls", "--cluster", "-q").text.count(
+                self.name
+            ),
+            2,
+        )
+        return eventually(self.marks)
+
+    def boot(self, node: str) -> None:
+        self.kill(node)
+        self.start(node)
+        self.bed.wait_for_nodes()
+
+    def test_a_replica_waits_for_a_reboot_and_moves_in_a_drain(self) -> None:
+        marks = self.begin()
+        self.swarmctl("system", "stop", node="n2")
+        listing = ("service", "ps", "--no-trunc", f"{self.name}_m")
+        self.becomes(
+            lambda: "n2, which was shut down" in self.swarmctl(*listing).text, True
+        )
+        self.boot("n2")
+        self.becomes(self.marks, marks)
+        self.addCleanup(self.swarmctl, "node", "update", "--availability=active", "n2")
+        self.swarmctl("node", "update", "--availability=drain", "n2")
+        self.becomes(lambda: self.places("m"), ["n1", "n1"])
+        self.becomes(self.marks, marks)
+
+    @slow
+    def test_a_cache_does_not_wait(self) -> None:
+        self.begin(**{"x-sticky": False})
+        self.addCleanup(self.boot, "n2")
+        self.swarmctl("system", "stop", node="n2")
+        self.becomes(lambda: self.places("m"), ["n1", "n1"])
+
+    @slow
+    def test_new_replicas_start_on_their_restored_volumes(self) -> None:
+        marks, places, repository = (
+            self.begin(),
+            self.places("m"),
+            self.folder / "repository",
+        )
+        self.swarmctl(
+            "volume", "repository", "add", repository, RESTIC_PASSWORD="secret"
+        )
+        volumes = [f"{self.name}-{slot}" for slot in (1, 2)]
+        for volume in volumes:
+            self.swarmctl("volume", "backup", volume, "--to", repository)
+        self.swarmctl("stack", "rm", self.name)
+        for volume, node in zip(volumes, places, strict=True):
+            eventually(
+                lambda volume=volume, node=node: self.swarmctl(
+                    "volume", "rm", volume, node=node
+                )
+            )
+        for volume in volumes:
+            self.swarmctl("volume", "restore", f"n2/{volume}", "--from", repository)
+        self.up()
+        self.becomes(self.marks, marks)
