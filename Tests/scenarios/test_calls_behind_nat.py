@@ -234,6 +234,28 @@ class ManagersBehindNAT(Calls, LabCase):
         self.becomes(self.page, "hello")
 
 
+class TranslatedSource(networks.NetworkProfile):
+    """n2's connections come from an address that it does not have, but n1 also reaches its own."""
+
+    source = "192.0.2.2"
+
+    def wire(self, bed: Testbed) -> None:
+        networks.script(bed, "n1", f"ip route add {self.source} via {bed.address('n2')}")
+        rule = f"ip daddr {bed.address('n1')} tcp dport 2377 snat to {self.source}"
+        networks.script(bed, "n2", networks.chain("nat", "postrouting", rule))
+
+
+@slow
+class ReachableDespiteNAT(LabCase):
+    managers, workers = 1, 1
+    profile = TranslatedSource()
+
+    def test_worker_is_promoted_with_its_own_address(self) -> None:
+        self.assertEqual(self.bed.get("/nodes/n2")["Status"]["Addr"], self.profile.source)
+        self.swarmctl("node", "promote", "n2")
+        self.becomes(lambda: self.bed.get("/nodes/n2").get("ManagerStatus", {}).get("Reachability"), "reachable")
+
+
 class SeparateDataPath(networks.PrivateBesidePublic):
     """The nodes call each other at their public addresses, and keep the overlay in the private network."""
 
@@ -254,6 +276,10 @@ class TwoNetworksWithoutNAT(Calls, LabCase):
         private = [f"{self.profile.address(node)}:4789" for node in ("n1", "n2")]
         self.create("n2")
         self.becomes(paths, [("direct", address) for address in private])
+        for node in self.nodes:
+            networks.script(self.bed, node, networks.chain("filter", "output", "oifname eth0 udp dport 4789 counter"))
         self.on("outside", "sh", "-c", "echo 0 | tee /proc/sys/net/ipv4/conf/to-n*/forwarding")
         self.becomes(paths, [("silent", address) for address in private], RECOVERY_SECONDS)
+        for node in self.nodes:
+            self.assertIn("counter packets 0 ", self.on(node, "nft", "list table ip profile").text)
         self.assertEqual(self.starts(), ["n2"])
