@@ -1,4 +1,7 @@
 import ClusterModel
+import ClusterState
+import DockerSchema
+import Primitives
 import Testing
 
 @testable import EngineAPI
@@ -13,6 +16,28 @@ import Testing
             Mount(source: .volume(name: volume, copiesImageContent: true, definition: definition), target: "/d")
         ]
         return spec
+    }
+
+    @Test func aClientWithoutTheKeysTakesProtectionAwayOnlyOnPurpose() {
+        let both = ["swarm.standby": "30s", "swarm.backup": "/b", "swarm.backup.keep": "7d"]
+        var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
+        cluster.repositories = [BackupRepository(location: "/b", password: "p")]
+        let tables = ClusterTables(objects: [ClusterObject.cluster(cluster)], index: 1)
+        func update(_ current: ServiceSpec?, to asked: ServiceSpec, knowsKeys: Bool = false) -> ServiceSpec {
+            let kept = KeptProtection(asked, replacing: current, knowsKeys: knowsKeys, in: tables)
+            var next = kept.spec
+            next.spellsOutProtection = kept.isSpelledOut
+            return next
+        }
+        var keyed = spec(both)
+        keyed.labels[SlotHomes.label] = "true"
+        #expect(update(keyed, to: spec([:])) == keyed)
+        #expect(update(update(keyed, to: keyed), to: spec([:])) == keyed)
+        #expect(update(keyed, to: spec([:]), knowsKeys: true) == spec([:]))
+        let off = spec(["swarm.standby": "false", "swarm.backup": "false"])
+        #expect(update(spec(both), to: off) == spec(["swarm.standby": "false"]))
+        #expect(update(update(nil, to: spec(both)), to: spec([:])) == spec([:]))
+        #expect(update(spec(both), to: spec([:], volume: "other")) == spec([:], volume: "other"))
     }
 
     @Test func anUpdateNamesTheProtectionThatItDrops() {

@@ -51,6 +51,8 @@ private func mounts(_ name: String) -> [Mount] {
     private var world: World
     private var db: Service
     private let nodes: [NodeID]
+    /// The version that nodes report. With 0.5.0, volumes have no records.
+    private var version = "0.5.0"
 
     init() throws {
         var world = try World(nodes: 3)
@@ -65,7 +67,7 @@ private func mounts(_ name: String) -> [Mount] {
 
     private mutating func report(_ number: Int, _ volumes: [NodeVolume], removed: [VolumeIdentity] = []) throws {
         guard let node = world.tables.nodes[nodes[number]], var description = node.description else { return }
-        (description.engineVersion, description.restoredAt) = ("0.5.0", nil)
+        (description.engineVersion, description.restoredAt) = (version, nil)
         (description.volumes, description.removedVolumes) = (volumes.bounded, removed)
         try world.apply([.observeNode(node.id, node.status, description)])
     }
@@ -511,5 +513,110 @@ extension VolumeBindingTests {
         try world.apply(changes)
         #expect(try world.stored(db).volumeBindings.map(\.node) == [heir.id])
         #expect(try world.stored(old).isGone)
+    }
+}
+
+/// The records of volumes, which outlive services and nodes.
+extension VolumeBindingTests {
+    private var records: [StoredVolume] { world.tables.volumes.sorted }
+
+    private mutating func startRecorded(_ protection: Protection) throws {
+        version = EngineVersion.current.description
+        try report([:])
+        try world.update(db) { Self.protect(&$0, by: protection) }
+        var data = volume(moved)
+        if protection == .backupByHand { data.backup = BackupStatus(savedAt: world.now) }
+        try start(on: data)
+    }
+
+    private mutating func removeService() throws {
+        let tasks = world.tables.tasks(of: db.id).map { Change.delete(.task($0.id), version: nil) }
+        try world.apply(tasks + [.delete(.service(db.id), version: nil)])
+        try settle()
+    }
+
+    private mutating func removeHome() throws {
+        try world.apply([.delete(.node(nodes[0]), version: nil)])
+        try settle()
+    }
+
+    /// The new service asks for no protection itself.
+    private mutating func deployAgain() throws {
+        db = try world.service("again") { $0.task.container.mounts = mounts("data") }
+    }
+
+    @Test(arguments: Protection.allCases, [true, false])
+    mutating func onlyAProtectedVolumeOutlivesItsNode(_ protection: Protection, isDeployedAgain: Bool) throws {
+        try startRecorded(protection)
+        if isDeployedAgain { try removeService() }
+        try removeHome()
+        if isDeployedAgain { try deployAgain() }
+        try expect(protection == .nothing ? .startsEmpty : .waits(.volumeMissing))
+        #expect(records.map(\.binding.identity) == (protection == .nothing ? [] : [moved]))
+    }
+
+    @Test mutating func aProtectedVolumeTakesNoEarlierStateButARestoredOne() throws {
+        try startRecorded(.database)
+        try report(1, [volume(first)])
+        try removeHome()
+        try expect(.waits(.volumeMissing))
+        try report(2, [volume(branch, .restore)])
+        try expect(.runs(2, branch))
+        #expect(records.map(\.binding.node) == [nodes[2]])
+    }
+
+    @Test(arguments: [true, false]) mutating func onlyARemovalOnPurposeResetsADatabase(isOnPurpose: Bool) throws {
+        try startRecorded(.database)
+        try removeService()
+        let later = moved.after(HandoverID(value: 30))
+        try report([1: volume(later)])
+        try settle()
+        #expect(records.map(\.binding.node) == [nodes[1]])
+        try report(1, [], removed: isOnPurpose ? [later] : [])
+        #expect(world.tables.warnings(ofLostVolumesOf: db.spec).isEmpty == isOnPurpose)
+        try deployAgain()
+        try expect(isOnPurpose ? .startsEmpty : .waits(.volumeMissing))
+        #expect(records.isEmpty == isOnPurpose)
+    }
+
+    @Test mutating func theChoiceOfAnEmptyVolumeEndsTheRecord() throws {
+        try startRecorded(.database)
+        try removeHome()
+        let mount = try #require(SlotMount.all(of: try world.stored(db), in: world.tables).first)
+        let outcome = try VolumeUse(mount, in: world.tables, now: world.now).choose(nil, id: HandoverID(value: 50))
+        #expect(records.count == 1)
+        try world.apply(outcome.changes)
+        try settle()
+        #expect(records.isEmpty)
+    }
+
+    @Test(arguments: [true, false]) mutating func afterARestoreAnyVolumeOutlivesAnUnheardNode(isHeard: Bool) throws {
+        try startRecorded(.nothing)
+        #expect(world.tables.format < StoredFeature.storedVolume.format)
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
+        try settle()
+        for number in [1, 2] { try report(number, []) }
+        if isHeard { try report(0, [volume(moved)]) }
+        try settle()
+        try removeHome()
+        try expect(isHeard ? .startsEmpty : .waits(.volumeMissing))
+    }
+
+    @Test mutating func theLastUpgradeAdoptsAVolumeWithoutTouchingItsTask() throws {
+        try world.update(db) { Self.protect(&$0, by: .standby) }
+        try start(on: volume(first))
+        let tasks = world.tables.tasks(of: db.id)
+        version = EngineVersion.current.description
+        for number in nodes.indices {
+            #expect(records.isEmpty)
+            try report(number, number == 0 ? [volume(first)] : [])
+            try settle()
+        }
+        #expect(records.map(\.policy?.labels) == [[Standby.label: "5s"]])
+        #expect(world.tables.tasks(of: db.id) == tasks)
+        try world.update(db) { Self.protect(&$0, by: .nothing) }
+        try settle()
+        #expect(records.map(\.isProtected) == [false])
     }
 }

@@ -89,6 +89,13 @@ import Testing
         #expect(known == [isRemoved ? .startAfterRemoval : .startBeforeReport])
     }
 
+    @Test func noRemovalExcusesAStartWithoutProtectedData() throws {
+        let (next, origin) = (writer(on: 2, data(0, createdAt: 100)), data(0).origin)
+        checker.note(.init(time: lastTask, reported: [origin], removed: [origin], protected: [origin]), of: next.task)
+        checker.note(.empty, to: "db", at: 1, as: .startOnAnnouncedData)
+        #expect(throws: Violation.self) { try self.checker.checkStart(of: next, self.coverage) }
+    }
+
     @Test func aSecondWriterOnUnrelatedDataIsAKnownFault() throws {
         let first = writer(on: 1, data(3))
         let second = writer(on: 2, data(0, createdAt: 100))

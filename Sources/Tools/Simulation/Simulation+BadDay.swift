@@ -159,6 +159,7 @@ extension Simulation {
         begin("restore the cluster at \(backup.index)")
         badDay.clusterBackups.removeAll { $0.tables.index > backup.index }
         facts.reported = facts.reported.filter { $0.value <= backup.index }
+        facts.protected = facts.protected.filter { $0.value <= backup.index }
         facts.renames = facts.renames.mapValues { $0 < backup.index ? $0 : .max }
         dataChecker.noteRestore(to: data)
         noteGaps(of: backup, strangers: strangers.map(\.id))

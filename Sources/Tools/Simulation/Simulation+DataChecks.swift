@@ -11,6 +11,8 @@ struct DataFacts {
     var databases: [WriteHistory.Write: String] = [:]
     /// The raft index of the first report of each origin.
     var reported: [WriteHistory.Write: UInt64] = [:]
+    /// The raft index from which each origin has had a record as a named, protected volume.
+    var protected: [WriteHistory.Write: UInt64] = [:]
     /// The origins of the data that has belonged to each node.
     var owned: [NodeID: Set<WriteHistory.Write>] = [:]
     /// The origins of data whose node or service an operator has removed.
@@ -90,7 +92,7 @@ extension Simulation {
                         unwritten.compactMap(origin)),
                     removed: facts.abandoned.subtracting(
                         origins(in: tables.nodes.sorted.flatMap { $0.description?.volumes ?? [] }.filter(facts.isKnown))
-                    ))
+                    ), protected: Set(facts.protected.filter { $0.value <= tables.index }.keys))
                 dataChecker.note(placement, of: task.id)
                 dataChecker.noteSurvivors(agents.flatMap(\.volumes.sorted).map(\.content), of: database, at: now)
             case .update(.cluster(let cluster), _):
@@ -189,6 +191,10 @@ extension Simulation {
                 }
             case (.service(let service), nil):
                 facts.abandoned.formUnion(facts.databases.filter { $0.value == service.spec.task.database }.keys)
+            case (_, .volume(let record)):
+                guard let origin = facts.origins[record.binding.identity.lineage] else { continue }
+                facts.protected[origin] =
+                    record.isProtected && !record.isAnonymous ? facts.protected[origin] ?? tables.index : nil
             case (_, .node(let node)):
                 for volume in node.description?.volumes ?? [] {
                     guard let origin = origin(of: volume) else { continue }

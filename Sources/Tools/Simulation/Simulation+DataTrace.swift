@@ -37,6 +37,9 @@ extension ClusterObject {
             guard let database = service.spec.task.database else { break }
             lines["\(service.spec.name) of \(database)"] =
                 "\(service.spec.mode) on \(service.spec.task.volumeName ?? "no name") \(service.volumeBindings.map(\.summary))"
+        case .volume(let record):
+            lines["record \(record.id)"] =
+                "\(record.binding.summary) of \(record.service)\(record.isProtected ? ", protected" : "")"
         case .task(let task):
             guard let database = task.spec.database else { break }
             let state = task.status.state < .running ? "not started" : task.status.state.name

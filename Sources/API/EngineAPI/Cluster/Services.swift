@@ -93,8 +93,6 @@ extension Service: UpdatableKind {
             resolving: ServiceChanges.references(in: tables, by: api, locals: try await api.localNetworks()),
             warnings: &warnings
         )
-        try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-        warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
         try api.refuseGuesses(inRoutesOf: spec, tables)
         // docker-py sends the mode only to change it. Falling back to the default replica count would stop replicas.
         if body.value.Mode?.chosen.isEmpty ?? true {
@@ -108,6 +106,10 @@ extension Service: UpdatableKind {
         } else if body.value.Mode?.Replicated != nil {
             ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
         }
+        let protection = KeptProtection(spec, replacing: current.spec, knowsKeys: exchange.isFromSwarmctl, in: tables)
+        spec = protection.spec
+        try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
+        warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
         if body.value.EndpointSpec?.Mode?.isEmpty ?? true {
             spec.endpointMode = current.spec.endpointMode
             if current.spec.hasStableNames { spec.hasStableNames = true }
@@ -134,6 +136,7 @@ extension Service: UpdatableKind {
         let keepsProfile = spec.task.container.host.appArmorProfile == current.spec.task.container.host.appArmorProfile
         let keptSpelling = keepsProfile ? current.spec.spelling : nil
         spec.spelling = exchange.isFromSwarmctl ? keptSpelling : SpecSpelling(body.value)
+        spec.spellsOutProtection = protection.isSpelledOut
         let now = api.cluster.now()
         let release = PortRelease(exchange.query)
         warnings += try api.check(spec, try release.applied(for: spec, to: tables, now: now))
@@ -222,8 +225,10 @@ extension EngineAPI {
         if picksName { spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
         try ServiceValidation.validateAlone(spec)
         ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
+        let protection = KeptProtection(spec, replacing: nil, knowsKeys: exchange.isFromSwarmctl, in: tables)
+        spec = protection.spec
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
-        warnings += ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
+        warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
         try refuseGuesses(inRoutesOf: spec, tables)
         ServiceChanges.nameSlots(in: &spec, in: tables)
         warnings += ServiceChanges.discardedPorts(of: spec) + Jobs.warnings(body.value, spec)
@@ -233,6 +238,7 @@ extension EngineAPI {
         try await pinImage(of: &spec, exchange, warnings: &warnings)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
         spec.spelling = exchange.isFromSwarmctl ? nil : SpecSpelling(body.value)
+        spec.spellsOutProtection = protection.isSpelledOut
         let now = cluster.now()
         let release = PortRelease(exchange.query)
         warnings += try check(spec, try release.applied(for: spec, to: tables, now: now))

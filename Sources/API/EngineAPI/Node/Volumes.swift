@@ -28,6 +28,7 @@ extension VolumeRecord: ObjectKind {
     }
 
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        if try await api.forgetLostVolume(name) { return Reply.empty(.noContent) }
         try await api.volumes.remove(name, force: exchange.query.flag("force"))
         return Reply.empty(.noContent)
     }

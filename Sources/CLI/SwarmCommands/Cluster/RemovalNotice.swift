@@ -99,9 +99,10 @@ enum RemovalNotice {
             || mount.NodeID == id && !covered.contains(mount.Service)
         {
             let left = remains(of: mount, without: id)
-            if left.isEmpty { continue }
+            let waits = mount.Protected == true
+            if left.isEmpty, !waits { continue }
             covered.insert(mount.Service)
-            lines += choices(left, usable: left.count(where: isUsable), for: mount, without: node, now: now)
+            lines += choices(left, usable: waits ? 0 : left.count(where: isUsable), for: mount, without: node, now: now)
         }
         for mount in mounts where mount.NodeID == nil && !takenOver.contains(mount.Service) {
             // A slot that has not run yet goes by names: it waits if only copies and aside volumes are left.
@@ -148,6 +149,12 @@ enum RemovalNotice {
     private static func choices(
         _ left: [Docker.SlotCandidate], usable: Int, for mount: Docker.SlotVolume, without node: String, now: Timestamp
     ) -> [String] {
+        if left.isEmpty {
+            return [
+                "\(mount.slotName) waits until you restore its data at \(mount.Target), or give it up with "
+                    + "`swarmctl volume use \(mount.slotName) --empty`"
+            ]
+        }
         let rest = "left of its data at \(mount.Target)"
         let loss = "loses the writes that only \(node) has, and continues by itself with"
         let fate =

@@ -61,6 +61,7 @@ struct DoorOrders: Hashable, Sendable {
             return before.spec != after.spec || entries.contains(after.id) && before.servesHTTP != after.servesHTTP
         case (.certificate(let before), .certificate(let after)): return before.pem != after.pem
         case (.task, _), (_, .task), (.revision, _), (_, .revision), (.network, _), (_, .network): return false
+        case (.volume, _), (_, .volume): return false
         default: return true
         }
     }

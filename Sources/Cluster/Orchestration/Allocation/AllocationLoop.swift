@@ -90,6 +90,7 @@ public struct AllocationLoop: CachingLoop {
                 // A service may be waiting for the last node to support virtual IPs.
                 isRelevant = isRelevant || before.description?.engineVersion != after.description?.engineVersion
             case (.secret, _), (_, .secret), (.config, _), (_, .config), (.revision, _), (_, .revision): break
+            case (.volume, _), (_, .volume): break
             case (.service(let before), .service(let after)):
                 isRelevant = isRelevant || before.spec.ports != after.spec.ports || before.ports != after.ports
                 isRelevant = isRelevant || before.spec.endpointMode != after.spec.endpointMode

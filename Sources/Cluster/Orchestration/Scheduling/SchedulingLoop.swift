@@ -102,7 +102,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
             case (.task(let task), nil):
                 pending.remove(task.id)
                 mayHaveRoom = true
-            case (.node, _), (_, .node), (.service, nil), (nil, .service): mayHaveRoom = true
+            case (.node, _), (_, .node), (.service, nil), (nil, .service), (.volume, _): mayHaveRoom = true
             case (.cluster(let before), .cluster(let after)):
                 if before.transfers != after.transfers || before.leases != after.leases { mayHaveRoom = true }
             case (.service(let before), .service(let after)):

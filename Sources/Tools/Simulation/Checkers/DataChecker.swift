@@ -81,6 +81,8 @@ struct DataChecker {
         var reported: Set<WriteHistory.Write>
         /// The origins of data of which nothing was left after `node rm` or `service rm`.
         var removed: Set<WriteHistory.Write> = []
+        /// The origins of data that has had a record as a protected volume. No removal excuses a start without it.
+        var protected: Set<WriteHistory.Write> = []
     }
 
     private struct Database {
@@ -217,19 +219,21 @@ struct DataChecker {
         _ coverage: CoverageCounter
     ) throws(Violation) {
         if let open = takeOffer(for: writer, where: { $0 == nil }) { return coverage.note(open.offer.interest) }
-        let expected = takeOffer(for: writer) { $0 != .startOnExpiredOffer }?.fault
+        let barred: [KnownFault?] =
+            placement.protected.contains(due.origin) ? [.startAfterRemoval, .startOnAnnouncedData] : []
+        let expected = takeOffer(for: writer) { $0 != .startOnExpiredOffer && !barred.contains($0) }?.fault
         if let fault = gaps.fault(ofStart: writer, leaving: database.volume, on: database.node) {
             return coverage.note(fault)
         }
         if gaps.stranded.contains(due) { return coverage.note(.nodeUnknownToBackup) }
         if let expected { return coverage.note(expected) }
-        if placement.removed.contains(due.origin) { return coverage.note(.startAfterRemoval) }
+        if barred.isEmpty, placement.removed.contains(due.origin) { return coverage.note(.startAfterRemoval) }
         if !placement.reported.contains(due.origin) {
             // When the report arrives, the managers may return to that data, and lose the writes in between.
             note(.copy(due), to: writer.database, at: placement.time, as: .startBeforeReport)
             return coverage.note(.startBeforeReport)
         }
-        if takeOffer(for: writer, where: { _ in true }) != nil { return coverage.note(.startOnExpiredOffer) }
+        if takeOffer(for: writer, where: { !barred.contains($0) }) != nil { return coverage.note(.startOnExpiredOffer) }
         throw .safety(
             "\(writer.database) had \(due), and starts unasked on \(writer.content): task \(writer.task) on node \(writer.node)"
         )

@@ -9,8 +9,9 @@ public enum KnownFault: Int, CaseIterable, Sendable {
     public var explanation: String {
         switch self {
         case .startAfterRemoval:
-            "a database starts on other data, as `node rm` or `service rm` has left none of its own"
-        case .startOnAnnouncedData: "a database starts on older data or empty, and `node rm` has only warned of that"
+            "a database without a protected record starts on other data, as `node rm` or `service rm` has left none of its own"
+        case .startOnAnnouncedData:
+            "such a database starts on older data or empty, and `node rm` has only warned of that"
         case .startBeforeReport: "a database starts on other data, as the managers have no report of its own"
         case .startOnExpiredOffer: "a database goes back to data that was offered for an earlier start"
         case .startOnDataOfBackup: "a restored cluster continues with older data, as no disk has the later data"

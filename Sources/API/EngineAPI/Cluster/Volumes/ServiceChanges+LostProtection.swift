@@ -12,11 +12,6 @@ extension ServiceChanges {
         let unsaved = kept.filter { former.backupLabels[$0] != nil && spec.backupLabels[$0] == nil }.sorted()
         if !unsaved.isEmpty { losses.append("scheduled backups of \(unsaved.joined(separator: ", "))") }
         if losses.isEmpty { return [] }
-        let text = "service \(spec.name) no longer asks for \(losses.joined(separator: " and "))"
-        guard spec.labels[ClusterTask.stackLabel] != nil else { return [text] }
-        return [
-            text + ". `docker stack deploy` drops x-standby and x-backup: if the file has them, deploy with "
-                + "`swarmctl stack deploy`, or give the volume the labels swarm.standby and swarm.backup"
-        ]
+        return ["service \(spec.name) no longer asks for \(losses.joined(separator: " and "))"]
     }
 }

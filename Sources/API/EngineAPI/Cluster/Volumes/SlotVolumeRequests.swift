@@ -18,6 +18,23 @@ extension EngineAPI {
         return try Reply.json(mounts.map { Docker.SlotVolume($0, survey, tables, now: cluster.now()) })
     }
 
+    /// Ends the records of a lost volume, if this node is a manager and has no volume of that name.
+    ///
+    /// - Returns: whether there were any.
+    func forgetLostVolume(_ name: String) async throws -> Bool {
+        guard await cluster.appliedTables()?.lostVolumes(named: name).isEmpty == false else { return false }
+        do {
+            _ = try await volumes.inspect(name)
+            return false
+        } catch {
+            guard (error as? Failure)?.code == .notFound else { return false }
+        }
+        try await write { tables in
+            tables.lostVolumes(named: name).map { .delete(.volume($0.id), version: $0.meta.version) }
+        }
+        return true
+    }
+
     /// Stores a choice. With `dry-run`, only describes it.
     func volumeUse(_ query: Query) async throws -> Response {
         guard query.flag("empty") == (query["volume"] == nil) else {
@@ -135,6 +152,7 @@ extension Docker.SlotVolume {
         Written = present?.volume.data?.isWritten ?? (mount.binding != nil)
         Renamed = mount.isRenamed(in: tables)
         Missing = mount.place(in: tables) == nil || mount.awaitsAbsentNode(in: tables)
+        Protected = mount.binding.map { tables.outlivesHome($0, of: mount.service.spec) }
         NeedsForce = use.possibleWriter != nil
         Candidates = mount.candidates(in: tables).map { found in
             var candidate = Docker.SlotCandidate(found, mount.binding, tables)

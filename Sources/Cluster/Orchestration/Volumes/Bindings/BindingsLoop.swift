@@ -4,11 +4,14 @@ public import Primitives
 
 /// Records which data each slot runs on, follows it through handovers, and forgets it when a user gives it up.
 ///
-/// Besides `volume use`, this is the only writer of `Service.volumeBindings`. It also stops tasks on outdated data.
+/// Besides `volume use`, this is the only writer of `Service.volumeBindings`. It also stops tasks on outdated data,
+/// and keeps the records of volumes (``VolumeLedger``).
 public struct BindingsLoop: ControlLoop {
     private var agenda = Agenda<ServiceID>()
     /// The services with volumes, and the names of these.
     private var watched: [ServiceID: Set<String>] = [:]
+    /// The state's format when the records were last checked; nil if a change since may concern them.
+    private var checkedFormat: UInt8?
 
     public init() {}
 
@@ -40,13 +43,17 @@ public struct BindingsLoop: ControlLoop {
             batch.add(.update(.service(service), bySpec: false))
             for task in pass.changedTasks { batch.add(.update(task)) }
         }
+        if checkedFormat != tables.format, !watched.isEmpty || tables.volumes.count > 0 {
+            for change in VolumeLedger(tables).changes(&random) where !batch.isFull { batch.add(change) }
+            if !batch.isFull { checkedFormat = tables.format }
+        }
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
     }
 
     private mutating func touched(_ tables: ClusterTables, _ changes: [StateChange]?) -> Set<ServiceID> {
         var touched: Set<ServiceID> = []
         guard let changes else {
-            watched = [:]
+            (watched, checkedFormat) = ([:], nil)
             tables.services.forEachUnordered { touched.insert($0.id) }
             return touched
         }
@@ -64,12 +71,20 @@ public struct BindingsLoop: ControlLoop {
             case (.task(let task), _), (_, .task(let task)):
                 if watched[task.serviceID] != nil { touched.insert(task.serviceID) }
             case (.service(let before), .service(let after)):
+                if before.volumeBindings != after.volumeBindings
+                    || (before.hasVolumes || after.hasVolumes) && before.spec != after.spec
+                {
+                    checkedFormat = nil
+                }
                 if watched[after.id] != nil || before.meta.specVersion != after.meta.specVersion
                     || !after.volumeBindings.isEmpty
                 {
                     touched.insert(after.id)
                 }
-            case (.service(let service), _), (_, .service(let service)): touched.insert(service.id)
+            case (.service(let service), _), (_, .service(let service)):
+                touched.insert(service.id)
+                if service.hasVolumes { checkedFormat = nil }
+            case (.volume(let record), _), (_, .volume(let record)): names.insert(record.name)
             case (.node(let before), .node(let after)):
                 if !before.takesTasks(like: after) { isEverything = true }
                 for volume in before.changedVolumes(in: after) + after.changedVolumes(in: before) {
@@ -83,6 +98,7 @@ public struct BindingsLoop: ControlLoop {
             }
         }
         guard isEverything || !names.isEmpty else { return touched }
+        checkedFormat = nil
         return touched.union(watched.filter { isEverything || !$0.value.isDisjoint(with: names) }.keys)
     }
 }
@@ -198,8 +214,7 @@ private struct BindingPass {
     /// Keeps a binding while the service has several replicas, which may go elsewhere. It ends once the slot has written
     /// to other data, or a user has removed the volume.
     private func suspended(_ binding: VolumeBinding) -> VolumeBinding? {
-        let removed = tables.nodes[binding.node]?.description?.removedVolumes ?? []
-        if removed.contains(where: { $0.continues(binding.identity) }) { return nil }
+        if tables.isRemoved(binding) { return nil }
         guard let task = tables.lastContainer(in: TaskSlot(service: service.id, number: binding.slot)),
             let node = task.nodeID.flatMap({ tables.nodes[$0] })
         else { return binding }
@@ -209,8 +224,14 @@ private struct BindingPass {
     }
 }
 
+extension Service {
+    fileprivate var hasVolumes: Bool {
+        !volumeBindings.isEmpty || spec.task.container.mounts.contains { $0.folderName != nil }
+    }
+}
+
 extension Node {
-    /// The volumes that the other report lacks or describes differently. Refreshes of copies and backups do not count.
+    /// The volumes that the other report lacks or describes differently. Refreshes of copies and further backups do not count.
     fileprivate func changedVolumes(in other: Node) -> [NodeVolume] {
         let others = other.volumes
         if volumes == others { return [] }
@@ -218,6 +239,7 @@ extension Node {
             guard let same = others.named(volume.name) else { return true }
             return same.data != volume.data || same.usedBy != volume.usedBy || same.service != volume.service
                 || same.copy?.transfer != volume.copy?.transfer || same.copy?.stage != volume.copy?.stage
+                || (same.backup?.savedAt == nil) != (volume.backup?.savedAt == nil)
         }
     }
 }

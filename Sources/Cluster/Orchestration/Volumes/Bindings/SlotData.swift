@@ -11,7 +11,7 @@ struct SlotData {
     /// Nil if the task may run anywhere, or its data is nowhere.
     var home: NodeID?
     var wait: VolumeWait?
-    /// Whether a mount has taken its binding from another service on the same volume.
+    /// Whether a mount has taken its binding from another service on the same volume, or from the volume's record.
     var isShared = false
 
     var hasChoice: Bool { bindings.contains { $0.choice != nil } }
@@ -178,7 +178,9 @@ private struct SlotPass {
     private mutating func adopt(_ mount: Mount, on place: NodeID?) {
         let name = name(of: mount, on: place)
         let found = place.flatMap { trace.usable(name, on: $0) }
-        if var shared = sharedBinding(of: name, insteadOf: found) {
+        if var shared = sharedBinding(of: name, insteadOf: found)
+            ?? recordedBinding(of: name, at: mount, insteadOf: found)
+        {
             (shared.slot, shared.target, shared.kind) = (task.slot, mount.bindingTarget, .declared)
             if take(trace.follow(shared), for: shared) {
                 data.isShared = true
@@ -207,6 +209,20 @@ private struct SlotPass {
                     && (trace.fits(other.node) || tables.nodes[other.node] == nil)
             }
         return others.first { $0.node == found?.node } ?? others.first
+    }
+
+    /// The protected data that the name has stood for, unless the volume that was found has a better claim.
+    private func recordedBinding(of name: String, at mount: Mount, insteadOf found: ReportedVolume?) -> VolumeBinding? {
+        guard node == nil, let all = trace.index?.protected[name] else { return nil }
+        // Replicas whose volumes have one name each have their own.
+        let isAlone = service.spec.mode == .replicated(1) || mount.folderName != name
+        let own = all.filter { $0.service == service.spec.name && $0.binding.slot == task.slot }
+        let fitting = all.filter { isAlone && (trace.fits($0.binding.node) || tables.nodes[$0.binding.node] == nil) }
+        let records = own.isEmpty ? fitting : own
+        // The search by name finds data that is still there.
+        if records.contains(where: { tables.report(of: $0) != nil }) { return nil }
+        if own.isEmpty, let found, found.hasData, found.volume.usedBy == trace.slotName { return nil }
+        return records.max { ($0.meta.version, $0.id) < ($1.meta.version, $1.id) }?.binding
     }
 
     private mutating func adopt(_ found: ReportedVolume, at target: String) {

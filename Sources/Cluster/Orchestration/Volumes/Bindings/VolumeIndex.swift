@@ -36,8 +36,11 @@ struct VolumeIndex {
 
     /// The bindings of the services with one slot, by the volume's name.
     private(set) var bindings: [String: [(service: ServiceID, binding: VolumeBinding)]] = [:]
+    /// The records of protected volumes, by name.
+    private(set) var protected: [String: [StoredVolume]] = [:]
 
     init(_ tables: ClusterTables) {
+        tables.volumes.forEachUnordered { if $0.isProtected { protected[$0.name, default: []].append($0) } }
         tables.services.forEachUnordered { service in
             guard !service.volumeBindings.isEmpty, case .replicated(...1) = service.spec.mode else { return }
             for binding in service.volumeBindings {

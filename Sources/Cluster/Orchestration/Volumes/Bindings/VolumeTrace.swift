@@ -78,7 +78,7 @@ struct VolumeTrace {
         {
             if let heir = usable(binding.volume, on: transfer.target) { return .found(binding.following(heir)) }
         }
-        if node?.description?.removedVolumes.contains(where: { $0.continues(binding.identity) }) == true {
+        if tables.isRemoved(binding) {
             // A restored cluster does not know the volume that the slot got after the removal.
             let later = namesakes.filter {
                 $0.identity.lineage != binding.identity.lineage && $0.data.origin == .task
@@ -100,12 +100,15 @@ struct VolumeTrace {
         if binding.node == NodeID(value: 0) {
             return newest(of: namesakes.filter { $0.hasData && fits($0.node) }, for: binding) ?? .wait(.onlyInBackup)
         }
-        // After `node rm`, an earlier state of the volume will do, but no empty one while data is left.
-        let earlier = relatives.filter { $0.mountName == binding.volume && isUsable($0) }
-        // The rest may have a name from before a rename.
+        // The data that is left after `node rm` may have a name from before a rename.
         var left = relatives.filter { !isUsable($0) || !isOfOtherSlot($0, than: nil) }
         // No mount's name leads to the other data that an anonymous volume has had.
         if left.isEmpty, binding.kind == .inherited, namesakes.isEmpty { left = self.namesakes(binding.volume) }
+        if let spec = tables.services[task.serviceID]?.spec, tables.outlivesHome(binding, of: spec) {
+            return .wait(leftover(among: left) ?? .homeRemoved)
+        }
+        // For other volumes an earlier state will do, but no empty one while data is left.
+        let earlier = relatives.filter { $0.mountName == binding.volume && isUsable($0) }
         if let outcome = newest(of: earlier, for: binding) ?? leftover(among: left).map(Outcome.wait) { return outcome }
         // A node that is unheard since a restore may have the data. Without a mount's name, only the binding leads there.
         return tables.services[task.serviceID].flatMap { doubt(about: [], of: $0) }.map(Outcome.wait) ?? .released

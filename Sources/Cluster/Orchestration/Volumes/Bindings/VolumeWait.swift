@@ -12,6 +12,7 @@ public struct VolumeWait: Hashable, Sendable {
         /// Only a copy or an aside volume has the data, or its newest state.
         case leftover(node: String, name: String)
         case onlyInBackup
+        case homeRemoved
         case branches([String])
         /// The slot's volumes are on different nodes.
         case scattered([String])
@@ -28,7 +29,8 @@ public struct VolumeWait: Hashable, Sendable {
     public var cause: TaskCause {
         switch reason {
         case .renamed, .serviceRenamed: .volumeRenamed
-        case .missing, .beingFilled, .older, .leftover, .onlyInBackup, .branches, .scattered, .unheard: .volumeMissing
+        case .missing, .beingFilled, .older, .leftover, .onlyInBackup, .homeRemoved, .branches, .scattered, .unheard:
+            .volumeMissing
         }
     }
 
@@ -49,6 +51,8 @@ public struct VolumeWait: Hashable, Sendable {
         case .leftover(let node, let name):
             "the data of its volume \(volume) is left only as a copy, such as \(node)/\(name)" + choose
         case .onlyInBackup: "no node has its volume \(volume), but there is a backup" + choose
+        case .homeRemoved:
+            "the node with its volume \(volume) was removed" + choose + ", and \(use) --empty` starts it empty"
         case .branches(let nodes): "its volume \(volume) has different histories on \(list(nodes))" + choose
         case .scattered(let nodes): "its volumes are on different nodes: \(list(nodes))" + choose
         case .unheard(let nodes):

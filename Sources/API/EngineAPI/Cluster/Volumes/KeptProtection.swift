@@ -1,0 +1,98 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Orchestration
+import Primitives
+
+/// Keeps the protection of a stack's volumes through requests that cannot state it: `docker stack deploy` drops
+/// `x-standby`, `x-backup` and `x-sticky`. The value `false` takes it away with every client.
+struct KeptProtection {
+    private static let backupLabel = BackupPolicy.Label.repository.rawValue
+
+    /// The request's spec with all that is kept.
+    private(set) var spec: ServiceSpec
+    private(set) var warnings: [String] = []
+    /// The next value of ``ServiceSpec/spellsOutProtection``.
+    private(set) var isSpelledOut = false
+
+    /// - Parameters:
+    ///   - current: nil for a new service.
+    ///   - knowsKeys: whether the client reads the three keys.
+    init(_ asked: ServiceSpec, replacing current: ServiceSpec?, knowsKeys: Bool, in tables: ClusterTables) {
+        spec = asked
+        // Only swarmctl writes the folder's label, so a request with it is an edit of the whole stored spec.
+        let mayLackKeys = asked.stack != nil && asked.labels[ServiceSpec.folderLabel] == nil
+        let wasSpelledOut = current?.spellsOutProtection == true
+        if mayLackKeys, !knowsKeys, !wasSpelledOut { keep(of: current, tables) }
+        for (index, mount) in spec.task.container.mounts.enumerated()
+        where mount.volume?.labels[Self.backupLabel] == BackupPolicy.off {
+            changeLabels(at: index) { $0.filter { !BackupPolicy.isLabel($0.key) } }
+        }
+        guard mayLackKeys, warnings.isEmpty, spec.asksForProtection else { return }
+        if knowsKeys {
+            isSpelledOut =
+                wasSpelledOut && spec.isSticky == current?.isSticky
+                && spec.task.container.mounts == current?.task.container.mounts
+        } else {
+            isSpelledOut = wasSpelledOut || current?.asksForProtection != true
+        }
+    }
+
+    private mutating func keep(of current: ServiceSpec?, _ tables: ClusterTables) {
+        let mounts = spec.task.container.mounts
+        let policies = mounts.map { policy(of: $0, current, tables) }
+        let wasSticky = current?.isSticky ?? policies.contains { $0?.isSticky == true && $0?.service == spec.name }
+        if wasSticky, spec.labels[SlotHomes.label] == nil, spec.localVolumeTie != .none {
+            spec.labels[SlotHomes.label] = "true"
+            warnings.append("service \(spec.name) keeps x-sticky: true; the label \(SlotHomes.label)=false ends that")
+        }
+        for (index, mount) in mounts.enumerated() {
+            guard let policy = policies[index], let name = mount.folderName, let sent = mount.volume?.labels else {
+                continue
+            }
+            if sent[Standby.label] == nil, let interval = policy.labels[Standby.label], interval != Standby.off,
+                spec.localVolumeTie == .firm
+            {
+                changeLabels(at: index) { $0.merging([Standby.label: interval]) { $1 } }
+                warnings.append("volume \(name) keeps its standby copy; its label \(Standby.label)=false ends that")
+            }
+            // A backup's command is written for the image of one service.
+            if sent[Self.backupLabel] == nil, let location = policy.labels[Self.backupLabel],
+                tables.cluster?.repository(at: BackupRepository.name(of: location)) != nil,
+                policy.service == spec.name || policy.labels[BackupPolicy.Label.before.rawValue] == nil
+            {
+                changeLabels(at: index) { policy.labels.filter { BackupPolicy.isLabel($0.key) }.merging($0) { $1 } }
+                warnings.append("volume \(name) keeps its backups; its label \(Self.backupLabel)=false ends them")
+            }
+        }
+    }
+
+    /// The service's own settings for the volume, or else those in the volume's record, if they are from its stack.
+    private func policy(of mount: Mount, _ current: ServiceSpec?, _ tables: ClusterTables) -> StoredVolume.Policy? {
+        guard let name = mount.folderName else { return nil }
+        if let former = current?.task.container.mounts.first(where: { $0.folderName == name }) {
+            var policy = StoredVolume.Policy(service: spec.name)
+            policy.labels = former.volume?.policyLabels ?? [:]
+            return policy
+        }
+        guard case .replicated = spec.mode else { return nil }
+        return tables.storedVolumes { record in
+            guard record.policy?.stack == spec.stack else { return false }
+            return name.contains("{{")
+                ? record.service == spec.name && spec.mount(of: record.binding) == mount : record.name == name
+        }.first?.policy
+    }
+
+    private mutating func changeLabels(at index: Int, _ change: ([String: String]) -> [String: String]) {
+        guard case .volume(let name, let copies, var definition) = spec.task.container.mounts[index].source else {
+            return
+        }
+        definition.labels = change(definition.labels)
+        spec.task.container.mounts[index].source = .volume(
+            name: name, copiesImageContent: copies, definition: definition)
+    }
+}
+
+extension ServiceSpec {
+    fileprivate var asksForProtection: Bool { isSticky || standbyInterval != nil || !backupLabels.isEmpty }
+}

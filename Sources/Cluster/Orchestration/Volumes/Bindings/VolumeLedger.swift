@@ -1,0 +1,142 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// Creates, advances and ends the records of volumes. A record follows the slots that are bound to it, and without any,
+/// the handovers of its data. It ends by a user's removal or choice, never because a report lacks the data.
+struct VolumeLedger {
+    private struct Place: Hashable {
+        let name: String
+        let lineage: LineageID
+        let node: NodeID
+
+        init(_ binding: VolumeBinding) {
+            (name, lineage, node) = (binding.volume, binding.identity.lineage, binding.node)
+        }
+    }
+
+    private struct MountPoint: Hashable {
+        let service: String
+        let slot: UInt64
+        let target: String
+
+        init(_ binding: VolumeBinding, of service: String) {
+            (self.service, slot, target) = (service, binding.slot, binding.target)
+        }
+    }
+
+    private let tables: ClusterTables
+    /// The bindings that nodes have confirmed, in the order of their services.
+    private var bindings: [VolumeBinding] = []
+    private var users: [Place: [(spec: ServiceSpec, binding: VolumeBinding)]] = [:]
+    private var mounted: [MountPoint: VolumeBinding] = [:]
+
+    init(_ tables: ClusterTables) {
+        self.tables = tables
+        var bound: [Service] = []
+        tables.services.forEachUnordered {
+            if !$0.volumeBindings.isEmpty, $0.spec.localVolumeTie == .firm { bound.append($0) }
+        }
+        for service in bound.sorted(by: { $0.id < $1.id }) {
+            for binding in service.volumeBindings where binding.kind != .proposed && binding.node.value != 0 {
+                // The choice of an empty volume ends a record at once, any other when its node has carried it out.
+                if binding.choice?.source.isEmpty ?? true {
+                    mounted[MountPoint(binding, of: service.spec.name)] = binding
+                }
+                if binding.choice != nil { continue }
+                bindings.append(binding)
+                users[Place(binding), default: []].append((service.spec, binding))
+            }
+        }
+    }
+
+    func changes(_ random: inout SeededRandom) -> [Change] {
+        guard StoredFeature.refusal(of: [.storedVolume], in: tables) == nil else { return [] }
+        var changes: [Change] = []
+        var recorded: Set<Place> = []
+        // Of two records that meet, the older one knows more.
+        for record in tables.volumes.sorted.sorted(by: { $0.meta.specVersion < $1.meta.specVersion }) {
+            guard let next = advanced(record).flatMap(described), recorded.insert(Place(next.binding)).inserted else {
+                changes.append(.delete(.volume(record.id), version: record.meta.version))
+                continue
+            }
+            if next != record { changes.append(.update(.volume(next), bySpec: false)) }
+        }
+        let new = bindings.filter { recorded.insert(Place($0)).inserted }
+            .compactMap { described(StoredVolume(id: VolumeID(value: 0), binding: $0)) }
+        // The first record shuts out older versions, which only one that can make a task wait justifies.
+        guard tables.format >= StoredFeature.storedVolume.format || new.contains(where: \.outlivesHome) else {
+            return changes
+        }
+        for var record in new {
+            record.id = VolumeID(using: &random)
+            changes.append(.create(.volume(record)))
+        }
+        return changes
+    }
+
+    /// The record at the present place of its data; nil if its slot has gone on with other data in its stead.
+    private func advanced(_ record: StoredVolume) -> StoredVolume? {
+        if users[Place(record.binding)] != nil { return record }
+        var next = record
+        let present = tables.report(of: record)
+        if let successor = mounted[MountPoint(record.binding, of: record.service)],
+            successor.volume == record.name || present == nil
+        {
+            next.binding = successor
+            return successor.identity.lineage == record.binding.identity.lineage ? next : nil
+        }
+        guard let found = present ?? heir(of: record) else {
+            // No mount's name leads to an anonymous volume.
+            return record.isAnonymous ? nil : record
+        }
+        (next.binding.node, next.binding.identity) = (found.node, found.identity)
+        return next
+    }
+
+    /// The volume that has replaced the record's: by a handover, or by a restore on its home.
+    private func heir(of record: StoredVolume) -> ReportedVolume? {
+        if tables.isRemoved(record.binding) { return nil }
+        let (home, name) = (record.binding.node, record.name)
+        let targets = tables.transfers.filter {
+            $0.phase.isHandedOver && $0.source == home && $0.volumes.contains(name)
+        }
+        .map(\.target)
+        let heirs = tables.holders(ofVolume: name).compactMap { node in
+            node.volumes.named(name).flatMap { ReportedVolume($0, on: node.id) }
+        }.filter { found in
+            if targets.contains(found.node) { return true }
+            return found.data.origin == .restore
+                ? found.node == home : found.identity.continues(record.binding.identity)
+        }
+        return heirs.first { head in heirs.allSatisfy { head.identity.continues($0.identity) } }
+    }
+
+    /// The record with what its users and its home say now; nil if a user has given the volume up.
+    private func described(_ record: StoredVolume) -> StoredVolume? {
+        var next = record
+        let own = users[Place(record.binding)] ?? []
+        if let user = own.first(where: { $0.spec.name == record.service }) ?? own.first {
+            (next.binding, next.service) = (user.binding, user.spec.name)
+        }
+        let (home, present) = (tables.nodes[next.binding.node], tables.report(of: next))
+        if let present {
+            next.isAnonymous = present.isAnonymous
+            if present.volume.backup?.savedAt != nil { next.hasBackup = true }
+            if home?.isHeard == true { next.isUnconfirmed = false }
+            if let spec = next.policy.flatMap({ tables.service(named: $0.service) })?.spec,
+                next.isAnonymous || spec.mount(of: next.binding) != nil
+            {
+                next.policy = spec.policy(for: next.binding)
+            }
+        }
+        let asked = own.filter { next.policy == nil || $0.spec.mount(of: $0.binding) != nil }
+            .compactMap { $0.spec.policy(for: $0.binding) }
+        next.policy = asked.first { !$0.labels.isEmpty } ?? next.policy ?? asked.first
+        if own.contains(where: \.spec.task.container.runsDatabaseServer) { next.isOfDatabase = true }
+        guard let home else { return next.outlivesHome ? next : nil }
+        next.hostname = home.hostname
+        if home.description?.restoredAt != nil { next.isUnconfirmed = true }
+        return present == nil && tables.isRemoved(next.binding) ? nil : next
+    }
+}

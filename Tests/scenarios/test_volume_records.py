@@ -1,0 +1,122 @@
+"""The cluster remembers a volume and its protection until somebody takes them away."""
+
+from harness import IMAGE, LabCase, slow
+
+# Each task appends a line, so the file shows how many have started on this data.
+COUNT = "echo start >>/data/log; exec sleep 9999"
+
+
+class RecordCase(LabCase):
+    workers = 1
+
+    def file(self, volume: dict, **keys: object) -> dict:
+        db = {"image": IMAGE, "init": True, "command": ["sh", "-c", COUNT], "volumes": ["data:/data"]}
+        db["deploy"] = {"update_config": {"monitor": "1s"}}
+        return {"version": "3.8", "services": {"db": db | keys}, "volumes": {"data": volume}}
+
+    def create(self, name: str, *words: str) -> str:
+        options = ["-d", "--no-resolve-image", "--init", "--name", name, "--mount", f"src={name},dst=/data", *words]
+        return self.swarmctl("service", "create", *options, IMAGE, "sh", "-c", COUNT).stderr
+
+    def mount(self, service: str) -> dict:
+        return self.bed.get("/swarm/volumes/slots", filters={"service": [service]})[0]
+
+    def await_starts(self, service: str, count: int) -> None:
+        self.becomes(lambda: self.swarmctl("exec", f"{service}.1", "cat", "/data/log").text.split(), ["start"] * count)
+
+    def await_binding(self, service: str) -> None:
+        self.becomes(lambda: "NodeID" in self.mount(service), True)
+
+    def await_wait(self, service: str) -> None:
+        self.becomes(lambda: "was removed; " in self.swarmctl("service", "ps", "--no-trunc", service).text, True)
+        self.assertEqual(self.tasks(service), [])
+
+    def create_on_worker(self, services: dict[str, tuple[str, ...]]) -> None:
+        self.swarmctl("node", "update", "--availability", "pause", "n1")
+        for name, words in services.items():
+            self.create(name, *words)
+        for name in services:
+            self.await_starts(name, 1)
+            self.await_binding(name)
+        self.swarmctl("node", "update", "--availability", "active", "n1")
+
+
+class VolumeRecords(RecordCase):
+    budget_seconds = 60
+
+    def interval(self) -> str | None:
+        spec = self.bed.get(f"/services/{self.name}_db")["Spec"]
+        return spec["TaskTemplate"]["ContainerSpec"]["Mounts"][0]["VolumeOptions"]["Labels"].get("swarm.standby")
+
+    def test_dockers_client_keeps_the_standby_copy(self) -> None:
+        db, file = f"{self.name}_db", self.file({"x-standby": "1s"})
+        self.deploy(file)
+        self.await_binding(db)
+        for _ in range(2):
+            self.assertIn("keeps its standby copy", self.deploy(file, client="docker").output)
+            self.assertEqual(self.interval(), "1s")
+        self.docker("service", "rm", db)
+        self.deploy(file, client="docker")
+        self.assertEqual(self.interval(), "1s")
+        self.deploy(self.file({"labels": {"swarm.standby": "false"}}), client="docker")
+        self.assertEqual(self.interval(), "false")
+        self.docker("service", "rm", db)
+
+    def test_dockers_client_removes_its_own_label(self) -> None:
+        self.deploy(self.file({"labels": {"swarm.standby": "1s"}}), client="docker")
+        self.deploy(self.file({}), client="docker")
+        self.assertIsNone(self.interval())
+        self.docker("service", "rm", f"{self.name}_db")
+
+    def test_reset_of_a_database(self) -> None:
+        db, file = f"{self.name}_db", self.file({}, **{"x-sticky": True})
+        file["services"]["db"]["deploy"]["placement"] = {"constraints": ["node.hostname==n1"]}
+        self.deploy(file)
+        self.await_binding(db)
+        self.swarmctl("stack", "rm", self.name)
+        self.becomes(lambda: self.swarmctl("volume", "rm", f"{self.name}_data").status, 0)
+        self.deploy(file)
+        self.await_starts(db, 1)
+
+    def test_removed_node(self) -> None:
+        sticky = ("--label", "swarm.sticky=true")
+        self.create_on_worker({"cache": (), "kept": sticky, "again": sticky, "reset": sticky})
+        self.swarmctl("service", "rm", "again", "reset")
+        self.assertIn("kept.1 waits until you restore", self.swarmctl("node", "rm", "--force", "n2").stderr)
+        self.assertIn("volume again had on node n2 is gone", self.create("again"))
+        self.swarmctl("volume", "rm", "reset")
+        self.create("reset", *sticky)
+        for service in ("kept", "again"):
+            self.await_wait(service)
+            self.swarmctl("volume", "use", service, "--empty")
+        for service in ("cache", "kept", "again", "reset"):
+            self.await_starts(service, 1)
+
+
+@slow
+class BackupOutlivesNode(RecordCase):
+    def test_task_waits_for_the_restore(self) -> None:
+        repository = self.folder / "repository"
+        self.swarmctl("volume", "repository", "add", repository, RESTIC_PASSWORD="secret")
+        self.create_on_worker({"saved": ()})
+        self.swarmctl("volume", "backup", "saved", "--to", repository)
+        self.becomes(lambda: self.mount("saved").get("Protected"), True)
+        self.docker("node", "rm", "--force", "n2")
+        self.await_wait("saved")
+        self.swarmctl("volume", "restore", "n1/saved", "--from", repository)
+        self.await_starts("saved", 2)
+
+
+@slow
+class RecordsAfterRestore(RecordCase):
+    def test_removing_an_unheard_node_ends_no_wait(self) -> None:
+        self.create_on_worker({"plain": ()})
+        self.swarmctl("backup", "--key-file", "key", "backup")
+        former = self.swarmctl("node", "ls", "-q").text.split()
+        self.kill("n2")
+        self.swarmctl("leave", "--force")
+        self.swarmctl("restore", "--key-file", "key", "--advertise-addr", self.bed.address("n1"), "backup")
+        self.docker("node", "rm", "--force", *former)
+        self.await_wait("plain")
+        self.swarmctl("volume", "use", "plain", "--empty")
+        self.await_starts("plain", 1)
