@@ -180,7 +180,7 @@ class FullSources(DiskCase):
         self.await_release()
 
     def test_more_changes_than_the_memory_holds(self) -> None:
-        self.prepare("tmpfs", 100, "head -c 64M /dev/zero >table")
+        self.prepare("tmpfs", 160, "head -c 64M /dev/zero >table")
         rewrite = (
             "import itertools, os, time\nfile = os.open('/d/table', os.O_RDWR)\nfor n in itertools.count():\n"
             " for block in range(1024): os.pwrite(file, b'%9d' % n, block << 16)\n time.sleep(0.02)"

@@ -51,11 +51,14 @@ extension OpenEntry {
         }
         for attribute in wanted where !kept.contains(attribute) {
             let (name, value) = (attribute.name, attribute.value)
+            // These tell Btrfs how to store the file, and mean nothing to other file systems.
+            let isProperty = name.starts(with: "btrfs.".utf8CString.dropLast())
             _ = try attempt(to: "store the attribute \(printable(name)) of", path) {
-                try checked(
+                let result =
                     isPathOnly
-                        ? setxattr(descriptor.path, name, value, value.count, 0)
-                        : fsetxattr(number, name, value, value.count, 0))
+                    ? setxattr(descriptor.path, name, value, value.count, 0)
+                    : fsetxattr(number, name, value, value.count, 0)
+                return try checked(isProperty && Errno.current == .notSupported ? 0 : result)
             }
         }
     }
