@@ -28,6 +28,9 @@ extension ClusterTables {
     /// Whether the binding's slot waits for a user's choice once its node is removed. The spec counts too, because a
     /// cluster with older nodes has no records.
     public func outlivesHome(_ binding: VolumeBinding, of spec: ServiceSpec) -> Bool {
+        // A machine that left, had the volume removed and joined again reports that under its new id.
+        let removed = nodes.sorted.flatMap { $0.description?.removedVolumes ?? [] }
+        if removed.contains(binding.identity) { return false }
         if spec.policy(for: binding) != nil || spec.task.container.runsDatabaseServer { return true }
         return storedVolumes { $0.binding.identity.lineage == binding.identity.lineage && $0.name == binding.volume }
             .contains(where: \.outlivesHome)
