@@ -242,6 +242,12 @@ import Testing
         #expect(ForeignForwarding.closedTables(told).isEmpty && ForeignForwarding.closedTables(docker).isEmpty)
     }
 
+    @Test func `A changed ruleset is examined once, when it has stopped changing`() {
+        var watch = RulesetWatch()
+        let polls: [UInt32] = [7, 7, 7, 8, 9, 9, 9]
+        #expect(polls.map { watch.hasSettled(at: $0) } == [false, true, false, false, false, true, false])
+    }
+
     @Test func `Forwarding counts as managed by another firewall if a foreign chain drops or has rules`() {
         #expect(ForeignForwarding.isDecided(docker))
         let own = docker.split(separator: "\n").drop { !$0.hasPrefix("table ip swarm") }.joined(separator: "\n")

@@ -117,6 +117,21 @@ enum ForeignForwarding {
     }
 }
 
+/// Finds the end of a change to a ruleset, from polls of its generation. A firewall's reload takes several transactions,
+/// and listing a large ruleset after each of them would be expensive.
+struct RulesetWatch {
+    private var latest: UInt32?
+    private var settled: UInt32?
+
+    /// Returns true once for each generation that two polls in a row have seen.
+    mutating func hasSettled(at generation: UInt32) -> Bool {
+        defer { latest = generation }
+        guard generation == latest, generation != settled else { return false }
+        settled = generation
+        return true
+    }
+}
+
 extension ForeignForwarding.Chain {
     fileprivate mutating func take(_ text: String) {
         if text.hasPrefix("type filter hook forward") {

@@ -118,13 +118,9 @@ extension KernelNetwork {
         forwarding = Forwarding(decision: decision, refused: count, refusedBefore: forwarding.refused)
     }
 
-    /// Returns when the next repair is due: after the repair interval, or when the host's forwarding setting changes.
-    func waitUntilDue() async {
-        for _ in 0..<NetworkLimits.repairSeconds / NetworkLimits.routerPollSeconds {
-            try? await Task.sleep(for: .seconds(NetworkLimits.routerPollSeconds))
-            if Task.isCancelled || KernelNetwork.isRouter != (forwarding.decision == .everything) { return }
-            if hasIPv6ForwardingChanged { return }
-        }
+    /// Whether another program has changed the host's forwarding setting since the last repair.
+    var hasForwardingChanged: Bool {
+        KernelNetwork.isRouter != (forwarding.decision == .everything) || hasIPv6ForwardingChanged
     }
 
     /// Messages about links that do not forward container traffic.

@@ -9,6 +9,7 @@ final class KernelSlot: Sendable {
     private let thread: NamespaceThread
     private let process: NetworkProcess
     private let kernel = Mutex<KernelNetwork?>(nil)
+    private let hostRules = Mutex(RulesetWatch())
 
     init(folder: String, thread: NamespaceThread, process: NetworkProcess) {
         self.folder = folder
@@ -43,13 +44,23 @@ final class KernelSlot: Sendable {
     /// Releases the setup without changing the kernel's state.
     func close() { kernel.withLock { $0 = nil } }
 
-    /// Returns when the next repair is due.
+    /// Returns when the next repair is due: after the repair interval, or when the host's forwarding setting changes.
     func waitUntilDue() async {
         for _ in 0..<NetworkLimits.repairSeconds / NetworkLimits.routerPollSeconds {
-            // Once the network is set up, its forwarding settings are watched too.
-            if let present = kernel.withLock({ $0 }) { return await present.waitUntilDue() }
             try? await Task.sleep(for: .seconds(NetworkLimits.routerPollSeconds))
             if Task.isCancelled { return }
+            guard let present = kernel.withLock({ $0 }) else { continue }
+            if present.hasForwardingChanged { return }
+            // The next repair retries after an error, and `network check` reports what is missing.
+            try? await thread.run { try self.followHostRules() }
         }
+    }
+
+    /// Restores the accept rules that a reload of the host's firewall has removed, without waiting for the next repair.
+    private func followHostRules() throws {
+        guard let present = kernel.withLock({ $0 }) else { return }
+        var rules = try NetlinkSocket(.netfilter)
+        let generation = try rules.rulesGeneration()
+        if hostRules.withLock({ $0.hasSettled(at: generation) }) { try present.openForeignChains() }
     }
 }
