@@ -4,7 +4,8 @@ nodes, alternately through the encrypted overlay, its relay and, if available, w
 namespaces. Reports the rate, and the CPU time per gigabyte of both nodes' programs, including system time.
 
 Then measures each side in isolation, with one and with two threads and otherwise idle CPUs: sealing in-memory frames
-for an address that drops them, and opening recorded datagrams for a TAP device with no receiver.
+for an address that drops them, and opening recorded datagrams for a TAP device with no receiver. Last,
+overlay_labs.py compares whole clusters with those of a release.
 
 ROUNDS (3) sets the repetitions, SECONDS_EACH their duration, and WIREGUARD_GO the program to compare with (default:
 from PATH). Use a recent one: Debian 12's is from 2022 and ten times slower than versions since 2023, which batch their
@@ -17,8 +18,8 @@ import shutil
 import subprocess
 import sys
 
-from baseline import refuse_baseline
 from cluster import median, setting, table
+from overlay_labs import measure_labs
 
 ROUNDS = setting("ROUNDS", 3, 1)
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -68,7 +69,6 @@ def turn(program, mode, environment):
 
 
 def main():
-    refuse_baseline()
     program = os.path.join(os.path.abspath(sys.argv[1]), "overlay-bench")
     if os.geteuid() != 0:
         sys.exit("overlay.py: run it as root: it makes network namespaces")
@@ -107,7 +107,9 @@ def main():
     table(rows)
     ratios = {f"{kind}_ratio": round(medians["overlay"][f"{kind}_gbps"] / medians["wireguard-go"][f"{kind}_gbps"], 2)
               for kind in KINDS if peer}
-    print(json.dumps({"rounds": ROUNDS, "wireguard_go": version, **medians, **ratios, "sides": alone}))
+    print()
+    labs = measure_labs()
+    print(json.dumps({"rounds": ROUNDS, "wireguard_go": version, **medians, **ratios, "sides": alone, **labs}))
 
 
 main()

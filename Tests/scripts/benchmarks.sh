@@ -15,7 +15,7 @@ failed=0
 for name; do
     start=$SECONDS
     case $name in
-    overlay | snapshot) baseline=none ;;
+    snapshot) baseline=none ;;
     control | failover | freezes | growth | move | rollout | standby) baseline=${BASELINE:-none} ;;
     *) baseline=${BASELINE:-} ;;
     esac
