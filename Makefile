@@ -66,6 +66,9 @@ test-deps: deps ## Install what the tests need in addition; starts no service.
 .PHONY: client-deps
 client-deps: test-deps ## Install the third-party programs that `make test-all` uses; starts no service.
 	@Tests/scripts/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS)
+	@# Its package would turn the firewall on at this machine's next boot.
+	@command -v firewalld >/dev/null || { \
+	    Tests/scripts/install.sh "to try a firewall" firewalld && systemctl --root=/ --quiet disable firewalld; }
 	@[ -d .build/docker-py ] || { \
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/docker-py.new $(DOCKER_PY) && \
 	    mv .build/docker-py.new .build/docker-py; }
@@ -329,7 +332,7 @@ bench-containers: bench-deps build ## Measure what 1,000 idle containers cost a 
 	@Tests/benchmarks/containers.py $(RELEASE)
 
 .PHONY: bench-overlay
-bench-overlay: deps ## Measure the encrypted overlay, compared with wireguard-go if it is installed.
+bench-overlay: test-deps build ## Measure the encrypted overlay, compared with wireguard-go if it is installed.
 	$(SWIFT_RELEASE) --product overlay-bench
 	@Tests/benchmarks/overlay.py $(RELEASE)
 

@@ -1,5 +1,7 @@
 """Network profiles: the shapes of networks that people rent, built inside a lab's own namespaces."""
 
+import shutil
+import unittest
 from abc import ABC, abstractmethod
 
 from .commands import eventually
@@ -135,6 +137,34 @@ class Ufw(NetworkProfile):
                 *(f"ufw allow {port}" for port in self.ports),
                 "ufw --force enable",
             )
+
+
+class Firewalld(NetworkProfile):
+    """Debian's firewalld runs on each node, with its defaults and these ports. `firewall-cmd` there changes only it."""
+
+    folders = ("/etc/firewalld", "/run/dbus", "/run/firewalld")
+
+    def __init__(self, ports: tuple[str, ...] = ("2377/tcp", "4789/udp", "80/tcp", "443/tcp")):
+        self.ports = ports
+
+    def wire(self, bed: Testbed) -> None:
+        if not shutil.which("firewalld"):
+            raise unittest.SkipTest("there is no firewalld: make client-deps")
+        for node in bed.lab.nodes:
+            script(
+                bed,
+                node,
+                # Each node has its own mounts, so it gets its own settings and its own message bus.
+                "settings=$(cat /etc/firewalld/firewalld.conf)",
+                *(f"mount --mkdir -t tmpfs -o mode=755 tmpfs {folder}" for folder in self.folders),
+                'echo "$settings" >/etc/firewalld/firewalld.conf',
+                "dbus-daemon --system --nopidfile --nosyslog </dev/null >/dev/null 2>&1",
+                "firewalld --nofork --nopid --log-target=console </dev/null >/run/firewalld/log 2>&1 &",
+            )
+        for node in bed.lab.nodes:
+            eventually(lambda node=node: bed.on(node, "firewall-cmd", "--state"))
+            ports = " ".join(f"--add-port={port}" for port in self.ports)
+            script(bed, node, f"firewall-cmd --permanent {ports}", "firewall-cmd --reload")
 
 
 class NarrowPath(NetworkProfile):

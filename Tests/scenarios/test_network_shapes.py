@@ -109,6 +109,11 @@ class BehindUfw(FirstHour, LabCase):
     profile = networks.Ufw()
 
 
+@slow
+class BehindFirewalld(FirstHour, LabCase):
+    profile = networks.Firewalld()
+
+
 class OverANarrowPath(FirstHour, LabCase):
     profile = networks.NarrowPath()
 

@@ -2,8 +2,8 @@
 
 import re
 
-from harness import IMAGE, LabCase, Result, slow
-from harness.networks import OneToOneNAT, Ufw, chain, script
+from harness import IMAGE, LabCase, Result, eventually, slow
+from harness.networks import Firewalld, OneToOneNAT, Ufw, chain, script
 
 JOINED = "This node joined a swarm as a worker.\n"
 
@@ -75,6 +75,42 @@ class NewNodesBehindUfw(Rejoining, LabCase):
         result = self.on("n1", "swarmctl", "init", "--listen-addr", "0.0.0.0:2400", "--data-path-port", "4800")
         self.assertNotIn("firewall", result.stdout)
         self.mend("n1", result, "2400/tcp", "4800/udp", "80/tcp", "443/tcp")
+
+
+@slow
+class NewNodesBehindFirewalld(Rejoining, LabCase):
+    profile, budget_seconds = Firewalld(("2377/tcp", "4789/udp")), 100
+
+    def test_commands_of_join_open_the_front_door_and_keep_the_published_ports(self) -> None:
+        commands = re.findall(r": (firewall-cmd .*)\n", self.join_again().stderr)
+        self.assertEqual([re.findall(r"\d+/tcp", command) for command in commands], [["80/tcp"], ["443/tcp"]])
+        web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "ports": [f"{self.port}:80"]}
+        self.deploy({"services": {"web": web | {"x-http": [{"host": "a.test", "port": 80}]}}})
+        visit = ("curl", "-sfm2", "--noproxy", "*", "-H", "Host: a.test", self.bed.address("n2"))
+        self.becomes(lambda: self.on("n2", *visit).text, "hello")
+        self.assertNotEqual(self.on("outside", *visit, must_succeed=False).status, 0)
+        script(self.bed, "n2", *commands)
+        self.assertNotIn("firewall", self.on("n2", "swarmctl", "check", must_succeed=False).output)
+        self.becomes(lambda: self.on("outside", *visit).text, "hello")
+        self.assertEqual(self.page(node="n2"), "hello")
+
+    def test_containers_reach_other_hosts_again_after_a_reload(self) -> None:
+        self.swarmctl("run", "-d", "--init", "--name=caller", IMAGE, "sleep", "1d")
+        ping = ("exec", "caller", "ping", "-c1", "-W1", f"{self.lab.prefix}.2")
+        self.swarmctl(*ping)
+        self.on("n1", "firewall-cmd", "--reload")
+        eventually(lambda: self.swarmctl(*ping))
+
+        # In the trusted zone, they need no rule of swarmd.
+        self.kill("n1")
+        self.addCleanup(self.start, "n1")
+        pid = self.on("n1", "pgrep", "-f", "^sleep 1d").text
+        ping = ("nsenter", f"--net=/proc/{pid}/ns/net", "busybox", *ping[2:])
+        self.on("n1", "firewall-cmd", "--reload")
+        self.assertNotEqual(self.on("n1", *ping, must_succeed=False).status, 0)
+        self.on("n1", "firewall-cmd", "--permanent", "--zone=trusted", "--add-interface=swarm0")
+        self.on("n1", "firewall-cmd", "--reload")
+        self.on("n1", *ping)
 
 
 @slow
