@@ -98,6 +98,20 @@ private struct ProblemScene {
         #expect(scene.kinds(at: 29) == "" && scene.kinds(at: 31) == "promotion-waiting")
     }
 
+    @Test func `An older node is a problem beside an upgraded one behind another router`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        scene.nodes[0].description?.engineVersion = "0.5.0"
+        scene.nodes[2].description?.engineVersion = "0.6.0"
+        scene.nodes[2].description?.overlayEndpoint = "10.0.0.3:4789"
+        scene.nodes[2].status.address = "10.0.0.3"
+        #expect(scene.kinds(at: 5) == "")
+        scene.nodes[2].status.address = "192.0.2.3"
+        #expect(scene.list(at: 5).map { "\($0.Kind) \($0.Name)" } == ["nat-needs-upgrade n1"])
+        scene.nodes[0].status.address = "192.0.2.3"
+        #expect(scene.kinds(at: 5) == "")
+    }
+
     @Test func `A fault that other nodes measure is one problem`() {
         var scene = ProblemScene()
         scene.next(.running, at: 0)

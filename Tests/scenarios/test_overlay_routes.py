@@ -204,16 +204,41 @@ class HomeRouters(RouteCase):
             self.assert_all_reach_each_other(RECOVERY_SECONDS)
 
 
+def release_without_routes() -> Path:
+    older = [commit for commit in releases.archives() if releases.version(commit) == [0, 5, 0]]
+    if not older:
+        raise unittest.SkipTest(f"it needs the release 0.5.0 in {releases.RELEASED}")
+    return releases.unpack(older[0])
+
+
+@slow
+class OlderNodeBesideHomes(RouteCase):
+    workers, profile = 3, TwoHomes()
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.newer, cls.programs = cls.programs, release_without_routes()
+        super().setUpClass()
+
+    def problems(self) -> list[tuple[str, str]]:
+        return [(problem["Kind"], problem["Name"]) for problem in self.bed.get("/swarm/problems")["Problems"]]
+
+    def test_status_names_the_node_until_it_is_upgraded(self) -> None:
+        for node in ("n1", "n3", "n4"):
+            self.replace_daemon(node, self.newer)
+        self.becomes(self.problems, [("nat-needs-upgrade", "n2")])
+        self.replace_daemon("n2", self.newer)
+        self.becomes(self.problems, [])
+        self.assert_all_reach_each_other()
+
+
 @slow
 class RoutesDuringAnUpgrade(RouteCase):
     workers, budget_seconds = 3, 150
 
     @classmethod
     def setUpClass(cls) -> None:
-        older = [commit for commit in releases.archives() if releases.version(commit) == [0, 5, 0]]
-        if not older:
-            raise unittest.SkipTest(f"it needs the release 0.5.0 in {releases.RELEASED}")
-        cls.newer, cls.programs = cls.programs, releases.unpack(older[0])
+        cls.newer, cls.programs = cls.programs, release_without_routes()
         super().setUpClass()
 
     def test_older_nodes_keep_their_traffic_beside_a_relayed_pair(self) -> None:

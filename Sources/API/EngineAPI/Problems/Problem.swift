@@ -6,7 +6,7 @@ import Primitives
 struct Problem: Hashable, Sendable {
     enum Kind: Hashable, Sendable {
         case noLeader, managerUnavailable, majorityAtRisk, rootExpiring
-        case nodeDown, nodeCopied, promotionWaiting, nodeCertificateExpiring
+        case nodeDown, nodeCopied, promotionWaiting, natNeedsUpgrade, nodeCertificateExpiring
         case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting
         case deploymentFailed, sourceUnreachable
         case subnetOverlap
@@ -25,6 +25,7 @@ struct Problem: Hashable, Sendable {
             case .nodeDown: "node-down"
             case .nodeCopied: "node-copied"
             case .promotionWaiting: "promotion-waiting"
+            case .natNeedsUpgrade: "nat-needs-upgrade"
             case .nodeCertificateExpiring: "node-certificate-expiring"
             case .replicasMissing: "replicas-missing"
             case .crashLoop: "crash-loop"

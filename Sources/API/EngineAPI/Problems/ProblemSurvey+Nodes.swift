@@ -10,7 +10,7 @@ extension ProblemSurvey {
     func ofNodes() -> [Problem] {
         var found = nodes.compactMap { loss(of: $0) ?? copy(of: $0) ?? promotion(of: $0) } + ofConditions()
         if let majority = majority() { found.append(majority) }
-        return found
+        return found + upgradesForNAT()
     }
 
     /// The word for a node in a command: its id if the host name is ambiguous, or would be taken for an option.
@@ -69,6 +69,28 @@ extension ProblemSurvey {
         problem.details = [.open(Self.natAdvice)]
         problem.remedies = [Docker.Remedy("To keep it as a worker", "swarmctl", "node", "demote", argument(for: node))]
         return problem
+    }
+
+    /// Older nodes, which cannot reach the tasks of an upgraded node behind NAT. Conditions would measure that, but are
+    /// not stored until all nodes are upgraded.
+    private func upgradesForNAT() -> [Problem] {
+        let ready = nodes.filter { $0.status.state == .ready }
+        let translated = ready.filter { !$0.hasFixedRoutes && $0.overlayEndpoints.count > 1 }
+        guard !translated.isEmpty else { return [] }
+        return ready.filter(\.hasFixedRoutes).compactMap { older in
+            // Nodes behind one router reach each other at their private addresses.
+            guard let peer = translated.first(where: { $0.status.address != older.status.address }) else { return nil }
+            let (name, peerName) = (tables.shownName(of: older.id), tables.shownName(of: peer.id))
+            var problem = Problem(
+                .natNeedsUpgrade, .warning, of: .node(older.id), name: name,
+                "Node \(name) is too old to reach containers behind NAT", since: nil)
+            let address = peer.overlayEndpoints[0]
+            problem.details = [
+                .open("it sends to \(peerName) only at \(address); without a route there, its requests are lost")
+            ]
+            problem.remedies = [Docker.Remedy("Upgrade the nodes", "swarmctl", "upgrade", "PACKAGE")]
+            return problem
+        }
     }
 
     /// A cluster with one or two managers has no spare by design, so only a lost manager is reported.

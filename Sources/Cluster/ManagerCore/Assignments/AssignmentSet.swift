@@ -377,13 +377,11 @@ extension Node {
         }
     }
 
-    private static let routeChecksSince = EngineVersion(0, 6, 0)
-
     var overlayPeer: OverlayPeer? {
         guard let description, !description.overlayKey.isEmpty, !description.overlayEndpoint.isEmpty else { return nil }
         var peer = OverlayPeer(node: id, key: description.overlayKey, endpoint: description.overlayEndpoint)
         peer.hostname = description.hostname
-        peer.hasFixedRoute = EngineVersion(description.engineVersion).map { $0 < Node.routeChecksSince } ?? false
+        peer.hasFixedRoute = hasFixedRoutes
         if peer.hasFixedRoute { return peer }
         peer.fallbackEndpoints = Array(overlayEndpoints.dropFirst())
         peer.isRelay = manager != nil
