@@ -81,7 +81,10 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "API": ["Following", "EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
-    "CLI": ["ByteStreams", "Compose", "SOPS", "HostCheck", "DashboardPage", "SwarmCommands", "swarmctl"],
+    "CLI": [
+        "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "SwarmCommands",
+        "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "swarmctl",
+    ],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
         "network-node", "names-bench", "control-bench", "EmbedPage",
@@ -289,7 +292,7 @@ let drivers: [Target] = [
             asn1, crypto,
         ], for: .size),
     tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
-    // The loops over bytes of Compose and SwarmCommands, which are not optimized themselves.
+    // The loops over bytes of Compose and swarmctl's modules, which are not optimized themselves.
     module("ByteStreams"),
     module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "ByteStreams", yams], for: .none),
     tests("Compose", ["Primitives", "ClusterModel", "ByteStreams"]),
@@ -368,23 +371,52 @@ let shells: [Target] = [
             logging,
         ],
         resources: [.copy("Volumes/plugin.py")]),
+    module(
+        "SwarmClient",
+        [
+            "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
+            asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
+        ], for: .none),
+    module("LocalLab", ["Primitives", "LinuxSystem", "SwarmClient", argumentParser], for: .none),
+    module(
+        "MachineSetup",
+        ["ClusterModel", "LinuxSystem", "DockerSchema", "HostCheck", "SwarmClient", argumentParser, nioCore],
+        for: .none),
+    module(
+        "SwarmCommands",
+        [
+            "Access", "AccessSchema", "SourceSchema", "ByteStreams", "Age", "SOPS",
+            "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
+            "HostCheck", "ImageContents", "SwarmClient", "LocalLab", "MachineSetup", argumentParser, asyncHTTPClient,
+            nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
+        ], for: .none),
     .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
     .target(
         name: "DashboardPage", path: folder(of: "DashboardPage"), exclude: ["Page"], swiftSettings: settings,
         plugins: ["EmbedPage"]),
     module(
-        "SwarmCommands",
+        "Dashboard",
         [
-            "Access", "AccessSchema", "SourceSchema",
-            "DashboardPage", "ByteStreams", "Age", "SOPS", crypto,
-            "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
-            "HostCheck", "ImageContents", argumentParser, asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
-            nioWebSocket, crypto,
+            "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
+            "SourceSchema", "SwarmClient", "SwarmCommands", "DashboardPage", argumentParser, asyncHTTPClient, nioCore,
+            nioHTTP1, nioPosix, nioSSL, nioWebSocket,
         ], for: .none),
-    program("swarmctl", ["SwarmCommands", "COlderGlibc"], linking: .staticSwift),
+    module(
+        "DockerMigration",
+        [
+            "Primitives", "ClusterModel", "Archives", "Compose", "DockerSchema", "SwarmClient", "SwarmCommands",
+            argumentParser, asyncHTTPClient, nioCore,
+        ], for: .none),
+    module(
+        "RootCommand",
+        ["Primitives", "ClusterModel", "SwarmClient", "SwarmCommands", "Dashboard", "DockerMigration", argumentParser],
+        for: .none),
+    program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift),
+    // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
     tests(
         "SwarmCommands",
         [
+            "SwarmClient", "LocalLab", "MachineSetup", "Dashboard", "DockerMigration", "RootCommand",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
             "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", argumentParser, nioHTTP1,

@@ -5,6 +5,8 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import SwarmClient
+
 /// Commands and their output for autoscaled services.
 @Suite struct AutoscalingTests {
     private let swarmctl = CommandLineTool.swarmctl

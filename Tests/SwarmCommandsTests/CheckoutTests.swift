@@ -4,6 +4,7 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// A checkout, next to a folder `outside` that the links `out` and `absolute` lead to.

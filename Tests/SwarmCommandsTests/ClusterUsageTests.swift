@@ -1,6 +1,7 @@
 import DockerSchema
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct ClusterUsageTests {

@@ -5,6 +5,8 @@ import DockerSchema
 import EngineFakes
 import Testing
 
+@testable import RootCommand
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Docker's spellings of commands, and typos.

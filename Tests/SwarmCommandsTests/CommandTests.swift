@@ -7,6 +7,8 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import RootCommand
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Runs the real `swarmctl` against the served API.

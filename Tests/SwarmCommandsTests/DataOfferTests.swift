@@ -4,6 +4,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// The texts about missing and renamed volumes.

@@ -5,6 +5,7 @@ import DockerSchema
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// `depends_on` at deployment and update.

@@ -6,6 +6,8 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import SwarmClient
+
 /// Arguments that users omit, or give under another name.
 @Suite struct GuessedNameTests {
     private let swarmctl = CommandLineTool.swarmctl

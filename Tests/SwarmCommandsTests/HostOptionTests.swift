@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Service options that have the same names as those of `run`.

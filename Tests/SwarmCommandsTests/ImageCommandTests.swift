@@ -5,6 +5,7 @@ import ImageContents
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite(.enabled(if: CommandLineTool.swarmctl.isInstalled, "swarmctl is not built"))

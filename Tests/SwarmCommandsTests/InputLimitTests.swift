@@ -1,5 +1,6 @@
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Endless files are refused at a limit that the error names.
@@ -11,8 +12,8 @@ import Testing
 
     @Test func keysAndCertificates() {
         let endless = "/dev/zero"
-        expectLimit(CommandLimits.keyFileBytes) { _ = try BackupKey.read(endless) }
-        expectLimit(CommandLimits.keyFileBytes) {
+        expectLimit(ClientLimits.keyFileBytes) { _ = try BackupKey.read(endless) }
+        expectLimit(ClientLimits.keyFileBytes) {
             _ = try ClientCertificates(authority: endless, certificate: endless, key: endless).tls()
         }
     }

@@ -3,6 +3,7 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct InterruptedDeploymentTests {

@@ -4,6 +4,7 @@ import EngineAPI
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// `--grep`, with daemons that know it and with older ones.

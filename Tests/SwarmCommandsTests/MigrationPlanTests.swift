@@ -1,6 +1,8 @@
 import DockerSchema
 import Testing
 
+@testable import DockerMigration
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct MigrationPlanTests {

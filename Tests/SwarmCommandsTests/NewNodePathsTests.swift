@@ -1,6 +1,7 @@
 import DockerSchema
 import Testing
 
+@testable import MachineSetup
 @testable import SwarmCommands
 
 @Suite struct NewNodePathsTests {

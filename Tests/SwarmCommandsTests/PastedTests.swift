@@ -2,6 +2,7 @@ import EngineAPI
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Tokens, keys and names as users paste them.

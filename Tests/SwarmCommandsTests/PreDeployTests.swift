@@ -6,6 +6,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// `x-pre-deploy`: jobs that run before services are created or updated.

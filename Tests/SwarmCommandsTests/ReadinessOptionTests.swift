@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct ReadinessOptionTests {

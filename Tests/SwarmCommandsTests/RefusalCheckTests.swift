@@ -3,6 +3,7 @@ import EngineAPI
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// The check before a command changes several services.

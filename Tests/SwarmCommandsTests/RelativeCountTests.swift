@@ -3,6 +3,8 @@ import ClusterState
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
+
 /// A number with a plus sign looks like an increment, and must not be read as the new value.
 @Suite struct RelativeCountTests {
     private let swarmctl = CommandLineTool.swarmctl

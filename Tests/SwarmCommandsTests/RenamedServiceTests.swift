@@ -5,6 +5,8 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
+
 /// A renamed service must not write to its volume while the old one does.
 @Suite struct RenamedServiceTests {
     private let swarmctl = CommandLineTool.swarmctl

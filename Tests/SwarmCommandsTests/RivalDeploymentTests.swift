@@ -4,6 +4,9 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
+@testable import SwarmCommands
+
 /// Two concurrent first deployments of one stack.
 @Suite struct RivalDeploymentTests {
     private static let file = """

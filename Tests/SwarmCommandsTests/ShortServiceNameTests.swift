@@ -5,6 +5,8 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import SwarmClient
+
 /// `web` for `app_web`.
 @Suite struct ShortServiceNameTests {
     private let swarmctl = CommandLineTool.swarmctl

@@ -3,6 +3,9 @@ import ClusterState
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
+@testable import SwarmCommands
+
 /// Deployments of a stack that has drifted from its files, or that the files do not describe.
 @Suite struct StackDriftTests {
     /// An empty file, a misspelt key or a forgotten profile.

@@ -2,6 +2,7 @@ import DockerSchema
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct StackExportTests {

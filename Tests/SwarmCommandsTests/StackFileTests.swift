@@ -4,6 +4,8 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import SwarmClient
+
 /// Compose file handling that `stack config` and `stack deploy` share.
 @Suite struct StackFileTests {
     private let swarmctl = CommandLineTool.swarmctl

@@ -5,6 +5,9 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import SwarmClient
+@testable import SwarmCommands
+
 /// Stacks that are deployed without a name on the command line.
 @Suite struct StackNameTests {
     private let swarmctl = CommandLineTool.swarmctl

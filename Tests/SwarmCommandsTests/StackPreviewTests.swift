@@ -6,6 +6,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Deployment previews: `stack diff` and `stack deploy --dry-run`.

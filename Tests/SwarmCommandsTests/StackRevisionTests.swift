@@ -5,6 +5,9 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
+@testable import SwarmCommands
+
 /// History and rollback of stacks and services.
 @Suite struct StackRevisionTests {
     private let swarmctl = CommandLineTool.swarmctl

@@ -6,6 +6,9 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import SwarmClient
+@testable import SwarmCommands
+
 /// Deploys compose files with the real `swarmctl` to the served API.
 @Suite struct StackTests {
     private let swarmctl = CommandLineTool.swarmctl

@@ -3,6 +3,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Lists on a terminal.

@@ -5,6 +5,7 @@ import Primitives
 import Synchronization
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct TerminalTextTests {

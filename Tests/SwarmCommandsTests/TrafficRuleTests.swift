@@ -7,6 +7,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Commands and their output for canaries and sleeping services.

@@ -2,6 +2,8 @@ import ClusterModel
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
+
 /// Commands that lock managers.
 @Suite struct UnlockKeyTests {
     private let swarmctl = CommandLineTool.swarmctl

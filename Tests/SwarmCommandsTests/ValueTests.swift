@@ -4,6 +4,7 @@ import DockerSchema
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct ValueTests {

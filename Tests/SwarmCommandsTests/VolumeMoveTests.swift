@@ -6,6 +6,8 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import Dashboard
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Moves and standby copies in the commands.
@@ -150,7 +152,7 @@ import Testing
     @Test func theDashboardListsTheProblemsOfVolumes() throws {
         var volume = Docker.ClusterVolume(Name: "data", NodeID: "id2", Node: "n2")
         volume.Problems = ["its backup fails: no route"]
-        let overview = try DashboardOverview(nodes: [], services: [], usage: ClusterUsage(), volumes: [volume])
+        let overview = try DashboardOverview(ClusterSurvey(volumes: [volume]))
         #expect(overview.troubles.map { [$0.name] + $0.reasons } == [["n2/data", "its backup fails: no route"]])
     }
 }

@@ -5,6 +5,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// The backup and the node that `volume restore` chooses.

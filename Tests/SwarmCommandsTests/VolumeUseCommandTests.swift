@@ -5,6 +5,8 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import SwarmClient
+
 /// The service and the backup that `volume use` means, and what it says about a slot's data.
 @Suite struct VolumeUseCommandTests {
     private let swarmctl = CommandLineTool.swarmctl

@@ -3,6 +3,9 @@ import ClusterState
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
+@testable import SwarmCommands
+
 /// Commands that name several objects.
 @Suite struct WholeCommandTests {
     private let swarmctl = CommandLineTool.swarmctl

@@ -1,5 +1,5 @@
 /// All limits of this module.
-enum CommandLimits {
+package enum CommandLimits {
     /// Files per stack whose keys the managers are asked for.
     static let encryptedFiles = 256
     /// The shortest decrypted value that is masked in all output, and the shortest word of one that marks a setting as
@@ -9,11 +9,6 @@ enum CommandLimits {
     /// The size of all files that a stack ships, and the timeout for sending one file or folder.
     static let shippedBytes = 256 << 20
     static let shippingSeconds: Int64 = 600
-    /// Size of a response that is not a stream.
-    static let answerBytes = 64 << 20
-    static let connectSeconds: Int64 = 10
-    /// How long a waiting command retries after its daemon has gone away.
-    static let restartSeconds = 30
     /// How long a resumed log must stay open before its next loss counts as a new outage.
     static let steadyLogSeconds = 3
     /// Time without output before a command says what it is waiting for.
@@ -21,7 +16,7 @@ enum CommandLimits {
     /// Time before a command says that it waits for a registry lookup, which times out after ``imageAnswerSeconds``.
     static let imageSilenceSeconds = 1
     /// Poll interval while a command waits for a service.
-    static let pollMilliseconds = 200
+    package static let pollMilliseconds = 200
     /// How long commands wait for a task whose data is missing, since a node may be about to report it.
     static let missingDataSeconds = 5
     /// How long `volume use` waits for the report of a restored volume.
@@ -49,11 +44,11 @@ enum CommandLimits {
     /// How long after a failure, besides the monitoring period, another deployment still watches the replica.
     static let recentFailureSeconds = 60
     /// How long a command waits unless `--timeout` says otherwise.
-    static let waitSeconds = 300
+    package static let waitSeconds = 300
     /// Timeout for a `service_started` dependency. Its dependents are then deployed anyway.
     static let startWaitSeconds = 60
     /// Attempts of an update that conflicts with concurrent changes.
-    static let writeAttempts = 10
+    package static let writeAttempts = 10
     /// Log lines shown for a failed x-pre-deploy.
     static let hookLines = 20
     /// Log lines shown for a failed task.
@@ -79,28 +74,20 @@ enum CommandLimits {
     static let shortIDCharacters = 12
     /// Services whose tasks one list fetches to explain their state.
     static let explainedServices = 50
-    /// Tasks of those services together, and of the dashboard's picture.
+    /// Tasks of those services together.
     static let explainedTasks: UInt64 = 5_000
-    static let dashboardPicturedTasks: UInt64 = 10_000
     /// Nodes that one request names by their IDs. More are fetched by listing all.
-    static let namedNodes = 100
+    package static let namedNodes = 100
     /// Time in which `node ls` starts to ask nodes for their disks, and the timeout of each request.
     static let diskAnswerSeconds: Int64 = 2
     /// Share of a disk's space or inodes from which `node ls` marks the node; the same as in the alert rules.
     static let fullDiskPercent = 90
     /// Chunk size of uploads.
     static let uploadPieceBytes = 1 << 18
-    /// Chunk size for a program's streams.
-    static let streamPieceBytes = 1 << 16
-    /// Size of the response head of a hijacked connection.
-    static let answerHeadBytes = 1 << 16
     /// How long the client of a forwarded port may leave its last output unread before it is disconnected.
     static let lastOutputSeconds = 10
     /// How many containers of one command line are stopped, removed and so on at the same time.
     static let containersAtOnce = 50
-    /// Concurrent connections to the daemon. Leaves room for requests besides those of ``containersAtOnce`` and
-    /// ``nodesAtOnce``.
-    static let connections = 60
     /// Interrupts after which this process exits although the attached program keeps running.
     static let interruptsMax = 3
     /// Refresh interval of `stats`.
@@ -108,9 +95,9 @@ enum CommandLimits {
     /// Nodes that `top` shows above services and tasks, however small the terminal is.
     static let topNodes = 4
     /// Nodes queried concurrently; also the nodes queried for usage per second.
-    static let nodesAtOnce = 50
+    package static let nodesAtOnce = 50
     /// Timeout for a node to report its tasks' usage or a task's processes. Measuring CPU usage takes a second.
-    static let nodeAnswerSeconds: Int64 = 5
+    package static let nodeAnswerSeconds: Int64 = 5
     /// Timeout for a node to compare its network with the desired state. Its network process may take 5 s of this.
     static let networkCheckSeconds: Int64 = 15
     /// Timeout for a registry to resolve an image's tag.
@@ -119,63 +106,11 @@ enum CommandLimits {
     static let imagesAtOnce = 20
     /// Size of a manifest or image configuration in an image archive.
     static let archiveDocumentBytes: Int64 = 8 << 20
-    /// Size of a dashboard request, and the timeout for receiving it.
-    static let dashboardRequestBytes = 16 << 10
-    static let dashboardRequestSeconds: Int64 = 10
-    /// Size of a request from a browser that is logged in, such as a compose file or a config in JSON.
-    static let dashboardDraftBytes = 8 << 20
-    /// Log lines that the dashboard shows initially, and the most that it shows on request or catches up on.
-    static let dashboardLines = 100
-    static let dashboardMissedLines = 2_000
-    /// Names of tasks and nodes that one log stream caches.
-    static let dashboardLogNames = 4_096
-    /// Chunks buffered for a slow browser. Must exceed ``dashboardMissedLines``, which arrive at once.
-    static let dashboardPieces = 4_096
-    /// Repositories of the cluster's registry that the dashboard lists, each with a request of its own.
-    static let dashboardRepositories = 500
-    /// Entries of the audit log on a stack's page.
-    static let dashboardAuditEntries = 20
-    /// Concurrent sessions. A new one evicts the oldest.
-    static let dashboardSessions = 100
-    static let dashboardSessionSeconds: Int64 = 24 * 3600
-    /// Services in trouble whose tasks the dashboard fetches, and the errors that it shows of each.
-    static let dashboardExplainedServices = 20
-    static let dashboardReasons = 3
+    /// Services in trouble whose tasks are fetched from an older daemon, and the errors that are shown of each.
+    static let troubledServices = 20
+    static let troubleReasons = 3
     /// A task that lasted this long counts as having served, so that trouble began with its end.
-    static let dashboardServingSeconds = 60
-    /// Shells that are open at once, in all browsers together.
-    static let dashboardShells = 32
-    /// Timeout for starting a shell, and the size of its output before it reports its process ID.
-    static let shellStartSeconds = 60
-    static let shellStartBytes = 64 << 10
-    /// Interval at which an idle shell's login and connection are checked.
-    static let shellCheckSeconds = 1
-    /// Time between SIGHUP and SIGKILL for a shell whose browser has left.
-    static let shellHangUpSeconds = 5
-    /// Size of a WebSocket message from the browser, and the number of its frames.
-    static let socketMessageBytes = 64 << 10
-    static let socketMessageFrames = 1_024
-    /// Ping interval. Proxies commonly close a connection after 60 idle seconds.
-    static let socketPingSeconds: Int64 = 20
-    /// Consecutive unanswered pings after which the browser counts as gone.
-    static let socketUnansweredPings = 6
-    /// Timeout for the browser's answer to a close frame.
-    static let socketCloseSeconds: Int64 = 30
-    /// Minimum password length: the password gives control of the cluster.
-    static let dashboardPasswordCharacters = 12
-    /// Rate limit for wrong passwords: the burst, then the seconds per attempt. First per client, then for all clients
-    /// together.
-    static let dashboardGuesses: Int64 = 5
-    static let dashboardGuessSeconds: Int64 = 10
-    static let dashboardGuessesOfAll: Int64 = 50
-    static let dashboardGuessOfAllSeconds: Int64 = 1
-    /// Interval at which the dashboard's certificate files are checked.
-    static let dashboardCertificateSeconds = 60
-    static let dashboardCertificateBytes = 1 << 20
-    /// Size of a file with certificates or a key.
-    static let keyFileBytes = 4 << 20
-    /// Size of the `config.json` of Docker's client.
-    static let dockerConfigBytes = 16 << 20
+    static let servingSeconds = 60
     /// Size of one request that asks what the managers would refuse: the daemon's limit for a JSON body.
     static let trialBytes = 4 << 20
     /// How long a deployment waits for the front door and its certificates, and after which time it says so.

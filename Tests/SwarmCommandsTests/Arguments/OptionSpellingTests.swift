@@ -1,5 +1,7 @@
 import Testing
 
+@testable import RootCommand
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct OptionSpellingTests {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Testing
 
+@testable import RootCommand
 @testable import SwarmCommands
 
 /// The shortcuts that `swarmctl` takes before it runs a command.

@@ -4,6 +4,7 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// The real `swarmctl` against the served API, whose containers run programs of this machine.

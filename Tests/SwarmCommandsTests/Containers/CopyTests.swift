@@ -5,6 +5,7 @@ import LinuxSystem
 import NIOCore
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct CopyTests {

@@ -4,6 +4,7 @@ import DockerSchema
 import Foundation
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Conversion of command line options to the engine's request.

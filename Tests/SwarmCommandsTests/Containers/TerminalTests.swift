@@ -2,6 +2,9 @@ import EngineAPI
 import EngineFakes
 import Testing
 
+@testable import SwarmClient
+@testable import SwarmCommands
+
 /// `swarmctl` on a terminal, started by a shell that uses the terminal again afterwards.
 @Suite struct TerminalTests {
     private func session(_ command: String, on engine: FakeEngine) throws -> TerminalSession {

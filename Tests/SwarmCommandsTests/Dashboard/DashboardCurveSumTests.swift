@@ -1,6 +1,8 @@
 import DockerSchema
 import Testing
 
+@testable import Dashboard
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct DashboardCurveSumTests {

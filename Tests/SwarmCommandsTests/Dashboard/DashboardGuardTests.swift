@@ -1,6 +1,7 @@
 import DashboardPage
 import Testing
 
+@testable import Dashboard
 @testable import SwarmCommands
 
 @Suite struct DashboardGuardTests {

@@ -3,6 +3,7 @@ import DockerSchema
 import SourceSchema
 import Testing
 
+@testable import Dashboard
 @testable import SwarmCommands
 
 @Suite struct DashboardHistoryTests {
@@ -63,8 +64,8 @@ import Testing
         let caller = DashboardCaller(isChange: true, host: "localhost", wish: .login, address: "192.0.2.9")
         var access = DashboardGuard(name: "1", password: try DashboardPassword("correct horse battery"))
         #expect(access.refusal(ofTicketFrom: caller, at: .zero) == nil)
-        for _ in 0..<CommandLimits.dashboardGuesses { access.noteWrongTicket(from: caller, at: .zero) }
-        #expect(access.refusal(ofTicketFrom: caller, at: .zero) == .wait(seconds: CommandLimits.dashboardGuessSeconds))
+        for _ in 0..<DashboardLimits.guesses { access.noteWrongTicket(from: caller, at: .zero) }
+        #expect(access.refusal(ofTicketFrom: caller, at: .zero) == .wait(seconds: DashboardLimits.guessSeconds))
         var linked = DashboardGuard(name: "1", token: "t", session: "s")
         #expect(linked.refusal(ofTicketFrom: caller, at: .zero) == .isWrong)
     }

@@ -6,6 +6,9 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import Dashboard
+@testable import DockerMigration
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite(.timeLimit(.minutes(5))) struct DashboardLogTests {
@@ -65,7 +68,7 @@ import Testing
 
     @Test func `The number of past lines is limited`() {
         let counts = [nil, -1, 7, Int.max].map { DashboardLogQuery(tail: $0).lineCount }
-        #expect(counts == [CommandLimits.dashboardLines, 0, 7, CommandLimits.dashboardMissedLines])
-        #expect(DashboardLogQuery(since: "1").lineCount == CommandLimits.dashboardMissedLines)
+        #expect(counts == [DashboardLimits.lines, 0, 7, DashboardLimits.missedLines])
+        #expect(DashboardLogQuery(since: "1").lineCount == DashboardLimits.missedLines)
     }
 }

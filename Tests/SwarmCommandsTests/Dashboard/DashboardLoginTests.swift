@@ -4,6 +4,8 @@ import Foundation
 import NIOHTTP1
 import Testing
 
+@testable import Dashboard
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Password login.
@@ -48,23 +50,23 @@ import Testing
 
     @Test func `Sessions expire, and the oldest is evicted at the limit`() throws {
         var access = try fresh()
-        let day = Duration.seconds(CommandLimits.dashboardSessionSeconds)
+        let day = Duration.seconds(DashboardLimits.sessionSeconds)
         _ = logIn(&access, "first")
         #expect(access.judge(caller(session: "first"), at: day - .seconds(1)) == .admitted)
         #expect(access.judge(caller(session: "first"), at: day) == .isOut)
-        for number in 1...CommandLimits.dashboardSessions { _ = logIn(&access, "\(number)") }
+        for number in 1...DashboardLimits.sessions { _ = logIn(&access, "\(number)") }
         #expect(access.judge(caller(session: "first")) == .isOut)
         #expect(access.judge(caller(session: "1")) == .admitted)
     }
 
     @Test func `Wrong passwords are rate-limited per client and globally`() throws {
         var access = try fresh()
-        for _ in 0..<CommandLimits.dashboardGuesses { #expect(logIn(&access, "x", "wrong") == .isWrong) }
+        for _ in 0..<DashboardLimits.guesses { #expect(logIn(&access, "x", "wrong") == .isWrong) }
         // While rate-limited, even the correct password gets the same response.
         #expect(logIn(&access, "x") == .wait(seconds: 10))
         guard case .enters = logIn(&access, "x", from: "192.0.2.10") else { throw CommandFailure("others wait, too") }
         guard case .enters = logIn(&access, "x", at: .seconds(10)) else { throw CommandFailure("it waits for ever") }
-        for number in 0..<CommandLimits.dashboardGuessesOfAll {
+        for number in 0..<DashboardLimits.guessesOfAll {
             _ = logIn(&access, "x", "wrong", at: .seconds(100), from: "198.51.100.\(number)")
         }
         #expect(logIn(&access, "x", at: .seconds(100), from: "192.0.2.10") == .wait(seconds: 1))

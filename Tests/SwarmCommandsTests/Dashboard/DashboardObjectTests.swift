@@ -5,6 +5,8 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import Dashboard
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Secrets, configs, networks, volumes and images in the dashboard.

@@ -5,6 +5,8 @@ import NIOCore
 import NIOHTTP1
 import Testing
 
+@testable import Dashboard
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Shells through real WebSockets. The fake engine runs them as processes of this machine.
@@ -252,7 +254,7 @@ import Testing
                     #expect(try await socket.ending() == ShellEnding(exit: 0))
                 }
             }
-            try await fill(CommandLimits.dashboardShells)
+            try await fill(DashboardLimits.shells)
             #expect(try await browser.open { try await $0.result(of: "echo again") } == "again")
         }
     }

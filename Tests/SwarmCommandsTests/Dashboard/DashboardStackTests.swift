@@ -4,6 +4,8 @@ import DockerSchema
 import EngineFakes
 import Testing
 
+@testable import Dashboard
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// Stacks that are edited, previewed and deployed in the dashboard.
@@ -84,9 +86,9 @@ import Testing
     }
 
     private func previewed(_ text: String, prune: Bool? = nil, _ client: EngineClient) async throws
-        -> DashboardStackDraft
+        -> StackDraft
     {
-        var draft = DashboardStackDraft(name: "app", compose: text, prune: prune)
+        var draft = StackDraft(name: "app", compose: text, prune: prune)
         draft.seen = try await client.preview(draft).seen
         return draft
     }
@@ -109,7 +111,7 @@ import Testing
     @Test func `A draft is previewed as by stack diff, deployed, and edited`() async throws {
         try await FakeEngine.serve { engine in
             let client = try client(engine)
-            let preview = try await client.preview(DashboardStackDraft(name: "app", compose: Self.small + "\nodd: 1"))
+            let preview = try await client.preview(StackDraft(name: "app", compose: Self.small + "\nodd: 1"))
             let diff = try await ComposeFolder().stack("diff", Self.small, "--resolve-image", "changed", on: engine)
             #expect(preview.text == "WARNING: compose.yml:3: odd is not supported and ignored\n" + diff.stdout)
             #expect(!preview.isSame)
@@ -134,7 +136,7 @@ import Testing
                 """
             #expect(source.compose == text)
             let edited = try await client.preview(
-                DashboardStackDraft(name: "app", compose: source.compose.replacing("A=1", with: "A=2")))
+                StackDraft(name: "app", compose: source.compose.replacing("A=1", with: "A=2")))
             #expect(edited.text.contains("environment.A   1 → 2"), "\(edited)")
         }
     }
@@ -145,7 +147,7 @@ import Testing
             #expect(deployed.status == 0, "\(deployed)")
             await engine.images.move("web:1", toDigestOf: "e")
             let source = try await client(engine).stackSource("app")
-            let preview = try await client(engine).preview(DashboardStackDraft(name: "app", compose: source.compose))
+            let preview = try await client(engine).preview(StackDraft(name: "app", compose: source.compose))
             let lines = preview.text.split(separator: "\n")
             #expect(lines.first?.contains("volume theirs is external, but no node has it") == true, "\(preview)")
             #expect(
@@ -182,7 +184,7 @@ import Testing
                 """
             #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
             func preview(_ text: String) async throws -> String {
-                try await client.preview(DashboardStackDraft(name: "app", compose: text)).text
+                try await client.preview(StackDraft(name: "app", compose: text)).text
             }
             let edited = try await preview(
                 try await client.stackSource("app").compose.replacing("web:1", with: "web:2"))
@@ -200,7 +202,7 @@ import Testing
             let file = "services: {web: {image: \"\(image)\"}}"
             #expect(try await ComposeFolder().stack("deploy", file, "--detach", on: engine).status == 0)
             for (old, warns) in [("web:1", true), (image, false)] {
-                let draft = DashboardStackDraft(name: "app", compose: file.replacing(old, with: "web:2"))
+                let draft = StackDraft(name: "app", compose: file.replacing(old, with: "web:2"))
                 let text = try await client(engine).preview(draft).text
                 #expect(text.contains("app_web keeps running the same image") == warns, "\(text)")
             }
@@ -232,7 +234,7 @@ import Testing
             let client = try client(engine)
             let both = Self.small + "\n  old: {image: \"web:1\"}"
             #expect(try await ComposeFolder().stack("deploy", both, "--detach", on: engine).status == 0)
-            let preview = try await client.preview(DashboardStackDraft(name: "app", compose: Self.small))
+            let preview = try await client.preview(StackDraft(name: "app", compose: Self.small))
             #expect(preview.text.contains("but kept without --prune: service app_old\n"), "\(preview)")
             _ = try await lines(try await client.deploy(try await previewed(Self.small, client)))
             #expect(try await names(engine) == ["app_old", "app_web"])

@@ -9,6 +9,8 @@ import NIOHTTP1
 import Primitives
 import Testing
 
+@testable import Dashboard
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// The cluster data that the page receives, and the changes that it makes.
@@ -215,11 +217,11 @@ import Testing
         }
         let brief = [try failed("12:02:01", "12:04:02"), try failed("12:00:00", "12:02:01")]
         let served = [try failed("08:00:00", "12:00:00"), try failed("07:59:59", "08:00:00")]
-        #expect(DashboardTrouble.beginning(of: brief + served) == "2026-01-01T12:00:00Z")
-        #expect(DashboardTrouble.beginning(of: [brief[0]]) == "2026-01-01T12:02:01Z")
+        #expect(ClusterTrouble.beginning(of: brief + served) == "2026-01-01T12:00:00Z")
+        #expect(ClusterTrouble.beginning(of: [brief[0]]) == "2026-01-01T12:02:01Z")
         var lost = brief[1]
         (lost.Status.State, lost.UpdatedAt) = ("running", "2026-01-01T15:00:00Z")
-        #expect(DashboardTrouble.beginning(of: [lost] + served) == lost.UpdatedAt)
+        #expect(ClusterTrouble.beginning(of: [lost] + served) == lost.UpdatedAt)
     }
 
     @Test func `The picture has each task, and a drain names those that stop`() async throws {
@@ -268,8 +270,8 @@ import Testing
                 let head = HTTPRequestHead(version: .http1_1, method: .POST, uri: "/", headers: ["Cookie": cookie])
                 return browser.server.bodyLimit(of: DashboardRequest(head: head))
             }
-            #expect(limit(cookie: browser.cookie) == CommandLimits.dashboardDraftBytes)
-            #expect(limit(cookie: browser.cookie + "0") == CommandLimits.dashboardRequestBytes)
+            #expect(limit(cookie: browser.cookie) == DashboardLimits.draftBytes)
+            #expect(limit(cookie: browser.cookie + "0") == DashboardLimits.requestBytes)
         }
     }
 
@@ -297,15 +299,15 @@ import Testing
             #expect(head.stdout.contains("\r\nContent-Length: \(DashboardFile.pageText.utf8.count)\r\n"), "\(head)")
             #expect(try await curl("-sS", "-b", jar, address + "cluster", on: engine).stdout.contains("\"n1\""))
             // These routes collect a command's output, which the optimizer can get wrong.
-            func post(_ path: String, _ draft: DashboardStackDraft) async throws -> String {
+            func post(_ path: String, _ draft: StackDraft) async throws -> String {
                 let body = String(decoding: try DockerJSON.encode(draft), as: UTF8.self)
                 return try await curl(
                     "-sS", "-b", jar, "-H", "Origin: \(address.dropLast())", "-d", body, address + path, on: engine
                 ).stdout
             }
-            var draft = DashboardStackDraft(name: "shop", compose: "services: {web: {image: 'web:1'}}")
+            var draft = StackDraft(name: "shop", compose: "services: {web: {image: 'web:1'}}")
             let preview = try await post("stack/preview", draft)
-            draft.seen = try DockerJSON.decode(DashboardStackPreview.self, from: Array(preview.utf8)).seen
+            draft.seen = try DockerJSON.decode(StackDraftPreview.self, from: Array(preview.utf8)).seen
             let progress = try await post("stack/deploy", draft)
             #expect(progress.hasSuffix("{\"done\":true}\n"), "\(progress)")
             let source = try await curl("-sS", "-b", jar, address + "stack?name=shop", on: engine)

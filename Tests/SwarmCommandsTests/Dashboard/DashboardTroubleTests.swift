@@ -1,6 +1,7 @@
 import DockerSchema
 import Testing
 
+@testable import Dashboard
 @testable import SwarmCommands
 
 /// What the dashboard says of a service's trouble, and of the cost of its update.
@@ -28,14 +29,14 @@ import Testing
                 """
             return try DockerJSON.decode(Docker.Task.self, from: json.utf8)
         }
-        let trouble = DashboardTrouble(
-            try service(spec: Self.canary, Self.testing), DashboardTasksOfService(tasks: tasks, current: ["c"]))
+        let trouble = ClusterTrouble(
+            try service(spec: Self.canary, Self.testing), TasksOfService(tasks: tasks, current: ["c"]))
         #expect(trouble?.reasons == ["web.2: no suitable node"])
     }
 
     @Test func `Without its tasks, a short service is a failure unless it is being updated`() throws {
-        #expect(DashboardTrouble(try service(), nil)?.isFailure == true)
-        #expect(DashboardTrouble(try service(#""UpdateStatus":{"State":"updating"},"#), nil)?.isFailure == false)
+        #expect(ClusterTrouble(try service(), nil)?.isFailure == true)
+        #expect(ClusterTrouble(try service(#""UpdateStatus":{"State":"updating"},"#), nil)?.isFailure == false)
     }
 
     @Test func `The cost of an update names a canary, the limits of start-first, and a job's run`() throws {

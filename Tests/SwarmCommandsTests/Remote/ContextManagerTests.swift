@@ -3,6 +3,8 @@ import DockerSchema
 import Foundation
 import Testing
 
+@testable import RootCommand
+@testable import SwarmClient
 @testable import SwarmCommands
 
 @Suite struct ContextManagerTests {

@@ -2,6 +2,7 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// ``CommandLineTool`` makes the engine's temporary folder the home folder.

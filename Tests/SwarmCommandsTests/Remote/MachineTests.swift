@@ -1,5 +1,7 @@
 import Testing
 
+@testable import MachineSetup
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// The decisions of `init MACHINE…`, `node add` and `upgrade`. Tests/machines runs the commands.

@@ -2,6 +2,7 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import SwarmClient
 @testable import SwarmCommands
 
 /// A folder with a stand-in for `ssh`, which records its arguments and runs the remote command on this machine.

@@ -1,11 +1,11 @@
-import ArgumentParser
+package import ArgumentParser
 import DockerSchema
 
 extension OptionSpelling {
     /// Derives the switches from ArgumentParser's description of the command, so that none can be forgotten.
     ///
     /// - Parameter command: a command without subcommands.
-    init(of command: any ParsableCommand.Type) throws {
+    package init(of command: any ParsableCommand.Type) throws {
         let known = try DockerJSON.decode(Description.self, from: command._dumpHelp().utf8).command.arguments ?? []
         let flags = known.filter { $0.kind == "flag" }
         let names = Set(flags.flatMap(\.longNames))

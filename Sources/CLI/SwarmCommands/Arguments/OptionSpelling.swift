@@ -1,6 +1,8 @@
+import SwarmClient
+
 /// Rewrites option syntax that `docker` accepts but ArgumentParser reads differently: `-itp 80:80`, `-p80:80`,
 /// `--rm=false`, `--entrypoint=`.
-struct OptionSpelling: Hashable, Sendable {
+package struct OptionSpelling: Hashable, Sendable {
     /// An option without a value.
     struct Switch: Hashable, Sendable {
         /// The long names without dashes. The first is passed to ArgumentParser.
@@ -33,13 +35,13 @@ struct OptionSpelling: Hashable, Sendable {
     /// All other options take a value.
     var switches: [Switch]
     /// Whether the first non-option ends the options, so that the remaining arguments belong to a program.
-    var endAtWord = false
+    package var endAtWord = false
 
     /// Rewrites the arguments of a command that ends with a program's command line.
     ///
     /// - Returns: the options in ArgumentParser's syntax, and the remaining words.
     /// - Throws: ``CommandFailure`` for a switch that is neither true nor false.
-    func arranged(_ arguments: some Collection<String>) throws -> (options: [String], words: [String]) {
+    package func arranged(_ arguments: some Collection<String>) throws -> (options: [String], words: [String]) {
         var options: [String] = []
         var states: [(Switch, Bool)] = []
         var rest = Array(arguments)[...]
@@ -60,7 +62,7 @@ struct OptionSpelling: Hashable, Sendable {
 
     /// Rewrites the arguments of other commands, whose options may appear anywhere: `--name=true` becomes `--name`, and
     /// the last occurrence wins. Other arguments are unchanged.
-    func withoutValues(_ arguments: some Collection<String>) -> [String] {
+    package func withoutValues(_ arguments: some Collection<String>) -> [String] {
         let end = arguments.firstIndex(of: "--") ?? arguments.endIndex
         var options: [String] = []
         for argument in arguments[..<end] {
@@ -78,7 +80,7 @@ struct OptionSpelling: Hashable, Sendable {
     }
 
     /// Whether the argument looks like a switch with a boolean value: `--name=true`, `-n=0`.
-    static func hasTruth(_ argument: String) -> Bool {
+    package static func hasTruth(_ argument: String) -> Bool {
         let parts = argument.split(separator: "=", maxSplits: 1)
         return argument.hasPrefix("-") && parts.count == 2 && truth(String(parts[1])) != nil
     }

@@ -1,7 +1,7 @@
 import ArgumentParser
 
 /// A container command whose arguments end with a program's command line.
-protocol ProgramCommand: EngineCommand {
+package protocol ProgramCommand: EngineCommand {
     /// The arguments after the options.
     var words: [String] { get }
     /// A predefined spelling, because ArgumentParser takes up to 10 ms to describe a command's options.
@@ -11,7 +11,7 @@ protocol ProgramCommand: EngineCommand {
 extension ProgramCommand {
     static var spelling: OptionSpelling? { nil }
 
-    mutating func validate() throws { try refuseUnknownOption() }
+    package mutating func validate() throws { try refuseUnknownOption() }
 
     /// ArgumentParser treats an unknown option as the first word, so reject it here.
     func refuseUnknownOption() throws {

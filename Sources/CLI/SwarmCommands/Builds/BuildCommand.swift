@@ -4,6 +4,7 @@ import DockerSchema
 import Dockerfile
 import Foundation
 import Primitives
+import SwarmClient
 
 struct BuildCommand: EngineCommand {
     static let configuration = CommandConfiguration(

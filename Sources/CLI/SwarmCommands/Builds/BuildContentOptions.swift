@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import Dockerfile
 import Foundation
+import SwarmClient
 
 /// The inputs of a build other than the Dockerfile.
 struct BuildContentOptions: ParsableArguments {

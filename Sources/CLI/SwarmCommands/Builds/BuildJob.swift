@@ -5,6 +5,7 @@ import DockerSchema
 import Dockerfile
 import Foundation
 import NIOCore
+import SwarmClient
 
 /// The inputs and options of a build, on the client side.
 struct BuildJob {

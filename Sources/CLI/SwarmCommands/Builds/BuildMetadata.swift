@@ -1,5 +1,6 @@
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// Writes `--metadata-file`: details of the built image for scripts, with Docker's keys.
 enum BuildMetadata {

@@ -2,6 +2,7 @@ import Archives
 import AsyncHTTPClient
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// `--output`: an additional destination for a build's result.
 struct BuildOutput: Hashable {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// Shows a build's progress on standard error, because standard output may carry an archive.
 struct BuildView {

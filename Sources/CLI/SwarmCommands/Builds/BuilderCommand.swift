@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 struct BuilderCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import Archives
 import Dockerfile
 import Foundation
 import NIOCore
+import SwarmClient
 
 /// The build contexts as one tar archive, generated on demand, without ignored files.
 struct ContextArchive: Sendable {

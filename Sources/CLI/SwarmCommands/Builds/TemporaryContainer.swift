@@ -1,5 +1,6 @@
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// A temporary container of a command. It is also removed if a signal terminates the command.
 struct TemporaryContainer {

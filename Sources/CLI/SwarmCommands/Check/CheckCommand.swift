@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import HostCheck
+import SwarmClient
 
 /// Needs no daemon, so that it also works before one is installed.
 struct CheckCommand: AsyncParsableCommand {

@@ -1,6 +1,8 @@
 import ArgumentParser
 import DockerSchema
 import HostCheck
+import MachineSetup
+import SwarmClient
 
 /// The last step of `init` and `join`. It never fails, because the node is a member whatever it finds, and it writes to
 /// standard error, because scripts read the token from standard output.
@@ -52,12 +54,6 @@ struct NewNodeCheck: ParsableArguments {
 
 /// The findings of a node that the cluster has admitted, but cannot work with.
 extension MachineFinding {
-    static let withoutLeader = MachineFinding(
-        severity: .warning, message: "no manager has told this node of the other nodes yet, so it may get no tasks",
-        remedy: "If that lasts, `swarmctl info` shows the managers' addresses, which this node must reach. If they are "
-            + "behind NAT, restart their swarmd with --advertise-addr PUBLIC_ADDRESS, and then run here: "
-            + "swarmctl join --renew TOKEN")
-
     fileprivate static func unreachedManager(_ swarm: Docker.SwarmInfo) -> MachineFinding {
         MachineFinding(
             severity: .warning,

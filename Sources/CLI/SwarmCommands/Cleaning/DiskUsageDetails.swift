@@ -1,6 +1,7 @@
 import DockerSchema
 import Foundation
 import Primitives
+import SwarmClient
 
 /// Disk usage per object, in the tables of Docker's client.
 struct DiskUsageDetails {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// Options common to all `prune` commands.
 struct PruneOptions: ParsableArguments {

@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// Removes unused objects, and lists them as Docker does.
 struct Pruning {

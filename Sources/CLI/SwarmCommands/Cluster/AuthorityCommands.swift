@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// `swarmctl ca`: shows the root certificate, and replaces it.
 struct AuthorityCommand: AsyncParsableCommand {
@@ -93,7 +94,7 @@ struct AuthorityRotation {
 
     private static func read(_ path: String) throws -> String {
         do {
-            return String(decoding: try InputFile.bytes(path, limit: CommandLimits.keyFileBytes), as: UTF8.self)
+            return String(decoding: try InputFile.bytes(path, limit: ClientLimits.keyFileBytes), as: UTF8.self)
         } catch { throw CommandFailure("cannot read \(path): \(error)") }
     }
 

@@ -5,6 +5,7 @@ import Foundation
 import LinuxSystem
 import NIOCore
 import NIOHTTP1
+import SwarmClient
 
 struct BackupCommand: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -112,7 +113,7 @@ struct RestoreCommand: EngineCommand {
             .compactMap { name, value in value.map { (name, $0) } } + (force ? [("force", "1")] : [])
         let answer = try await engine.answer(
             "POST", ["swarm", "restore"], query, headers: [(BackupKey.header, key)], body: body)
-        let bytes = try await answer.body.collect(upTo: CommandLimits.answerBytes)
+        let bytes = try await answer.body.collect(upTo: ClientLimits.answerBytes)
         let plan = try DockerJSON.decode(Docker.RecoveryPlan.self, answer: Array(buffer: bytes))
         Console.line("Restored the cluster as of change \(plan.Index). This node (\(plan.NodeID)) is its only manager.")
         Console.line(
@@ -149,7 +150,7 @@ enum BackupKey {
     static func read(_ path: String) throws -> String? {
         guard FileManager.default.fileExists(atPath: path) else { return nil }
         do {
-            let bytes = try InputFile.bytes(path, limit: CommandLimits.keyFileBytes)
+            let bytes = try InputFile.bytes(path, limit: ClientLimits.keyFileBytes)
             guard let content = String(validating: bytes, as: UTF8.self) else { throw CommandFailure("it is not text") }
             let text = content.trimmingCharacters(in: .whitespacesAndNewlines)
             // The file can be empty if the user created it in advance, or the disk was full.

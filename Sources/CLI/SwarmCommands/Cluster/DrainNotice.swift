@@ -1,9 +1,10 @@
 import ClusterModel
-import DockerSchema
+package import DockerSchema
+package import SwarmClient
 
 /// Warns about services that a drain interrupts, because all their tasks stop on the node before the replacements
 /// start.
-enum DrainNotice {
+package enum DrainNotice {
     /// Prints the warning, if any. Must be called before the node is drained.
     static func show(of node: String, _ engine: EngineClient) async {
         do {
@@ -15,7 +16,7 @@ enum DrainNotice {
     }
 
     /// Returns the warning; nil if no service is affected. Must be called before the node is drained.
-    static func text(of node: String, _ engine: EngineClient) async throws -> String? {
+    package static func text(of node: String, _ engine: EngineClient) async throws -> String? {
         let name = try await engine.nodeName(node)
         let filters = try EngineClient.filters([("node", name), ("desired-state", "running")])
         let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self)
@@ -31,7 +32,7 @@ enum DrainNotice {
     }
 
     /// - Parameter keepers: IDs of services with anonymous volumes.
-    static func text(
+    package static func text(
         _ tasks: [Docker.Task], _ services: [Docker.Service], _ keepers: Set<String> = [],
         moves: [Docker.DrainMove] = []
     ) -> String? {

@@ -5,6 +5,7 @@ import DockerSchema
 import Foundation
 import NIOCore
 import Primitives
+import SwarmClient
 
 struct EventsCommand: EngineCommand {
     static let configuration = CommandConfiguration(

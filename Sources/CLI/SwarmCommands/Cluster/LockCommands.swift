@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Foundation
 import Primitives
+import SwarmClient
 
 struct UnlockCommand: EngineCommand {
     static let configuration = CommandConfiguration(

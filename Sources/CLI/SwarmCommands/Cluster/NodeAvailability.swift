@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// Short for `node update --availability drain`.
 struct NodeDrain: EngineCommand {
@@ -17,7 +18,7 @@ struct NodeDrain: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         for node in nodes {
             await DrainNotice.show(of: node, engine)
-            try await NodeUpdate.change(node, engine) { $0.Availability = "drain" }
+            try await engine.changeNode(node) { $0.Availability = "drain" }
             Console.line(node)
         }
     }
@@ -38,7 +39,7 @@ struct NodeActivate: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         for node in nodes {
-            try await NodeUpdate.change(node, engine) { $0.Availability = "active" }
+            try await engine.changeNode(node) { $0.Availability = "active" }
             Console.line(node)
         }
     }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 struct NodeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -158,7 +159,7 @@ struct NodeUpdate: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         if availability == "drain" { await DrainNotice.show(of: node, engine) }
-        try await NodeUpdate.change(node, engine) { spec in
+        try await engine.changeNode(node) { spec in
             spec.Availability = availability ?? spec.Availability
             spec.Role = role ?? spec.Role
             var labels = spec.Labels ?? [:]
@@ -170,27 +171,10 @@ struct NodeUpdate: EngineCommand {
         Console.line(node)
     }
 
-    static func change(
-        _ name: String, _ engine: EngineClient, _ change: (inout Docker.NodeSpec) throws -> Void
-    ) async throws {
-        var left = CommandLimits.writeAttempts
-        while true {
-            let node = try await engine.get(["nodes", try await engine.nodeName(name)], as: Docker.Node.self)
-            var spec = node.Spec
-            try change(&spec)
-            if spec == node.Spec { return }
-            do {
-                try await engine.send(
-                    "POST", ["nodes", node.ID, "update"], [("version", String(node.Version.Index))], spec)
-                return
-            } catch let failure as CommandFailure where failure.isStale && left > 1 { left -= 1 }
-        }
-    }
-
     /// - Returns: whether the desired role changed.
     static func give(_ role: String, to name: String, _ engine: EngineClient) async throws -> Bool {
         var former: String?
-        try await change(name, engine) { spec in
+        try await engine.changeNode(name) { spec in
             former = spec.Role
             spec.Role = role
         }
@@ -280,5 +264,5 @@ struct NodeTasks: EngineCommand {
 }
 
 extension String {
-    var capitalizedFirst: String { prefix(1).uppercased() + dropFirst() }
+    package var capitalizedFirst: String { prefix(1).uppercased() + dropFirst() }
 }

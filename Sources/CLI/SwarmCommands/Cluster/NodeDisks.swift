@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 /// The nodes whose disks are nearly full. Each node is asked, because the cluster's state has no disk usage.
 struct NodeDisks {

@@ -1,3 +1,5 @@
+import SwarmClient
+
 /// A join token as users paste it: in quotes, wrapped over lines, or within the command that was printed with it. The
 /// daemon validates the token.
 struct PastedJoin: Hashable {

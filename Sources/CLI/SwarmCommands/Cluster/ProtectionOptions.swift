@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 /// The options of `init` and `update` for the limits that nodes put on all containers.
 struct ProtectionOptions: ParsableArguments {

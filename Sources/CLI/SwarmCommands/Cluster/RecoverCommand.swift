@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Foundation
+import SwarmClient
 
 struct RecoverCommand: EngineCommand {
     static let configuration = CommandConfiguration(

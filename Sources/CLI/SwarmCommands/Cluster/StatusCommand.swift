@@ -1,6 +1,7 @@
 import ArgumentParser
-import DockerSchema
+package import DockerSchema
 import Primitives
+package import SwarmClient
 
 struct StatusCommand: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -29,7 +30,7 @@ struct StatusCommand: EngineCommand {
 
     private static func list(_ engine: EngineClient) async throws -> Docker.ProblemList {
         if let list = try await engine.problems() { return list }
-        let troubles = try await DashboardBackend(engine).picture().troubles
+        let troubles = try await ClusterSurvey(engine, usage: ClusterUsage()).troubles
         return Docker.ProblemList(
             Problems: troubles.filter(\.isFailure).map { Docker.ClusterProblem($0) },
             Incomplete:
@@ -59,7 +60,7 @@ struct StatusCommand: EngineCommand {
 
 extension EngineClient {
     /// Nil if the daemon is too old for the list, or a proxy does not pass it.
-    func problems() async throws -> Docker.ProblemList? {
+    package func problems() async throws -> Docker.ProblemList? {
         do {
             return try await get(["swarm", "problems"], as: Docker.ProblemList.self)
         } catch let failure as CommandFailure where failure.isUnknownRoute || failure.isBlockedByProxy {
@@ -70,7 +71,7 @@ extension EngineClient {
 
 extension Docker.ClusterProblem {
     /// A trouble that the client has found in an older daemon's lists.
-    fileprivate init(_ trouble: DashboardTrouble) {
+    fileprivate init(_ trouble: ClusterTrouble) {
         let object = trouble.kind.rawValue
         self.init(
             Kind: "other", isFailure: true, Object: object, ObjectID: trouble.id, Name: trouble.name,

@@ -1,6 +1,8 @@
 import ArgumentParser
 import DockerSchema
 import Foundation
+import MachineSetup
+import SwarmClient
 
 struct InitCommand: EngineCommand {
     static let configuration = CommandConfiguration(

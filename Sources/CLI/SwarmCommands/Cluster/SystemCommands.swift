@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 struct InfoCommand: EngineCommand {
     static let configuration = CommandConfiguration(

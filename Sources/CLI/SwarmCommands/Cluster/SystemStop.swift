@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// Run by systemd at shutdown, see `deploy/systemd/swarm-containers.service`.
 struct SystemStop: EngineCommand {

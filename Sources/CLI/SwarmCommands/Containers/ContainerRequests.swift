@@ -2,20 +2,21 @@ import ArgumentParser
 import AsyncHTTPClient
 import DockerSchema
 import NIOCore
+import SwarmClient
 
 /// A container on the command line: its ID, an ID prefix, or its name.
-struct ContainerName: ExpressibleByArgument, Hashable, Sendable {
+package struct ContainerName: ExpressibleByArgument, Hashable, Sendable {
     let text: String
 
-    init(_ text: String) { self.text = text }
+    package init(_ text: String) { self.text = text }
 
-    init?(argument: String) {
+    package init?(argument: String) {
         guard !argument.isEmpty else { return nil }
         text = argument
     }
 
     /// The API path of an action on the container.
-    func path(_ action: String...) -> [String] { ["containers", text] + action }
+    package func path(_ action: String...) -> [String] { ["containers", text] + action }
 }
 
 extension EngineClient {

@@ -1,4 +1,5 @@
 import DockerSchema
+package import SwarmClient
 
 /// Handles service names given in place of a container name.
 extension EngineClient {
@@ -30,7 +31,7 @@ extension EngineClient {
     }
 
     /// Returns a message that suggests task names, or the command for services, if the missing container is a service; otherwise nil.
-    func tasks(insteadOf failure: CommandFailure, for command: any EngineCommand) async -> String? {
+    package func tasks(insteadOf failure: CommandFailure, for command: any EngineCommand) async -> String? {
         guard let name = failure.missingContainer, let tasks = await runningTasks(ofService: name) else { return nil }
         // Tasks refuse these commands too.
         switch command {

@@ -1,4 +1,5 @@
 import Compose
+import SwarmClient
 
 /// `--env-file` and `--label-file` of containers and services.
 extension EnvironmentFile {

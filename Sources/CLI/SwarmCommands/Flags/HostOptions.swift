@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Options for the host access of a service's containers, named as in `run`. Shared by `create` and `update`.
 struct HostOptions: ParsableArguments {

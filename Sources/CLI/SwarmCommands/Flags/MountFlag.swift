@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 /// `--mount type=volume|bind|tmpfs|image,source=…,target=…,readonly,…`.
 enum MountFlag {

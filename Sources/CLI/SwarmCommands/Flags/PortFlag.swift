@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 /// `--publish`: `8080:80`, `8080:80/udp`, `80`, `8000-8002:80-82`, `127.0.0.1:8080:80`, or
 /// `published=8080,target=80,protocol=tcp,mode=host`.

@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// `--secret` and `--config`: `NAME`, or `source=NAME,target=PATH,uid=,gid=,mode=0400`.
 enum FileFlag {

@@ -1,12 +1,13 @@
 import ArgumentParser
 import Primitives
+import SwarmClient
 
 /// Reads the values of options; every error names the option's text.
-enum FlagValue {
+package enum FlagValue {
     /// Go's notation: `1h30m`, `1.5s`, `300ms`; a bare `0` is zero.
     ///
     /// - Returns: nanoseconds.
-    static func duration(_ text: String) throws -> Int64 {
+    package static func duration(_ text: String) throws -> Int64 {
         if let duration = Duration(goNotation: text) { return duration.wholeNanoseconds }
         if Double(text) != nil {
             throw CommandFailure("duration \"\(text)\" has no unit: use \(text)s for seconds")

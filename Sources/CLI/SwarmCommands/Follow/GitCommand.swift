@@ -3,6 +3,7 @@ import DockerSchema
 import Foundation
 import Primitives
 import SourceSchema
+import SwarmClient
 
 struct GitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import DockerSchema
 import SourceSchema
+import SwarmClient
 
 struct GitFollow: EngineCommand {
     static let configuration = CommandConfiguration(

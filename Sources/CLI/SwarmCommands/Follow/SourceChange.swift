@@ -1,5 +1,6 @@
 import ArgumentParser
 import SourceSchema
+import SwarmClient
 
 /// A setting of a followed stack, by the name that `git follow --unset` takes.
 enum SourceSetting: String, CaseIterable, ExpressibleByArgument {

@@ -5,6 +5,7 @@ import Compose
 import DockerSchema
 import Dockerfile
 import SourceSchema
+import SwarmClient
 
 /// Deploys one commit as a stack, for `git push` and for a followed branch. It has the rights of its client.
 struct CommitDeployment {

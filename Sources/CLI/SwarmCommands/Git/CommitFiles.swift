@@ -3,6 +3,7 @@ import Compose
 import DockerSchema
 import Dockerfile
 import Primitives
+import SwarmClient
 
 /// Chooses the compose files of a commit. Pure.
 enum CommitFiles {

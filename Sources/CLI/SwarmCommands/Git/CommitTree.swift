@@ -1,3 +1,5 @@
+import SwarmClient
+
 /// The entries of a commit, as `git ls-tree -r -t -l -z` lists them. Pure.
 struct CommitTree: Hashable, Sendable {
     struct Entry: Hashable, Sendable {

@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Foundation
 import SourceSchema
+import SwarmClient
 import Synchronization
 
 /// The child that the leader starts for a followed branch. It reads a ``CommitJob`` and prints a ``CommitReport``.

@@ -4,6 +4,7 @@ import Compose
 import Foundation
 import Primitives
 import SourceSchema
+import SwarmClient
 
 /// The server of `git push`: receives a commit, and accepts it once it runs.
 ///

@@ -1,5 +1,6 @@
 import Foundation
 import LinuxSystem
+import SwarmClient
 
 /// A bare repository, and the host's git to work on it. git runs without a shell, hooks, filters, prompts, or the
 /// configuration of the machine and the account.

@@ -1,5 +1,6 @@
 import Foundation
 import LinuxSystem
+import SwarmClient
 
 /// A stack's repository on this manager. It only saves uploads: the cluster knows which commit is deployed, and the
 /// repository is kept only while it has that commit with all its history.

@@ -1,4 +1,5 @@
 import Foundation
+import SwarmClient
 import Synchronization
 
 /// The connection to the git that pushes. Once that hangs up or stops reading, output is dropped, so that a deployment

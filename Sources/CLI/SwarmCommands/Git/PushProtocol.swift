@@ -1,3 +1,5 @@
+import SwarmClient
+
 /// The packets of git's push protocol, version 0, as gitprotocol-pack(5) describes them. Pure.
 enum PushPacket {
     enum Band: UInt8 {

@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 /// Messages for users about the front door.
 struct DoorReport {

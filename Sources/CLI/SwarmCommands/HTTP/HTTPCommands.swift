@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import DockerSchema
 import Primitives
+import SwarmClient
 
 struct HTTPCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import ArgumentParser
 import AsyncHTTPClient
 import DockerSchema
 import NIOCore
+import SwarmClient
 
 struct HTTPLogs: EngineCommand {
     static let configuration = CommandConfiguration(

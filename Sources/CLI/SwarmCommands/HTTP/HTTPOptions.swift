@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterModel
+import SwarmClient
 
 /// The options of a service's first route, which is stored in its labels.
 struct HTTPOptions: ParsableArguments {

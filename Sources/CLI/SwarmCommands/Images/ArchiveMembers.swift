@@ -3,6 +3,7 @@ import Foundation
 import ImageContents
 import NIOCore
 import Primitives
+import SwarmClient
 
 /// Iterates over the members of a tar file. The caller may read as much of each member's content as it needs.
 final class ArchiveMembers {

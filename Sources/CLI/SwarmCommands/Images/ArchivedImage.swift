@@ -6,6 +6,7 @@ import Foundation
 import ImageContents
 import NIOCore
 import Primitives
+import SwarmClient
 
 /// The images in a file that `image save` or `docker save` wrote, or in an archive of the OCI layout; plain or compressed with gzip.
 ///

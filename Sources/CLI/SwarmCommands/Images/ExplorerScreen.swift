@@ -1,6 +1,7 @@
 import Foundation
 import ImageContents
 import NIOCore
+import SwarmClient
 
 /// Runs an ``Explorer`` in the terminal: reads keys and draws the screen.
 enum ExplorerScreen {

@@ -5,6 +5,7 @@ import Foundation
 import ImageContents
 import NIOCore
 import Primitives
+import SwarmClient
 
 struct ImageExplore: EngineCommand {
     static let configuration = CommandConfiguration(

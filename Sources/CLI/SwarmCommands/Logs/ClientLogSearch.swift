@@ -1,6 +1,7 @@
 import ByteStreams
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Searches the logs of a daemon that is too old for `grep`, and yields the frames that a newer one would send.
 struct ClientLogSearch {

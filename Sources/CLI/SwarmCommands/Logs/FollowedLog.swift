@@ -1,6 +1,7 @@
 import ByteStreams
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Records which lines of a followed log were shown, so that a later request continues after them. Pure.
 ///
@@ -120,7 +121,7 @@ struct FollowedLog {
             let start = outageStart ?? ContinuousClock.now
             outageStart = start
             let request = position.resume()
-            response = try await reopen(request, after: loss, until: start + .seconds(CommandLimits.restartSeconds))
+            response = try await reopen(request, after: loss, until: start + .seconds(ClientLimits.restartSeconds))
         }
     }
 

@@ -1,27 +1,36 @@
 import ArgumentParser
-import AsyncHTTPClient
-import ByteStreams
-import DockerSchema
+package import AsyncHTTPClient
+package import ByteStreams
+package import DockerSchema
 import NIOCore
 import NIOHTTP1
 import Primitives
+package import SwarmClient
 
 /// A request for the log of a container, or for the merged logs of tasks.
-struct LogRequest: Sendable {
+package struct LogRequest: Sendable {
     static let grepHelp = ArgumentHelp(
         "Show only lines that contain this text, in upper or lower case; --tail then counts these", valueName: "text")
 
-    var path: [String]
+    package var path: [String]
     /// Whether the response has no frame headers.
     var isTerminal: Bool
     /// A number of lines, of all tasks together, or `all`.
-    var tail = "all"
-    var follows = false
-    var hasTimes = false
-    var hasDetails = false
-    var grep: LogPattern?
+    package var tail = "all"
+    package var follows = false
+    package var hasTimes = false
+    package var hasDetails = false
+    package var grep: LogPattern?
     /// Further parameters, such as `since`.
-    var parameters: [(String, String)] = []
+    package var parameters: [(String, String)] = []
+
+    package init(
+        path: [String], isTerminal: Bool, tail: String = "all", follows: Bool = false, hasTimes: Bool = false,
+        hasDetails: Bool = false, parameters: [(String, String)] = []
+    ) {
+        (self.path, self.isTerminal, self.tail) = (path, isTerminal, tail)
+        (self.follows, self.hasTimes, self.hasDetails, self.parameters) = (follows, hasTimes, hasDetails, parameters)
+    }
 
     var isOfTasks: Bool { path.first != "containers" }
 
@@ -36,28 +45,28 @@ struct LogRequest: Sendable {
     }
 
     /// Sets ``grep``. An empty text is in every line.
-    mutating func search(for text: String?) throws {
+    package mutating func search(for text: String?) throws {
         guard let text, !text.isEmpty else { return }
         do { grep = try LogPattern(text) } catch { throw CommandFailure(error.message) }
     }
 }
 
 /// The lines that a ``LogRequest`` asks for, also from a daemon that cannot search.
-struct LogResponse: Sendable {
-    typealias Frame = LogDemultiplexer.Frame
+package struct LogResponse: Sendable {
+    package typealias Frame = LogDemultiplexer.Frame
 
     /// The failure of a command whose log ends with an error of the daemon, which it has printed.
     static var incomplete: CommandFailure { CommandFailure("the log is incomplete") }
 
-    let engine: EngineClient
+    package let engine: EngineClient
     let request: LogRequest
     /// Nil if the daemon has ignored `grep`.
-    let body: HTTPClientResponse.Body?
+    package let body: HTTPClientResponse.Body?
 
     /// Calls `take` with the frames of each chunk, until the log ends.
     ///
     /// - Parameter inLines: makes each frame one line, which a terminal's chunks are not.
-    func read(inLines: Bool = false, _ take: ([Frame]) async throws -> Void) async throws {
+    package func read(inLines: Bool = false, _ take: ([Frame]) async throws -> Void) async throws {
         guard let body else { return try await searchHere(take) }
         var frames = LogDemultiplexer(isRaw: request.isTerminal)
         var lines = LogLineSplitter()
@@ -91,7 +100,7 @@ extension LogDemultiplexer.Frame {
 
 extension EngineClient {
     /// Returns as soon as the daemon has accepted the request.
-    func logs(_ request: LogRequest) async throws -> LogResponse {
+    package func logs(_ request: LogRequest) async throws -> LogResponse {
         let response = try await answer("GET", request.path, request.query)
         let isIgnored = request.grep != nil && !response.headers.contains(name: LogPattern.header)
         return LogResponse(engine: self, request: request, body: isIgnored ? nil : response.body)

@@ -1,6 +1,8 @@
 import DockerSchema
 import Foundation
 import LinuxSystem
+import MachineSetup
+import SwarmClient
 
 /// `swarmctl init MACHINE…`
 extension InitCommand {
@@ -54,7 +56,7 @@ extension InitCommand {
         }
         let count = managers ?? InitCommand.managerCount(machines: setup.machines.count)
         for index in setup.machines.indices where !setup.machines[index].isMember {
-            let role: TokenCommand.Role = index < count ? .manager : .worker
+            let role: JoinRole = index < count ? .manager : .worker
             let token = try await first.run("swarmctl token \(role.rawValue) -q", to: "get the join token")
             try await setup.join(index, as: role, token: token, options: ["--availability=\(availability)"])
         }

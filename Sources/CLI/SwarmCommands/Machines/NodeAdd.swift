@@ -1,6 +1,8 @@
 import ArgumentParser
 import DockerSchema
 import Foundation
+import MachineSetup
+import SwarmClient
 
 struct NodeAdd: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -17,7 +19,7 @@ struct NodeAdd: EngineCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Machines to add: [USER@]HOST[:PORT]") var machines: [String]
-    @Option(help: "Role of the new nodes") var role = TokenCommand.Role.worker
+    @Option(help: "Role of the new nodes") var role = JoinRole.worker
     @Option(
         name: .customLong("package"),
         help: ArgumentHelp(

@@ -2,6 +2,8 @@ import ArgumentParser
 import DockerSchema
 import Foundation
 import LinuxSystem
+import MachineSetup
+import SwarmClient
 
 struct UpgradeCommand: EngineCommand {
     static let configuration = CommandConfiguration(

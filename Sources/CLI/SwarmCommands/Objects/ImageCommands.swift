@@ -1,10 +1,11 @@
 import ArgumentParser
-import AsyncHTTPClient
+package import AsyncHTTPClient
 import ClusterModel
 import DockerSchema
 import Foundation
 import NIOCore
 import Primitives
+package import SwarmClient
 
 struct ImageCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -141,13 +142,15 @@ struct ImagePull: EngineCommand {
         if allTags, image.contains("@") || ImageList.split(image).tag != "<none>" {
             throw CommandFailure("--all-tags needs a repository without tag or digest, not \(image)")
         }
-        let query = allTags ? [("fromImage", image)] : ImagePull.query(image)
+        let query = allTags ? [("fromImage", image)] : EngineClient.pullQuery(of: image)
         let body = try await engine.stream(
             "POST", ["images", "create"], query + platform.query, headers: try credentials.headers(for: image))
         try await ProgressLines.print(body, isQuiet: quiet)
     }
+}
 
-    static func query(_ image: String) -> [(String, String)] {
+extension EngineClient {
+    package static func pullQuery(of image: String) -> [(String, String)] {
         guard !image.contains("@") else { return [("fromImage", image)] }
         let (repository, tag) = ImageList.split(image)
         return [("fromImage", repository), ("tag", tag == "<none>" ? "latest" : tag)]
@@ -363,9 +366,9 @@ enum Upload {
 }
 
 /// Prints a progress stream of JSON lines.
-enum ProgressLines {
+package enum ProgressLines {
     /// - Throws: ``CommandFailure`` with the error that a line carries.
-    static func print(_ body: HTTPClientResponse.Body, isQuiet: Bool, toError: Bool = false) async throws {
+    package static func print(_ body: HTTPClientResponse.Body, isQuiet: Bool, toError: Bool = false) async throws {
         var rest: [UInt8] = []
         for try await piece in body {
             rest.append(contentsOf: piece.readableBytesView)

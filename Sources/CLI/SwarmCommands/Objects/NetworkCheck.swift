@@ -3,6 +3,7 @@ import DockerSchema
 import Foundation
 import LinuxSystem
 import Primitives
+import SwarmClient
 
 struct NetworkCheck: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 struct NetworkConnect: EngineCommand {
     static let configuration = CommandConfiguration(

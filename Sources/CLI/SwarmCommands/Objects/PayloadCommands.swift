@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import Foundation
 import Primitives
+import SwarmClient
 
 struct SecretCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,9 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// How a list is printed.
-struct OutputOptions: ParsableArguments {
+package struct OutputOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Output format: table, json, 'table TEMPLATE' or TEMPLATE, with fields such as {{.Name}}",
@@ -14,6 +15,8 @@ struct OutputOptions: ParsableArguments {
 
     @Flag(name: .customLong("no-trunc"), help: "Do not truncate output")
     var isWhole = false
+
+    package init() {}
 }
 
 extension OutputOptions {
@@ -25,7 +28,7 @@ extension OutputOptions {
     var isForTerminal: Bool { (format ?? "table") == "table" && !quiet && !isWhole && Console.width != nil }
 
     /// Creates the options for a command that declares its own output flags.
-    static func with(format: String? = nil, isWhole: Bool = false) throws -> OutputOptions {
+    package static func with(format: String? = nil, isWhole: Bool = false) throws -> OutputOptions {
         var options = try parse([])
         options.format = format
         options.isWhole = isWhole
@@ -99,9 +102,9 @@ extension Listing {
 }
 
 /// Prints the result of `inspect`: a JSON list, or each object through a template.
-enum Inspection {
+package enum Inspection {
     /// Asks for a service's spec as Docker's clients get it. They remove a constraint only by its exact text.
-    static let asSent = [("asSent", "1")]
+    package static let asSent = [("asSent", "1")]
 
     /// Fetches and prints the named objects. `kind` is the first part of their API path.
     static func show(
@@ -124,5 +127,5 @@ enum Inspection {
 
 extension String {
     /// The first characters of an id.
-    func shortID(_ isWhole: Bool) -> String { isWhole ? self : String(prefix(CommandLimits.shortIDCharacters)) }
+    package func shortID(_ isWhole: Bool) -> String { isWhole ? self : String(prefix(CommandLimits.shortIDCharacters)) }
 }

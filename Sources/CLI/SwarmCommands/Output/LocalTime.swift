@@ -1,9 +1,9 @@
 import Foundation
-import Primitives
+package import Primitives
 
 /// Times of day in the local time zone.
-enum LocalTime {
-    static var now: Timestamp { Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9)) }
+package enum LocalTime {
+    package static var now: Timestamp { Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9)) }
 
     /// `14:03:20`, after the date if that is not today's. A text that is no RFC 3339 time is returned unchanged.
     static func text(_ rfc3339: String, now: Timestamp) -> String {

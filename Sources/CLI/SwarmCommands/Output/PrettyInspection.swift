@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Foundation
 import Primitives
+import SwarmClient
 
 /// The output of `inspect --pretty`: one line per setting.
 enum PrettyInspection {

@@ -1,5 +1,6 @@
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// The template functions: Go's built-in ones and those that Docker adds.
 enum TemplateFunctions {

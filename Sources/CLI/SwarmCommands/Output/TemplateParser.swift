@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// Reads a template's text into nodes.
 struct TemplateParser {

@@ -1,3 +1,5 @@
+import SwarmClient
+
 /// Text in columns.
 struct TextTable {
     var rows: [[String]]

@@ -2,6 +2,7 @@ import ClusterModel
 import DockerSchema
 import Foundation
 import LinuxSystem
+import SwarmClient
 
 /// The `config.json` of Docker's client, where `docker login` stores accounts. Its other content is preserved.
 struct DockerConfigFile {
@@ -18,7 +19,7 @@ struct DockerConfigFile {
         }
         // The file may be a symbolic link, which must not be replaced.
         path = URL(fileURLWithPath: folder + "/config.json").resolvingSymlinksInPath().path
-        guard let data = try InputFile.bytesIfReadable(path, limit: CommandLimits.dockerConfigBytes), !data.isEmpty
+        guard let data = try InputFile.bytesIfReadable(path, limit: ClientLimits.dockerConfigBytes), !data.isEmpty
         else { return }
         guard case .object(let content) = try? DockerJSON.decode(JSONValue.self, from: data) else {
             throw CommandFailure("cannot read \(path): it is not Docker's configuration")

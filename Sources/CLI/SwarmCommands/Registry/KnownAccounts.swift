@@ -3,6 +3,7 @@
 import ClusterModel
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// The accounts that Docker's client would use: first those in `DOCKER_AUTH_CONFIG`, then those that `docker login`
 /// stored in the credential helpers named in `config.json`, or in the file itself.
@@ -60,7 +61,7 @@ struct KnownAccounts {
         }
         let folder = environment["DOCKER_CONFIG"] ?? environment["HOME"].map { $0 + "/.docker" } ?? ""
         let file = folder + "/config.json"
-        guard let data = try InputFile.bytesIfReadable(file, limit: CommandLimits.dockerConfigBytes) else {
+        guard let data = try InputFile.bytesIfReadable(file, limit: ClientLimits.dockerConfigBytes) else {
             if given.isEmpty { return nil }
             return
         }

@@ -3,6 +3,7 @@ import ClusterModel
 import DockerSchema
 import Foundation
 import Primitives
+import SwarmClient
 
 struct LoginCommand: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// The autoscaling options of a service, which are stored in its labels.
 struct AutoscaleOptions: ParsableArguments {

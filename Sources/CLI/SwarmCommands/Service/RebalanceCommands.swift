@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 struct ServiceRebalance: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,7 +1,8 @@
 import ArgumentParser
-import DockerSchema
+package import DockerSchema
 import Foundation
 import Primitives
+package import SwarmClient
 
 struct ServiceCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -31,7 +32,7 @@ struct ServiceList: EngineCommand {
 }
 
 /// The table of `service ls` and `stack services`.
-enum ServiceListing {
+package enum ServiceListing {
     static func print(_ services: [Docker.Service], _ engine: EngineClient, _ output: OutputOptions) async throws {
         let sorted = services.sorted { ($0.Spec.Name ?? "", $0.ID) < ($1.Spec.Name ?? "", $1.ID) }
         var listing = Listing(
@@ -48,7 +49,7 @@ enum ServiceListing {
         try listing.print(output)
     }
 
-    static func row(_ service: Docker.Service, _ output: OutputOptions) -> [String: String] {
+    package static func row(_ service: Docker.Service, _ output: OutputOptions) -> [String: String] {
         let image = service.Spec.TaskTemplate?.ContainerSpec?.Image ?? ""
         let ports = service.Endpoint.Ports ?? []
         return [
@@ -280,7 +281,7 @@ extension EngineClient {
     ///
     /// - Parameter scales: whether the spec's replica count overrides the one that autoscaling chose.
     @discardableResult
-    func updateService(
+    package func updateService(
         _ service: Docker.Service, to spec: Docker.ServiceSpec, resolvesImage: Bool = false, scales: Bool = false,
         portsFrom givers: [Docker.Service] = [], query extra: [(String, String)] = [], headers: [(String, String)] = [],
         printsWarnings: Bool = true
@@ -302,7 +303,7 @@ extension EngineClient {
     ///
     /// - Parameter outcome: the start of the error, such as `nothing was deployed`.
     /// - Returns: empty if the daemon is too old to tell. It checks each service again when that is written.
-    func refusals(
+    package func refusals(
         of specs: [Docker.ServiceSpec], removing removed: [Docker.Service] = [], before outcome: String
     ) async throws -> [(name: String, reason: String)] {
         if specs.isEmpty { return [] }
@@ -326,7 +327,7 @@ extension EngineClient {
 
     /// - Parameter revision: nil for the spec before the last update.
     @discardableResult
-    func rollBackService(_ service: Docker.Service, to revision: UInt64? = nil) async throws -> RequestedSpec {
+    package func rollBackService(_ service: Docker.Service, to revision: UInt64? = nil) async throws -> RequestedSpec {
         let updated = try await post(
             ["services", service.ID, "update"],
             [("version", String(service.Version.Index)), ("rollback", revision.map { String($0) } ?? "previous")],
@@ -340,7 +341,7 @@ extension EngineClient {
 
 extension Docker.ServiceSpec {
     /// - Throws: ``CommandFailure`` for a global service or job.
-    func scaled(to count: UInt64, named name: String) throws -> Docker.ServiceSpec {
+    package func scaled(to count: UInt64, named name: String) throws -> Docker.ServiceSpec {
         var spec = self
         if spec.Mode?.ReplicatedJob != nil {
             spec.Mode?.ReplicatedJob?.TotalCompletions = count

@@ -3,6 +3,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Foundation
+import SwarmClient
 
 struct ServiceCreate: EngineCommand {
     static let configuration = CommandConfiguration(

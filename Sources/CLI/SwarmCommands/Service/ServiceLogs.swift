@@ -3,6 +3,7 @@ import ByteStreams
 import ClusterModel
 import DockerSchema
 import Foundation
+import SwarmClient
 
 struct ServiceLogs: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 struct ServiceRun: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,4 +1,5 @@
-import DockerSchema
+package import DockerSchema
+import SwarmClient
 
 /// The notes of `service ls` on services that are being updated, whose update has failed, or that lack tasks.
 enum ServiceTrouble {
@@ -83,5 +84,5 @@ enum ServiceTrouble {
 
 extension Docker.Service {
     /// The number of its tasks that run or should run.
-    var expectedTasks: UInt64 { max(ServiceStatus?.DesiredTasks ?? 0, ServiceStatus?.RunningTasks ?? 0) }
+    package var expectedTasks: UInt64 { max(ServiceStatus?.DesiredTasks ?? 0, ServiceStatus?.RunningTasks ?? 0) }
 }

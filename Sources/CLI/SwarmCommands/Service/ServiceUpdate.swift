@@ -1,10 +1,11 @@
-import ArgumentParser
+package import ArgumentParser
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 import Foundation
+package import SwarmClient
 
-struct ServiceUpdate: EngineCommand {
-    static let configuration = CommandConfiguration(
+package struct ServiceUpdate: EngineCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "update", abstract: "Update a service",
         discussion: """
             Settings without an option stay as they are.
@@ -15,7 +16,7 @@ struct ServiceUpdate: EngineCommand {
               swarmctl service update --force web     # replace all tasks
             """)
 
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup package var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
     @OptionGroup(title: "Registry") var registry: RegistryAuthOptions
     @OptionGroup(title: "Service") var options: SpecOptions
@@ -32,7 +33,9 @@ struct ServiceUpdate: EngineCommand {
     @Flag(help: "Do not ask the registry for the image's digest") var noResolveImage = false
     @Argument(help: "Name or ID of the service", transform: Pasted.name) var service: String
 
-    func validate() throws {
+    package init() {}
+
+    package func validate() throws {
         if noCanary, traffic.setsCanary {
             throw ValidationError("--no-canary and the other --canary options cannot be used together")
         }
@@ -41,7 +44,7 @@ struct ServiceUpdate: EngineCommand {
         }
     }
 
-    func run(_ engine: EngineClient) async throws {
+    package func run(_ engine: EngineClient) async throws {
         let current = try await engine.get(["services", service], as: Docker.Service.self)
         let notes = ServiceNotes(rollback ? "rollback" : "update", of: service)
         let interruption = await CommandInterruption { notes.text }
@@ -106,7 +109,7 @@ struct ServiceUpdate: EngineCommand {
 }
 
 extension Docker.ServiceSpec {
-    mutating func setImage(_ image: String) {
+    package mutating func setImage(_ image: String) {
         TaskTemplate?.ContainerSpec?.Image = image
         // The platforms belong to the previous image.
         TaskTemplate?.Placement?.Platforms = nil

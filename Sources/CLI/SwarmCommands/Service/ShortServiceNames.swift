@@ -1,7 +1,8 @@
 import ArgumentParser
 import ClusterModel
 import Compose
-import DockerSchema
+package import DockerSchema
+package import SwarmClient
 
 // The rule for names. A full name or an ID always wins. Where the daemon finds none, commands that only read, and
 // `exec`, take a service's key in the compose file: `web` for `shop_web`. If several stacks have the key, or no stack is
@@ -150,7 +151,7 @@ extension EngineClient {
     /// Finds the tasks of one replica by `shop_web.2` or `web.2`, or one task by `shop_web.2.ID` with a prefix of its ID.
     ///
     /// - Returns: oldest first; empty if the name means no task.
-    func tasks(named name: String) async throws -> [Docker.Task] {
+    package func tasks(named name: String) async throws -> [Docker.Task] {
         guard let dot = name.firstIndex(of: ".") else { return [] }
         let head = String(name[..<dot])
         var found = try await get(["services"], as: [Docker.Service].self).first(where: { $0.Spec.Name == head })

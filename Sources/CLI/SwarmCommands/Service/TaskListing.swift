@@ -1,9 +1,10 @@
-import DockerSchema
+package import DockerSchema
 import Foundation
-import Primitives
+package import Primitives
+package import SwarmClient
 
 /// The table of `service ps` and `node ps`.
-enum TaskListing {
+package enum TaskListing {
     static func print(
         _ tasks: [Docker.Task], _ engine: EngineClient, _ output: OutputOptions, resolves: Bool
     ) async throws {
@@ -27,7 +28,7 @@ enum TaskListing {
     ///
     /// - Parameter isForTerminal: indents no task that is wanted, such as one next to a canary. Also marks tasks that should stop, because the terminal may
     ///   have no room for the desired state.
-    static func rows(
+    package static func rows(
         of tasks: [Docker.Task], nodes: [String: String], now: Timestamp, _ output: OutputOptions,
         isForTerminal: Bool = false
     ) -> [[String: String]] {
@@ -63,12 +64,12 @@ enum TaskListing {
 
     /// `continues with the data of 14:03:20`, for a task that runs on a standby copy. Only tables show it among the
     /// errors, because programs take any text in that field for a failure.
-    static func dataNote(_ task: Docker.Task, now: Timestamp) -> String? {
+    package static func dataNote(_ task: Docker.Task, now: Timestamp) -> String? {
         task.Status.dataTime.map { Docker.TaskStatus.dataTimePrefix + LocalTime.text($0, now: now) }
     }
 
     /// `web.1`, and in a global service `web.NODE`: the task's name without its id.
-    static func place(_ task: Docker.Task) -> String {
+    package static func place(_ task: Docker.Task) -> String {
         let name = task.Name ?? task.ID
         return name.hasSuffix("." + task.ID) ? String(name.dropLast(task.ID.count + 1)) : name
     }
@@ -78,7 +79,7 @@ enum TaskListing {
         return place(task).split(separator: ".").dropLast().joined(separator: ".") + "." + slot
     }
 
-    static func withoutDigest(_ image: String) -> String {
+    package static func withoutDigest(_ image: String) -> String {
         guard let at = image.firstIndex(of: "@"), image[..<at].contains(":") || at > image.startIndex else {
             return image
         }
@@ -88,7 +89,7 @@ enum TaskListing {
 
 extension EngineClient {
     /// The nodes of these tasks. If they are many, the answer has all nodes.
-    func nodes(of tasks: [Docker.Task]) async throws -> [Docker.Node] {
+    package func nodes(of tasks: [Docker.Task]) async throws -> [Docker.Node] {
         let ids = Set(tasks.compactMap(\.NodeID)).sorted()
         if ids.isEmpty { return [] }
         let filters = ids.count > CommandLimits.namedNodes ? [] : try EngineClient.filters(ids.map { ("id", $0) })
@@ -98,7 +99,7 @@ extension EngineClient {
 
 extension [Docker.Node] {
     /// By ID.
-    var hostnames: [String: String] {
+    package var hostnames: [String: String] {
         Dictionary(map { ($0.ID, $0.Description?.Hostname ?? $0.ID) }) { first, _ in first }
     }
 }

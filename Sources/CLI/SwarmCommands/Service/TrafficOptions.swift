@@ -1,7 +1,8 @@
 import ArgumentParser
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 import Primitives
+import SwarmClient
 
 /// The options for a service's canary and sleep, which are stored in its labels.
 struct TrafficOptions: ParsableArguments {
@@ -47,7 +48,7 @@ struct TrafficOptions: ParsableArguments {
 
 extension Docker.Service {
     var isAsleep: Bool { AsleepSince != nil }
-    var isTestingCanary: Bool { UpdateStatus?.Canary == true }
+    package var isTestingCanary: Bool { UpdateStatus?.Canary == true }
 
     /// Explains why a sleeping service has no running tasks; nil for other services.
     func sleepNote(now: Timestamp) -> String? {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Compose
 import Foundation
+import SwarmClient
 
 /// Which compose files are read, and with which variables.
 struct ComposeOptions: ParsableArguments {

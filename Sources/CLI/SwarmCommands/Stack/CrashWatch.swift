@@ -1,5 +1,6 @@
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Fails a deployment whose new services crash although they have nothing left to wait for. Pure; the caller supplies
 /// the time.

@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Warns about lines of an `env_file` that Compose's format reads differently than `docker stack deploy`, which passes
 /// their text on unchanged. Pure. The values are never shown, because they may be passwords.

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Resolves image tags to digests through the managers. They know the cluster's own images and accounts, and query
 /// registries for the other images.

@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Fails a deployment once no node has the source of a relative bind. Pure.
 ///

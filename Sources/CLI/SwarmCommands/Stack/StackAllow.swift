@@ -1,11 +1,12 @@
 import Access
 import AccessSchema
-import ArgumentParser
+package import ArgumentParser
 import DockerSchema
 import Primitives
+package import SwarmClient
 
-struct StackAllow: EngineCommand {
-    static let configuration = CommandConfiguration(
+package struct StackAllow: EngineCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "allow", abstract: "Show or change what the deployers of a stack may use",
         discussion: """
             Deployers may use only what belongs to their stack. An administrator adds exceptions and limits with this command; \
@@ -22,7 +23,7 @@ struct StackAllow: EngineCommand {
               swarmctl stack allow shop --remove --port 8443
             """)
 
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup package var connection: ConnectionOptions
     @Argument(help: "Name of the stack", transform: Pasted.name) var stack: String
     @OptionGroup(title: "Exceptions and limits") var options: AllowanceOptions
     @Flag(help: "Allow everything that the stack uses now") var asItRuns = false
@@ -30,8 +31,10 @@ struct StackAllow: EngineCommand {
     @Flag(help: "Take all exceptions and limits back") var removeAll = false
     @Flag(help: "Print JSON") var json = false
 
+    package init() {}
+
     /// After the command, `--host` names the daemon only with an address such as `tcp://…`, and else a host name.
-    static func withHostNames(_ arguments: [String]) -> [String] {
+    package static func withHostNames(_ arguments: [String]) -> [String] {
         zip(arguments, arguments.dropFirst() + [""]).map { word, next in
             if word == "--host", !next.contains("://") { return Allowance.Kind.host.option }
             guard word.hasPrefix("--host="), !word.contains("://") else { return word }
@@ -39,14 +42,14 @@ struct StackAllow: EngineCommand {
         }
     }
 
-    func validate() throws {
+    package func validate() throws {
         let isEmpty = try options.allowances().isEmpty
         if remove, isEmpty { throw ValidationError("--remove needs what to take back, as in --remove --port 8443") }
         if remove, asItRuns { throw ValidationError("--remove and --as-it-runs cannot be used together") }
         if removeAll, remove || asItRuns || !isEmpty { throw ValidationError("--remove-all takes no other changes") }
     }
 
-    func run(_ engine: EngineClient) async throws {
+    package func run(_ engine: EngineClient) async throws {
         let (path, given) = (["stacks", stack, "policy"], try options.allowances().byKind)
         let view: PolicyView = try await engine.newer {
             if removeAll { return try DockerJSON.decode(PolicyView.self, from: try await engine.send("DELETE", path)) }

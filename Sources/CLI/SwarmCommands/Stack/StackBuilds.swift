@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Dockerfile
+import SwarmClient
 
 /// Builds the images of a stack's `build` sections.
 extension StackDeployment {

@@ -2,6 +2,7 @@ import ArgumentParser
 import Compose
 import DockerSchema
 import Foundation
+import SwarmClient
 
 struct StackCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// The backups and standby copies of a stack's volumes.
 extension StackDeployment {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 extension StackDeployment {
     /// Adapts `entrypoint: ""` for daemons before 0.3.0, whose containers would not start without an entrypoint.

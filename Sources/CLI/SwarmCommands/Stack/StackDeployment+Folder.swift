@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Keeps two projects whose folders have the same name from deploying over each other.
 ///

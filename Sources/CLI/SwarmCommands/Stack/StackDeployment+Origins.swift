@@ -1,6 +1,7 @@
 import Access
 import Compose
 import DockerSchema
+import SwarmClient
 
 // Tells the secrets and configs of deployments from those made by hand, which pruning spares. A deployment's object has
 // the hash of its content at the end of its name, which the daemon checks, or else in the label `StackLabels.content`.

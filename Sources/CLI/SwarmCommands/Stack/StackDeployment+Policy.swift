@@ -4,6 +4,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// The parts of a stack's plan that the managers refuse its deployer.
 struct PolicyVerdict: Hashable {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Published ports that a deployment moves from one service to another. A port belongs to one service at a time, and
 /// services are deployed in sequence, so the new owner gets the port in the same transaction in which the old one

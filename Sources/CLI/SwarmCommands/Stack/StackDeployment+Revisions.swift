@@ -1,5 +1,6 @@
 import Compose
-import DockerSchema
+package import DockerSchema
+package import SwarmClient
 
 /// Saves a stack's state before a deployment, and rolls back to it.
 extension StackDeployment {
@@ -119,7 +120,7 @@ extension EngineClient {
     ///   - number: nil for the latest revision that differs from the current state.
     ///   - forgets: whether to delete the later revisions.
     /// - Returns: the number of the restored revision.
-    func rollBackStack(_ name: String, to number: UInt64?, forgets: Bool = false) async throws -> UInt64 {
+    package func rollBackStack(_ name: String, to number: UInt64?, forgets: Bool = false) async throws -> UInt64 {
         let query = (number.map { [("to", String($0))] } ?? []) + (forgets ? [("forget", "1")] : [])
         return try await newer {
             try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self)
@@ -127,7 +128,7 @@ extension EngineClient {
     }
 
     /// The service specs of all revisions of the stack.
-    func rememberedSpecs(ofStack name: String) async throws -> [Docker.ServiceSpec] {
+    package func rememberedSpecs(ofStack name: String) async throws -> [Docker.ServiceSpec] {
         do {
             return try await revisions(ofStack: name).flatMap(\.Services)
         } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) {
@@ -137,17 +138,17 @@ extension EngineClient {
     }
 
     /// Newest first.
-    func revisions(ofStack name: String) async throws -> [Docker.Revision] {
+    package func revisions(ofStack name: String) async throws -> [Docker.Revision] {
         try await newer { try await get(["stacks", name, "revisions"]) }
     }
 
     /// Newest first.
-    func revisions(ofService name: String) async throws -> [Docker.Revision] {
+    package func revisions(ofService name: String) async throws -> [Docker.Revision] {
         try await newer { try await get(["services", name, "revisions"]) }
     }
 
     /// Wraps a request to an endpoint that older daemons lack, and turns their 404 into a clear error.
-    func newer<Value>(_ request: () async throws -> Value) async throws -> Value {
+    package func newer<Value>(_ request: () async throws -> Value) async throws -> Value {
         do {
             return try await request()
         } catch var failure as CommandFailure where failure.isUnknownRoute {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Handles concurrent deployments of one stack, such as two pipelines: each continues with the objects that the other
 /// created.

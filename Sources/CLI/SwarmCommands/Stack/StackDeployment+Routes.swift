@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 extension StackDeployment {
     /// Refuses hosts and ports that would conflict once the stack is deployed, and says what the routes will cause.

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Deploys a plan's services, each once its dependencies are met.
 extension StackDeployment {

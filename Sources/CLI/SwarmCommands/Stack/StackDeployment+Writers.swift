@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+package import SwarmClient
 
 /// Keeps a renamed service from running next to its former self on the same volume, in deployments and rollbacks.
 extension StackDeployment {
@@ -60,7 +61,7 @@ extension EngineClient {
     /// Refuses a rollback that would start a volume's new writer while the old one stops, and waits for old writers that
     /// are stopping already. It stops none itself: the stack would be left without them if the managers then refused
     /// the rollback.
-    func checkWriters(ofStack name: String, returningTo number: UInt64?, _ wait: WaitOptions) async throws {
+    package func checkWriters(ofStack name: String, returningTo number: UInt64?, _ wait: WaitOptions) async throws {
         guard let back = try await succession(ofStack: name, returningTo: number) else { return }
         let conflicts = try await back.volumes.conflicts(self)
         if conflicts.isEmpty { return try await back.volumes.awaitFormerWriters(self, wait) }

@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Applies a plan to the cluster: first networks, secrets and configs, then the services that use them.
 struct StackDeployment {

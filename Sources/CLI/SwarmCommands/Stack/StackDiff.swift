@@ -1,6 +1,7 @@
 import ArgumentParser
 import Compose
 import DockerSchema
+import SwarmClient
 
 struct StackDiff: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -3,6 +3,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
+import SwarmClient
 
 struct StackExport: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -79,12 +80,12 @@ struct StackExport: EngineCommand {
 }
 
 /// The output of `stack export`. Both formats find their omissions by comparing specs, not from a list of settings.
-struct ExportedStack {
-    var text: String
-    var notes: [String]
+package struct ExportedStack {
+    package var text: String
+    package var notes: [String]
 
-    init(composeFileOf stack: String, _ objects: StackObjects) throws {
-        let source = try DashboardStackSource(stack, objects)
+    package init(composeFileOf stack: String, _ objects: StackObjects) throws {
+        let source = try StackText(stack, objects)
         (text, notes) = (source.compose, source.notes)
         do {
             let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))

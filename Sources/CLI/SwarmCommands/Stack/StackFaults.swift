@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Checks for parts of a plan that the cluster cannot apply, before anything is changed.
 extension StackDeployment {

@@ -1,9 +1,10 @@
 import AccessSchema
 import ArgumentParser
 import Compose
-import DockerSchema
+package import DockerSchema
 import Foundation
 import Primitives
+import SwarmClient
 
 struct StackHistory: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -87,7 +88,7 @@ struct StackRollbackCommand: EngineCommand {
 }
 
 /// The table of `stack history` and `service history`.
-enum RevisionListing {
+package enum RevisionListing {
     static func print(_ revisions: [AccessJSON.Revision], _ engine: EngineClient, _ output: OutputOptions) async throws
     {
         try listing(revisions, networks: try await engine.networkNames(), isForTerminal: output.isForTerminal).print(
@@ -130,7 +131,7 @@ enum RevisionListing {
     ) -> String { lines(from: old, to: new, network: network, text: \.text).joined(separator: "; ") }
 
     /// One line for each service that differs.
-    static func lines(
+    package static func lines(
         from old: Docker.Revision, to new: Docker.Revision, network: (String) -> String, text: (FieldChange) -> String
     ) -> [String] {
         func byName(_ revision: Docker.Revision) -> [String: Docker.ServiceSpec] {

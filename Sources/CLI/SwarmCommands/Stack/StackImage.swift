@@ -1,12 +1,12 @@
 import ClusterModel
 
 /// Compares the images of files and of services by their normalized names.
-struct StackImage {
-    var name: String
+package struct StackImage {
+    package var name: String
     /// `sha256:…`
-    var digest: Substring?
+    package var digest: Substring?
 
-    init(_ text: String) {
+    package init(_ text: String) {
         let image = TaggedImage(text)
         (name, digest) = (image.name, image.digest)
     }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import SwarmClient
 
 struct StackLogs: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,15 +1,16 @@
 import ClusterModel
 import Compose
-import DockerSchema
+package import DockerSchema
 import Primitives
+package import SwarmClient
 
 /// A snapshot of the cluster's objects, and the steps that a plan requires for them. Only ``look(_:)`` does I/O.
-struct StackObjects {
-    enum PayloadKind: String {
+package struct StackObjects {
+    package enum PayloadKind: String {
         case secrets
         case configs
 
-        var singular: String { self == .secrets ? "secret" : "config" }
+        package var singular: String { self == .secrets ? "secret" : "config" }
     }
 
     struct Unused: Hashable {
@@ -20,17 +21,19 @@ struct StackObjects {
         var singular: Substring { kind.dropLast() }
     }
 
-    var networks: [Docker.Network] = []
-    var secrets: [Docker.Payload] = []
-    var configs: [Docker.Payload] = []
-    var services: [Docker.Service] = []
+    package var networks: [Docker.Network] = []
+    package var secrets: [Docker.Payload] = []
+    package var configs: [Docker.Payload] = []
+    package var services: [Docker.Service] = []
     /// The plan's AppArmor profiles that would have no effect in the cluster as it is now.
     var idleProfiles: Set<String> = []
     /// Placeholder IDs of objects that a preview would create, by keys such as `networks/app_default`.
     private var expected: [String: String] = [:]
 
+    package init() {}
+
     /// Fetches the networks, secrets and configs of all stacks.
-    mutating func look(_ engine: EngineClient) async throws {
+    package mutating func look(_ engine: EngineClient) async throws {
         networks = try await engine.get(
             ["networks"], try EngineClient.filters([("scope", "swarm")]), as: [Docker.Network].self)
         secrets = try await engine.get(["secrets"], as: [Docker.Payload].self)
@@ -44,19 +47,19 @@ struct StackObjects {
     }
 
     /// Returns a network's name, also for a placeholder ID.
-    func networkName(_ id: String) -> String {
+    package func networkName(_ id: String) -> String {
         if let name = networks.first(where: { $0.Id == id })?.Name { return name }
         if let predefined = NetworkID(id).flatMap(PredefinedNetwork.init) { return predefined.rawValue }
         return expected.first { $0.value == id && $0.key.hasPrefix("networks/") }.map { String($0.key.dropFirst(9)) }
             ?? id
     }
 
-    subscript(kind: PayloadKind) -> [Docker.Payload] {
+    package subscript(kind: PayloadKind) -> [Docker.Payload] {
         get { kind == .secrets ? secrets : configs }
         set { if kind == .secrets { secrets = newValue } else { configs = newValue } }
     }
 
-    func services(of stack: String) -> [Docker.Service] {
+    package func services(of stack: String) -> [Docker.Service] {
         services.filter { $0.Spec.Labels?[StackLabels.namespace] == stack }
             .sorted { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }
     }
@@ -196,7 +199,7 @@ struct StackObjects {
         return !hasLabels && !hasPolicies && wanted.task.removeVolumeLabels() && current == wanted
     }
 
-    var references: References {
+    package var references: References {
         let (secrets, configs) = (secrets, configs)
         return References(
             network: { text throws(Failure) in try Self.identifier(text) },
@@ -250,7 +253,7 @@ struct StackObjects {
     }
 
     /// The IDs of the networks, secrets and configs that a spec needs, also for its routes.
-    func used(by spec: Docker.ServiceSpec) -> Set<String> {
+    package func used(by spec: Docker.ServiceSpec) -> Set<String> {
         let task = spec.TaskTemplate
         var used = Set((task?.Networks ?? []).compactMap(\.Target))
         used.formUnion((task?.ContainerSpec?.Secrets ?? []).compactMap(\.SecretID))

@@ -1,11 +1,12 @@
-import ArgumentParser
+package import ArgumentParser
 import Compose
 import DockerSchema
 import Foundation
 import SourceSchema
+package import SwarmClient
 
-struct StackRemove: EngineCommand {
-    static let configuration = CommandConfiguration(
+package struct StackRemove: EngineCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove stacks",
         discussion: """
             Removes the services, networks, secrets and configs, and waits until all tasks have stopped. Volumes are kept.
@@ -14,15 +15,17 @@ struct StackRemove: EngineCommand {
               swarmctl stack rm shop
             """, aliases: ["down"])
 
-    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup package var connection: ConnectionOptions
     @OptionGroup var wait: WaitOptions
     @Argument(help: "Names of the stacks", transform: Pasted.name) var names: [String]
 
-    func validate() throws {
+    package init() {}
+
+    package func validate() throws {
         if names.contains("") { throw ValidationError("the name of a stack cannot be empty") }
     }
 
-    func run(_ engine: EngineClient) async throws {
+    package func run(_ engine: EngineClient) async throws {
         var removed: [String: String] = [:]
         var found: Set<String> = []
         for name in names {

@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// A snapshot of a stack's services and their tasks.
 struct StackSnapshot {

@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Waits until all services of a stack have converged, polling them together.
 struct StackWait {

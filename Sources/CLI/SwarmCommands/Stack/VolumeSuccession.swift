@@ -2,6 +2,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// The volumes that get a new writer when a stack's services change, as when a service is renamed. A deployment knows
 /// which services have left its files, so it can refuse more cases than the managers' `VolumeRivals` find, and earlier.

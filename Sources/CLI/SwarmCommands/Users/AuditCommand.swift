@@ -1,6 +1,7 @@
-import AccessSchema
+package import AccessSchema
 import ArgumentParser
 import Foundation
+package import SwarmClient
 
 struct AuditCommand: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -39,11 +40,13 @@ struct AuditCommand: EngineCommand {
             columns: [
                 ("TIME", "When"), ("USER", "User"), ("FROM", "Origin"), ("ACTION", "Action"),
                 ("SUBJECT", "Subject"), ("DETAILS", "Summary"),
-            ], rows: log.Entries.map(AuditCommand.row), whole: "Summary"
+            ], rows: log.Entries.map(AuditListing.row), whole: "Summary"
         ).print(output)
     }
+}
 
-    static func row(_ entry: AccessJSON.AuditEntry) -> [String: String] {
+package enum AuditListing {
+    package static func row(_ entry: AccessJSON.AuditEntry) -> [String: String] {
         let parts = [
             entry.Refusal.isEmpty ? "" : "refused: \(entry.Refusal)", entry.Detail,
             entry.Commit.isEmpty ? "" : "commit \(RevisionListing.short(entry.Commit))",
@@ -60,7 +63,7 @@ struct AuditCommand: EngineCommand {
 }
 
 extension EngineClient {
-    func auditLog(_ query: [(String, String)]) async throws -> AccessJSON.AuditLog {
+    package func auditLog(_ query: [(String, String)]) async throws -> AccessJSON.AuditLog {
         try await newer { try await get(["audit"], query) }
     }
 }

@@ -5,6 +5,7 @@ import DockerSchema
 import Foundation
 import LinuxSystem
 import Primitives
+import SwarmClient
 
 struct ContextAdd: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -100,7 +101,7 @@ struct ContextAdd: AsyncParsableCommand {
     }
 
     private static func authority(at engine: EngineClient) async throws -> String {
-        let response = try await engine.answer("GET", ["enrolment"], within: CommandLimits.connectSeconds)
+        let response = try await engine.answer("GET", ["enrolment"], within: ClientLimits.connectSeconds)
         return try await engine.decoded(response, as: AccessJSON.Enrolment.self).Certificate
     }
 }

@@ -4,6 +4,7 @@ import ByteStreams
 import Foundation
 import LinuxSystem
 import Primitives
+import SwarmClient
 
 /// sshd's `AuthorizedKeysCommand` for the account `swarm-git`.
 struct SSHKeysCommand: ParsableCommand {

@@ -4,6 +4,7 @@ import DockerSchema
 import Foundation
 import LinuxSystem
 import Primitives
+import SwarmClient
 
 struct UserCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -57,7 +58,7 @@ struct UserCommand: AsyncParsableCommand {
     static func sshKeys(in files: [String]) throws -> [String] {
         try files.flatMap { file in
             do {
-                let bytes = try InputFile.bytes(orInput: file, limit: CommandLimits.keyFileBytes)
+                let bytes = try InputFile.bytes(orInput: file, limit: ClientLimits.keyFileBytes)
                 let lines = String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline)
                     .map { String($0.stripped) }.filter { !$0.isEmpty && !$0.hasPrefix("#") }
                 guard !lines.isEmpty else { throw CommandFailure("it is empty") }

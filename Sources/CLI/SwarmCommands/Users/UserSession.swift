@@ -1,11 +1,12 @@
 import AccessSchema
 import DockerSchema
 import Foundation
+package import SwarmClient
 
 /// A socket that serves this machine's API as a user. It exists until ``close()``, the end of this value or of the
 /// process, or until the user's rights change.
-final class UserSession: Sendable {
-    enum Proof: Sendable {
+package final class UserSession: Sendable {
+    package enum Proof: Sendable {
         /// The fingerprint of a key that sshd has verified.
         case sshKey(String)
         case ticket(String)
@@ -16,10 +17,10 @@ final class UserSession: Sendable {
     private static let answerSeconds: Int32 = 60
     private static let answerBytes = 64 << 10
 
-    let user: String
+    package let user: String
     /// `unix://…`.
-    let host: String
-    let engine: EngineClient
+    package let host: String
+    package let engine: EngineClient
     private let connection: Int32
 
     private init(user: String, host: String, connection: Int32) throws {
@@ -35,7 +36,8 @@ final class UserSession: Sendable {
     ///   - address: the IP address of the person's machine, for the audit log.
     ///   - socket: the daemon's login socket.
     /// - Throws: ``CommandFailure``, with the status `unreachable` if there is no login socket.
-    static func open(_ proof: Proof, from address: String?, at socket: String = usualSocket) async throws -> UserSession
+    package static func open(_ proof: Proof, from address: String?, at socket: String = usualSocket) async throws
+        -> UserSession
     {
         var request = AccessJSON.LoginRequest()
         request.Origin = address
@@ -90,9 +92,9 @@ final class UserSession: Sendable {
         }
     }
 
-    func close() { shutdown(connection, Int32(SHUT_RDWR)) }
+    package func close() { shutdown(connection, Int32(SHUT_RDWR)) }
 
-    var hasEnded: Bool { BlockingIO.wait(for: POLLIN, of: connection, milliseconds: 0) }
+    package var hasEnded: Bool { BlockingIO.wait(for: POLLIN, of: connection, milliseconds: 0) }
 
     /// Blocks until the session has ended.
     func waitForEnd() { _ = BlockingIO.wait(for: POLLIN, of: connection) }

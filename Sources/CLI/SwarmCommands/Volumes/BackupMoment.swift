@@ -1,4 +1,5 @@
 import Primitives
+import SwarmClient
 
 /// The value of `volume restore --at`.
 enum BackupMoment: Hashable {

@@ -7,6 +7,7 @@ import Foundation
 import LinuxSystem
 import NIOCore
 import Primitives
+import SwarmClient
 
 struct VolumeBackupCommand: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,9 @@
-import DockerSchema
-import Primitives
+package import DockerSchema
+package import Primitives
+package import SwarmClient
 
 /// The table of `volume ls --cluster`.
-enum ClusterVolumeListing {
+package enum ClusterVolumeListing {
     static func print(filter: [String], _ output: OutputOptions, _ engine: EngineClient) async throws {
         let list = try await engine.clusterVolumes(
             output.quiet ? .stored : .size, try EngineClient.filters(parsing: filter))
@@ -15,7 +16,7 @@ enum ClusterVolumeListing {
         ).print(output)
     }
 
-    static func rows(of list: Docker.ClusterVolumeList, now: Timestamp) -> [[String: String]] {
+    package static func rows(of list: Docker.ClusterVolumeList, now: Timestamp) -> [[String: String]] {
         let transfers = Dictionary(list.Transfers.map { ($0.ID, $0) }) { first, _ in first }
         return list.sortedVolumes.map { volume in
             [
@@ -76,7 +77,7 @@ enum ClusterVolumeListing {
 }
 
 extension Docker.ClusterVolumeList {
-    var sortedVolumes: [Docker.ClusterVolume] { Volumes.sorted { ($0.Node, $0.Name) < ($1.Node, $1.Name) } }
+    package var sortedVolumes: [Docker.ClusterVolume] { Volumes.sorted { ($0.Node, $0.Name) < ($1.Node, $1.Name) } }
 }
 
 extension Docker.VolumeTransfer {
@@ -89,11 +90,11 @@ extension Docker.VolumeTransfer {
 
 extension EngineClient {
     /// How much the manager asks the nodes for.
-    enum VolumeDetail: String {
+    package enum VolumeDetail: String {
         case stored, users, size
     }
 
-    func clusterVolumes(
+    package func clusterVolumes(
         _ detail: VolumeDetail, _ filters: [(String, String)] = []
     ) async throws -> Docker.ClusterVolumeList {
         try await newer { try await get(["swarm", "volumes"], [("detail", detail.rawValue)] + filters) }

@@ -1,9 +1,10 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// The data that one mount of a slot can continue with, and the command for each. Pure.
-struct DataOffer: Codable, Hashable {
+package struct DataOffer: Codable, Hashable {
     struct Row: Codable, Hashable {
         var data: String
         var place = ""

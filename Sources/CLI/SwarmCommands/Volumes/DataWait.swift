@@ -1,4 +1,5 @@
-import DockerSchema
+package import DockerSchema
+package import SwarmClient
 
 /// Ends a command's wait for tasks that need a user's choice of their data.
 struct DataWait {
@@ -38,7 +39,7 @@ extension EngineClient {
     }
 
     /// - Parameter all: all mounts of their services.
-    func offers(for mounts: [Docker.SlotVolume], among all: [Docker.SlotVolume]) async -> [DataOffer] {
+    package func offers(for mounts: [Docker.SlotVolume], among all: [Docker.SlotVolume]) async -> [DataOffer] {
         if mounts.isEmpty { return [] }
         let backups = await backups(of: Set(mounts.map(\.Volume)).sorted())
         return mounts.map { mount in
@@ -47,14 +48,15 @@ extension EngineClient {
     }
 
     /// - Parameter known: the tasks' nodes, if they were just fetched.
-    func awaitingData(among tasks: [Docker.Task], on known: [Docker.Node]? = nil) async throws -> [Docker.Task] {
+    package func awaitingData(among tasks: [Docker.Task], on known: [Docker.Node]? = nil) async throws -> [Docker.Task]
+    {
         let nodes = if let known { known } else { try await nodes(of: tasks) }
         let lost = Set(nodes.filter { $0.Status.State == "down" }.map(\.ID))
         return tasks.filter { $0.mayAwaitData(lost: lost) }
     }
 
     /// The offers for those of the tasks that wait for their data.
-    func offers(for tasks: [Docker.Task], on nodes: [Docker.Node]? = nil) async throws -> [DataOffer] {
+    package func offers(for tasks: [Docker.Task], on nodes: [Docker.Node]? = nil) async throws -> [DataOffer] {
         let waiting = try await awaitingData(among: tasks, on: nodes)
         if waiting.isEmpty { return [] }
         let services = Set(waiting.compactMap(\.ServiceID)).sorted().prefix(CommandLimits.explainedServices)

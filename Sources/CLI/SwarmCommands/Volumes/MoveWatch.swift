@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// Decides from the polls of a move what `volume move` shows, and when it ends. Pure.
 struct MoveWatch {

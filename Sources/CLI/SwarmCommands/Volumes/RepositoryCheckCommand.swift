@@ -2,6 +2,7 @@ import ArgumentParser
 import AsyncHTTPClient
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 struct RepositoryCheckCommand: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import LinuxSystem
 import Primitives
+import SwarmClient
 
 struct RepositoryCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 import Synchronization
 
 struct VolumeMoveCommand: EngineCommand {

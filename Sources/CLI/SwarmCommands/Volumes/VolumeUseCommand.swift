@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Primitives
+import SwarmClient
 
 struct VolumeUseCommand: EngineCommand {
     static let configuration = CommandConfiguration(

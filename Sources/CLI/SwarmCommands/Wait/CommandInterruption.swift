@@ -1,8 +1,9 @@
 import Foundation
+import SwarmClient
 import Synchronization
 
 /// On SIGINT or SIGTERM, prints the command's progress and exits without doing anything else.
-final class CommandInterruption: Sendable {
+package final class CommandInterruption: Sendable {
     private let task: Task<Void, Never>
     private static let describe = Mutex<(@Sendable () -> String)?>(nil)
 
@@ -12,7 +13,7 @@ final class CommandInterruption: Sendable {
     /// Returns once the signal handlers are installed.
     ///
     /// - Parameter text: describes the progress.
-    init(_ text: @escaping @Sendable () -> String) async {
+    package init(_ text: @escaping @Sendable () -> String) async {
         CommandInterruption.describe.withLock { $0 = text }
         let signals = await ProcessSignals([SIGINT, SIGTERM])
         task = Task {
@@ -25,5 +26,5 @@ final class CommandInterruption: Sendable {
         }
     }
 
-    func end() { task.cancel() }
+    package func end() { task.cancel() }
 }

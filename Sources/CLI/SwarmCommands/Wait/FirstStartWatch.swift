@@ -1,5 +1,6 @@
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Watches a service's first version for early failures, as the managers do in updates. Pure; the caller supplies the
 /// time.

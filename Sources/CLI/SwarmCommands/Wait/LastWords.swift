@@ -4,6 +4,7 @@ import ClusterModel
 import DockerSchema
 import Foundation
 import NIOCore
+import SwarmClient
 
 /// Fetches the last log lines of services and failed tasks.
 extension EngineClient {

@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// A task that waits for its lost node keeps its last state, so commands count it as running. Pure.
 enum LostTasks {

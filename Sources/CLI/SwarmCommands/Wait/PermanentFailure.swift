@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Finds the failures of a service that no further attempt mends, so that commands do not wait for their timeout. Pure.
 enum PermanentFailure {

@@ -1,7 +1,8 @@
 import DockerSchema
+package import SwarmClient
 
 /// The spec that a command gave a service, used to detect concurrent changes by other commands.
-struct RequestedSpec: Hashable {
+package struct RequestedSpec: Hashable {
     /// The service's version after the change. User changes and automatic rollbacks increase it, the managers' status
     /// updates do not. If the daemon did not return it, nil until the service is fetched.
     private(set) var version: UInt64?
@@ -117,7 +118,7 @@ extension FieldChange {
 
 extension EngineClient {
     /// Names of the cluster's networks by their ids.
-    func networkNames() async throws -> [String: String] {
+    package func networkNames() async throws -> [String: String] {
         let networks = try await get(
             ["networks"], try EngineClient.filters([("scope", "swarm")]), as: [Docker.Network].self)
         return Dictionary(networks.map { ($0.Id, $0.Name) }) { first, _ in first }

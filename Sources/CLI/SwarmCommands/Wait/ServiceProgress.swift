@@ -1,8 +1,9 @@
 import ClusterModel
-import DockerSchema
+package import DockerSchema
+import SwarmClient
 
 /// A service's progress toward the requested state, computed from one poll. Pure.
-struct ServiceProgress: Hashable {
+package struct ServiceProgress: Hashable {
     enum Verdict: Hashable {
         case working
         case converged
@@ -12,7 +13,7 @@ struct ServiceProgress: Hashable {
 
     var verdict: Verdict
     /// For a progress line, see ``TaskCounts``.
-    var summary: String
+    package var summary: String
     /// The errors of tasks that are not running, such as `web.3: no suitable node …`: the newest per slot, sorted.
     var problems: [String]
     var activities: [TaskActivity] = []
@@ -43,7 +44,7 @@ struct ServiceProgress: Hashable {
     ///   - current: IDs of the tasks created from its newest spec.
     ///   - isAsRequested: whether the service has the requested spec. A rollback that led to it is not a failure.
     ///   - expectsRun: whether the user requested a run of a job.
-    init(
+    package init(
         _ service: Docker.Service, tasks: [Docker.Task], current: Set<String>, isAsRequested: Bool = false,
         expectsRun: Bool = false
     ) {
@@ -287,9 +288,9 @@ struct ServiceProgress: Hashable {
 
 extension Docker.Task {
     /// Whether the task should run, now or after its predecessor or a restart delay. Tasks of jobs should complete.
-    var isWanted: Bool { ["ready", "running", "complete"].contains(DesiredState) }
+    package var isWanted: Bool { ["ready", "running", "complete"].contains(DesiredState) }
 
-    var hasEnded: Bool {
+    package var hasEnded: Bool {
         ["complete", "shutdown", "failed", "rejected", "remove", "orphaned"].contains(Status.State)
     }
 
@@ -297,7 +298,7 @@ extension Docker.Task {
     var canaryMark: String { Canary == true ? " (canary)" : "" }
 
     /// The slot padded with zeros, so that string order matches numeric order.
-    var paddedSlot: String? {
+    package var paddedSlot: String? {
         Slot.map { slot in
             let digits = String(slot)
             return String(repeating: "0", count: max(0, 12 - digits.count)) + digits
@@ -305,7 +306,7 @@ extension Docker.Task {
     }
 
     /// Whether the task is running and passes its readiness probe, if it has one.
-    var isRunningAndReady: Bool { Status.State == "running" && Status.ContainerStatus?.Ready != false }
+    package var isRunningAndReady: Bool { Status.State == "running" && Status.ContainerStatus?.Ready != false }
 }
 
 extension [Docker.Task] {
@@ -318,7 +319,7 @@ extension ServiceProgress {
     ///
     /// - Parameter expectsRun: whether the user requested a run. Otherwise a job that waits for its schedule counts as
     ///   converged, whatever the result of its last run.
-    init(_ service: Docker.Service, _ job: Docker.JobStatus, tasks: [Docker.Task], expectsRun: Bool) {
+    package init(_ service: Docker.Service, _ job: Docker.JobStatus, tasks: [Docker.Task], expectsRun: Bool) {
         let own = tasks.filter { $0.JobIteration?.Index == job.JobIteration.Index }
         let places = Dictionary(grouping: own, by: TaskListing.place)
         let unfinished = places.filter { !$0.value.contains { $0.Status.State == "complete" } }

@@ -2,9 +2,10 @@ import ArgumentParser
 import ClusterModel
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Whether and how long a command waits.
-struct WaitOptions: ParsableArguments {
+package struct WaitOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Exit immediately instead of waiting for the result")
     var detach = false
 
@@ -17,8 +18,10 @@ struct WaitOptions: ParsableArguments {
     @Flag(name: .shortAndLong, help: "Suppress progress output")
     var quiet = false
 
+    package init() {}
+
     /// Rejects an invalid `--timeout` before anything is changed.
-    func validate() throws { _ = try limit() }
+    package func validate() throws { _ = try limit() }
 
     /// Omits the warnings about a possible outcome if the command waits for the actual one.
     func relevant(_ warnings: [DaemonWarning]) -> [DaemonWarning] {

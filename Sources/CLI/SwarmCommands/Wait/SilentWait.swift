@@ -1,3 +1,5 @@
+import SwarmClient
+
 /// Runs `body`, and prints a notice to standard error if it takes longer than `seconds`.
 ///
 /// - Parameter text: the notice; nil for none.

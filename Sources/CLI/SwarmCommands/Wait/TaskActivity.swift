@@ -1,10 +1,10 @@
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 
 extension Docker.Task {
     /// A preparing task's activity: `pulling web:2 from node n1: 12.3 of 80.0 MB`, or the ports at which a started one
     /// has yet to listen. Nil if its node does not say.
-    var activity: String? {
+    package var activity: String? {
         let awaitsPort = !hasEnded && (Status.cause == .awaitingListener || Status.cause == .portClosed)
         guard Status.State == "preparing" || awaitsPort, !["shutdown", "remove"].contains(DesiredState) else {
             return nil

@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// The last line of a failed change, with the command that returns to what worked. Pure.
 enum WayBack {

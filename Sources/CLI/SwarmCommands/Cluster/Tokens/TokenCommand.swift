@@ -1,11 +1,9 @@
 import ArgumentParser
 import DockerSchema
+import MachineSetup
+import SwarmClient
 
 struct TokenCommand: EngineCommand {
-    enum Role: String, ExpressibleByArgument, CaseIterable, Sendable {
-        case worker
-        case manager
-    }
 
     static let configuration = CommandConfiguration(
         commandName: "token", abstract: "Print the command that adds a node to the cluster",
@@ -25,7 +23,7 @@ struct TokenCommand: EngineCommand {
     private static let firstBootValidity = "24h"
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "Role of the new node") var role: Role
+    @Argument(help: "Role of the new node") var role: JoinRole
     @Flag(help: "Create a new token and invalidate the old ones") var rotate = false
     @Flag(name: .shortAndLong, help: "Print only the token") var quiet = false
     @Option(
@@ -92,14 +90,14 @@ struct TokenCommand: EngineCommand {
         if let validity, !quiet { Console.error("The token expires in \(validity).") }
     }
 
-    static func printJoinLine(_ engine: EngineClient, role: Role, validity: String? = nil) async throws {
+    static func printJoinLine(_ engine: EngineClient, role: JoinRole, validity: String? = nil) async throws {
         let token = try await token(engine, role, validity: validity)
         Console.line("To add a \(role.rawValue) to this swarm, run the following command:\n")
         // Some shells treat the brackets of an IPv6 address as a glob.
         Console.line("    swarmctl join \(token.contains("[") ? "'\(token)'" : token)\n")
     }
 
-    static func token(_ engine: EngineClient, _ role: Role, validity: String?) async throws -> String {
+    static func token(_ engine: EngineClient, _ role: JoinRole, validity: String?) async throws -> String {
         guard let tokens = try await tokens(engine, validity: validity) else {
             throw CommandFailure("the daemon did not return the join tokens: run this on a manager")
         }

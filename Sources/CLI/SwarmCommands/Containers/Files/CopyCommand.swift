@@ -5,6 +5,7 @@ import DockerSchema
 import Foundation
 import NIOHTTP1
 import Primitives
+import SwarmClient
 
 struct CopyCommand: EngineCommand {
     static let configuration = CommandConfiguration(

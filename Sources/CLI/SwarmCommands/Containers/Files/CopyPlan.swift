@@ -1,3 +1,5 @@
+import SwarmClient
+
 /// One side of `cp`.
 enum CopyEndpoint: Hashable {
     case container(ContainerName, String)

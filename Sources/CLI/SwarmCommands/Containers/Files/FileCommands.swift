@@ -3,6 +3,7 @@ import AsyncHTTPClient
 import DockerSchema
 import Foundation
 import NIOCore
+import SwarmClient
 
 struct DiffCommand: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import Archives
 import Foundation
 import LinuxSystem
 import NIOCore
+import SwarmClient
 
 /// A local file or directory as a tar archive, generated on demand.
 struct LocalArchive: AsyncSequence, Sendable {

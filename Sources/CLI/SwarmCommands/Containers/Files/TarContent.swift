@@ -1,6 +1,7 @@
 import Archives
 import Foundation
 import NIOCore
+import SwarmClient
 
 /// Reads a file's content in chunks for an archive. Bytes appended since its size was read are omitted.
 struct TarContent {

@@ -2,6 +2,7 @@ import Archives
 import Foundation
 import LinuxSystem
 import NIOCore
+import SwarmClient
 
 /// Extracts an archive below a local directory. The archive comes from a container and is untrusted: no path or link in
 /// it can escape the directory.

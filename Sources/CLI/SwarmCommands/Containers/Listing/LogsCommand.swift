@@ -3,6 +3,7 @@ import AsyncHTTPClient
 import ByteStreams
 import DockerSchema
 import Foundation
+import SwarmClient
 
 struct LogsCommand: EngineCommand {
     static let configuration = CommandConfiguration(

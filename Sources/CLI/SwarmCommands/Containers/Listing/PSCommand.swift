@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Foundation
+import SwarmClient
 
 struct PSCommand: EngineCommand {
     static let configuration = CommandConfiguration(
@@ -105,7 +106,7 @@ extension Docker.ContainerSummary {
 }
 
 /// Formats a container's ports: `0.0.0.0:8080->80/tcp, 90-92/udp`.
-enum PublishedPortText {
+package enum PublishedPortText {
     static func text(_ ports: [Docker.Port]) -> String {
         let sorted = ports.sorted { a, b in
             (a.PrivatePort, a.IP ?? "", a.PublicPort ?? 0, a.portType)
@@ -136,5 +137,5 @@ enum PublishedPortText {
         return (texts + others).joined(separator: ", ")
     }
 
-    static func host(_ address: String) -> String { address.contains(":") ? "[\(address)]" : address }
+    package static func host(_ address: String) -> String { address.contains(":") ? "[\(address)]" : address }
 }

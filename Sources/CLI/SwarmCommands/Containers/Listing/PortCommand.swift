@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 struct PortCommand: EngineCommand {
     static let configuration = CommandConfiguration(

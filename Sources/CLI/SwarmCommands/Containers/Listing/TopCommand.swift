@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 struct TopCommand: ProgramCommand {
     static let configuration = CommandConfiguration(

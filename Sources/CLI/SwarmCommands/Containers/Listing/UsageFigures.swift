@@ -1,5 +1,6 @@
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// The row of `stats` about one container.
 struct UsageFigures {

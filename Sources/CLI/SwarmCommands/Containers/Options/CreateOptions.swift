@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// The options of `run` and `create`.
 struct CreateOptions: ParsableArguments {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// The options that isolate a container from its host.
 struct IsolationOptions: ParsableArguments {

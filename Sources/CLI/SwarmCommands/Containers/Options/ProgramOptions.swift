@@ -1,6 +1,7 @@
 import ArgumentParser
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// The options for a container's program, user and environment.
 struct ProgramOptions: ParsableArguments {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// The resource limits of a container that `container update` can also change.
 struct ResourceOptions: ParsableArguments {

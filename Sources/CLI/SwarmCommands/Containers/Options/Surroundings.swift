@@ -1,5 +1,6 @@
 import Compose
 import Foundation
+import SwarmClient
 
 /// The local environment and files that options refer to, injected so that parsing options is a pure function.
 struct Surroundings: Sendable {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 struct AttachCommand: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 /// Attaches this process to a container's program: its streams, its signals and its exit code.
 struct AttachedContainer {

@@ -1,6 +1,7 @@
 import AsyncHTTPClient
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// Creates a container from the options, and pulls its image if needed.
 struct ContainerCreation {
@@ -54,7 +55,7 @@ struct ContainerCreation {
     private func pull(_ image: String) async throws {
         let platform = options.platform.map { [("platform", $0)] } ?? []
         let body = try await engine.stream(
-            "POST", ["images", "create"], ImagePull.query(image) + platform,
+            "POST", ["images", "create"], EngineClient.pullQuery(of: image) + platform,
             headers: try options.credentials.headers(for: image))
         try await ProgressLines.print(body, isQuiet: options.quiet, toError: true)
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+package import SwarmClient
 
 struct ExecCommand: ProgramCommand {
     static let configuration = CommandConfiguration(
@@ -85,7 +86,7 @@ struct ExecCommand: ProgramCommand {
 
 extension EngineClient {
     /// Waits until the exec has exited.
-    func exitCode(ofExec id: String) async throws -> Int32? {
+    package func exitCode(ofExec id: String) async throws -> Int32? {
         // A program may close its output before it exits.
         while true {
             let state = try await get(["exec", id, "json"], as: Docker.Exec.self)

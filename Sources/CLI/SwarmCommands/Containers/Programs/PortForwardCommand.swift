@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import NIOCore
 import NIOPosix
+import SwarmClient
 
 struct PortForwardCommand: EngineCommand {
     static let configuration = CommandConfiguration(

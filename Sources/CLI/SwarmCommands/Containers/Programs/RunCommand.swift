@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import DockerSchema
+import SwarmClient
 
 struct RunCommand: ProgramCommand {
     static let configuration = CommandConfiguration(

@@ -1,4 +1,5 @@
 import Foundation
+import SwarmClient
 
 /// Forwards signals and terminal size changes to the program that this process is attached to.
 final class SignalForwarder: Sendable {

@@ -1,6 +1,7 @@
 import DockerSchema
 import Foundation
 import NIOCore
+import SwarmClient
 
 /// Connects this process's standard streams to those of a remote program.
 struct ClientStreams {

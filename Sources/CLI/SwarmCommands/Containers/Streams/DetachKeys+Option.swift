@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 extension DetachKeys {
     /// The default of `--detach-keys`.

@@ -1,6 +1,7 @@
 import Glibc
 import LinuxSystem
 import NIOCore
+import SwarmClient
 import Synchronization
 
 /// Copies one connection of a forwarded port. Each direction ends by itself, and a loss resets the local client.

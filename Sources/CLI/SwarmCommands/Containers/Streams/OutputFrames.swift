@@ -1,22 +1,24 @@
-import NIOCore
+package import NIOCore
 
 /// Demultiplexes the output of a program without a terminal. A frame has an 8-byte header: the first byte is the
 /// stream, the last four are the length. Partial frames are passed on at once, however long the frame is.
-struct OutputFrames {
-    struct Piece: Hashable {
+package struct OutputFrames {
+    package struct Piece: Hashable {
         /// 1 is standard output, 2 standard error.
-        var stream: UInt8
-        var bytes: ByteBuffer
+        package var stream: UInt8
+        package var bytes: ByteBuffer
     }
 
     private var header: [UInt8] = []
     private var missingBytes = 0
     /// Whether an empty frame was read, which ends the output of a forwarded port.
-    private(set) var hasEnded = false
+    package private(set) var hasEnded = false
+
+    package init() {}
 
     var isWithinFrame: Bool { !header.isEmpty }
 
-    mutating func add(_ buffer: ByteBuffer) -> [Piece] {
+    package mutating func add(_ buffer: ByteBuffer) -> [Piece] {
         var buffer = buffer
         var pieces: [Piece] = []
         while buffer.readableBytes > 0 {

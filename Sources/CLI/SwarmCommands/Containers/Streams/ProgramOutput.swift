@@ -1,5 +1,6 @@
 import Foundation
 import NIOCore
+import SwarmClient
 
 /// Writes a program's output to standard output and standard error.
 struct ProgramOutput {

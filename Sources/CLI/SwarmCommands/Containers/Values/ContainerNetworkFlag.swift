@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// `--network` of a container: `NAME`, `host`, `none`, `container:NAME`, or `name=NAME,alias=,ip=,ip6=,mac-address=,driver-opt=,gw-priority=`.
 struct ContainerNetworkFlag: Hashable {

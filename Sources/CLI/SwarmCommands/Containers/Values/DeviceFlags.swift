@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// `--device HOST[:CONTAINER][:rwm]`, where a trailing `*` matches by prefix; or a CDI name, `nvidia.com/gpu=all`.
 enum DeviceFlag {

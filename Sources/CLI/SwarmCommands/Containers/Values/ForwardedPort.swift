@@ -1,4 +1,5 @@
 import ArgumentParser
+import SwarmClient
 
 /// `[[ADDRESS:]LOCAL:]REMOTE`: the local listen address, and the container port it forwards to.
 struct ForwardedPort: ExpressibleByArgument, Hashable, Sendable {

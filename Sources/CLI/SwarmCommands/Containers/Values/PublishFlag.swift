@@ -1,5 +1,6 @@
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// A container's `--publish` and `--expose`.
 enum PublishFlag {

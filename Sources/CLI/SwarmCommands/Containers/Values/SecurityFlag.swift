@@ -1,5 +1,6 @@
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// `--security-opt`: `seccomp=FILE`, `apparmor=PROFILE`, `label=…`, `no-new-privileges`, `systempaths=unconfined`.
 struct SecurityFlags: Hashable {

@@ -1,4 +1,5 @@
 import DockerSchema
+import SwarmClient
 
 /// `--volume [SOURCE:]TARGET[:OPTIONS]`.
 enum VolumeFlag {

@@ -1,9 +1,10 @@
 import DockerSchema
 import Foundation
+import SwarmClient
 
 /// The task usage that the nodes have reported so far, and which nodes to query next. Pure.
-struct ClusterUsage {
-    enum Order: Sendable {
+package struct ClusterUsage {
+    package enum Order: Sendable {
         case name, cpu, memory, network
     }
 
@@ -29,8 +30,10 @@ struct ClusterUsage {
     /// The nodes with a request in flight.
     private(set) var asked: Set<String> = []
 
+    package init() {}
+
     /// Whether all queries have finished.
-    var isComplete: Bool { waiting.isEmpty && asked.isEmpty }
+    package var isComplete: Bool { waiting.isEmpty && asked.isEmpty }
 
     /// - Parameter places: the only nodes to query; nil for all.
     mutating func update(_ listed: [Docker.Node], only places: Set<String>?) {
@@ -67,7 +70,7 @@ struct ClusterUsage {
     }
 
     /// Whether the node has reported twice, so that its use of processors and network is known.
-    func hasRates(of node: String) -> Bool {
+    package func hasRates(of node: String) -> Bool {
         if case .figures(let figures)? = nodes[node]?.answer { figures.contains { $0.earlier != nil } } else { false }
     }
 
@@ -122,7 +125,7 @@ struct ClusterUsage {
     }
 
     /// One row per service, with the sum of its tasks' usage.
-    func services(by order: Order) -> [[String: String]] {
+    package func services(by order: Order) -> [[String: String]] {
         var sums: [String: UsageSum] = [:]
         for case .figures(let figures) in nodes.values.map(\.answer) {
             for task in figures where !task.isMachine { sums[task.serviceName, default: UsageSum()].add(task) }
@@ -134,7 +137,7 @@ struct ClusterUsage {
     }
 
     /// One row per machine. If a node reports no machine figures, the sum of its tasks is used.
-    func machines(by order: Order) -> [[String: String]] {
+    package func machines(by order: Order) -> [[String: String]] {
         ClusterUsage.sorted(
             nodes.compactMap { id, node in
                 guard case .figures(let figures) = node.answer else { return nil }
@@ -147,7 +150,7 @@ struct ClusterUsage {
     }
 
     /// The nodes without figures, one line per reason.
-    var gaps: [String] {
+    package var gaps: [String] {
         var names: [String: [String]] = [:]
         for node in nodes.values {
             if case .none(let reason) = node.answer { names[reason, default: []].append(node.name) }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import SwarmClient
 
 struct ServiceStats: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import DockerSchema
 import Primitives
+import SwarmClient
 
 /// Bytes of network and disk I/O.
 struct UsageFlow: Hashable {

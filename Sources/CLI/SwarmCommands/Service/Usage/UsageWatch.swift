@@ -1,6 +1,7 @@
 import DockerSchema
 import Foundation
 import NIOCore
+import SwarmClient
 
 /// Queries the nodes through a manager for their tasks' usage, and shows it. A slow node does not delay the others.
 struct UsageWatch: Sendable {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Tracks the services of a deployment that wait for others, and decides when to deploy each. Pure; the caller supplies
 /// the time.

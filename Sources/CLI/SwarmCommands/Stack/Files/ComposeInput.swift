@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import SwarmClient
 
 /// Compose files that have been read, and all that a loader needs for them.
 struct ComposeInput {

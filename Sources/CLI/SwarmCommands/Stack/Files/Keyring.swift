@@ -3,6 +3,7 @@ import Compose
 import DockerSchema
 import SOPS
 import SourceSchema
+import SwarmClient
 import Synchronization
 
 /// Decides which files of SOPS are decrypted, and finds their data keys.

@@ -2,6 +2,7 @@ import Archives
 import Compose
 import Crypto
 import Foundation
+import SwarmClient
 
 /// A file or folder as an image of one layer. Its digest depends only on names, contents, links, and which files are
 /// executable.

@@ -5,6 +5,7 @@ import DockerSchema
 import Foundation
 import NIOCore
 import Primitives
+import SwarmClient
 
 /// The images that a plan's relative binds have become.
 struct Shipment {

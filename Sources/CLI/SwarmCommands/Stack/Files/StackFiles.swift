@@ -1,6 +1,7 @@
 import Compose
 import Dockerfile
 import SOPS
+import SwarmClient
 
 /// The compose files of a commit. They get no file from outside of the checkout, and no variable or key from this
 /// process's environment.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import SourceSchema
+import SwarmClient
 
 struct StackKey: EngineCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// The options that override the refusals of a ``DeploymentReview``.
 struct ReviewOptions: ParsableArguments {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Written data that a deployment would leave behind under its former name. Pure.
 struct VolumeRenaming: Hashable {

@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Thrown after waiting for another deployment's job, so that the step is decided again.
 struct ConcurrentJobFinished: Error {

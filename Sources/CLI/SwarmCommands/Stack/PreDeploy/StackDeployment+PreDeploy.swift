@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import NIOCore
 import Primitives
+import SwarmClient
 
 /// Runs x-pre-deploy jobs to completion before a service is created or updated.
 extension StackDeployment {

@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// The compose names and value syntax of a service spec's fields, except for those of ``ContainerSettings``.
 enum ComposeFieldNames {

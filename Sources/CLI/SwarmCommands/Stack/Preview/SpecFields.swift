@@ -3,12 +3,12 @@ import Compose
 import DockerSchema
 
 /// The old and the new value of a service's field.
-struct FieldChange: Hashable, Encodable {
+package struct FieldChange: Hashable, Encodable {
     /// The compose name if there is one, otherwise the spec's path.
-    var field: String
+    package var field: String
     /// nil where it is not set.
-    var old: String?
-    var new: String?
+    package var old: String?
+    package var new: String?
 
     private enum CodingKeys: String, CodingKey {
         case field = "Field"
@@ -17,7 +17,7 @@ struct FieldChange: Hashable, Encodable {
     }
 
     /// `image web:1 → web:2`
-    var text: String {
+    package var text: String {
         switch (old, new) {
         case (let old?, let new?): "\(field) \(old) → \(new)"
         case (nil, let new?): new.isEmpty ? "\(field) added" : "\(field) \(new)"

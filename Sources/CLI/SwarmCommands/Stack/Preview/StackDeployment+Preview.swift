@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import SwarmClient
 
 /// Previews a deployment: makes the same decisions, but changes nothing.
 extension StackDeployment {

@@ -1,0 +1,83 @@
+import LinuxSystem
+import NIOSSL
+import SwarmClient
+import Synchronization
+
+/// The dashboard's TLS certificate. It is reloaded from its files, so that a renewal needs no restart.
+final class DashboardCertificate: Sendable {
+    private struct State {
+        /// The file contents at the last read, even if they were unusable.
+        var files: [[UInt8]]
+        var context: NIOSSLContext
+    }
+
+    private let certificate: String
+    private let key: String
+    private let state: Mutex<State>
+
+    /// - Parameters:
+    ///   - certificate: PEM file of the certificate, followed by its chain.
+    ///   - key: PEM file of the certificate's key.
+    /// - Throws: ``CommandFailure`` naming the file that cannot be used.
+    init(certificate: String, key: String) throws {
+        (self.certificate, self.key) = (certificate, key)
+        let files = try DashboardCertificate.read(certificate, key)
+        state = Mutex(State(files: files, context: try DashboardCertificate.context(files, certificate, key)))
+    }
+
+    var context: NIOSSLContext { state.withLock { $0.context } }
+
+    /// Reloads the files periodically until the task is cancelled.
+    func follow() async {
+        var problem: String?
+        while (try? await Task.sleep(for: .seconds(DashboardLimits.certificateSeconds))) != nil {
+            do {
+                if try readAgain() { Console.error("\(certificate) has changed, and is used from now on") }
+                problem = nil
+            } catch {
+                let text = "the former certificate stays in use: \(CommandFailure.text(of: error))"
+                // Report each problem once: a file may stay missing for a long time.
+                if text != problem { Console.error(text) }
+                problem = text
+            }
+        }
+    }
+
+    /// - Returns: whether there is a new certificate.
+    /// - Throws: ``CommandFailure`` on every call while a file is unreadable, but only once per change for invalid
+    ///   content. During a renewal, one file may be written before the other.
+    func readAgain() throws -> Bool {
+        let files = try DashboardCertificate.read(certificate, key)
+        let isNew = state.withLock { state in
+            defer { state.files = files }
+            return state.files != files
+        }
+        guard isNew else { return false }
+        let context = try DashboardCertificate.context(files, certificate, key)
+        state.withLock { $0.context = context }
+        return true
+    }
+
+    private static func read(_ paths: String...) throws -> [[UInt8]] {
+        try paths.map { path in
+            do {
+                return try InputFile.bytes(path, limit: DashboardLimits.certificateBytes)
+            } catch { throw CommandFailure("cannot read \(path): \(error)") }
+        }
+    }
+
+    private static func context(_ files: [[UInt8]], _ certificate: String, _ key: String) throws -> NIOSSLContext {
+        func checked<Value>(_ path: String, _ what: String, _ body: () throws -> Value) throws -> Value {
+            do { return try body() } catch { throw CommandFailure("\(path) is not \(what) in PEM: \(error)") }
+        }
+        let chain = try checked(certificate, "a certificate") { try NIOSSLCertificate.fromPEMBytes(files[0]) }
+        let secret = try checked(key, "a key") { try NIOSSLPrivateKey(bytes: files[1], format: .pem) }
+        var configuration = TLSConfiguration.makeServerConfiguration(
+            certificateChain: chain.map { .certificate($0) }, privateKey: .privateKey(secret))
+        configuration.minimumTLSVersion = .tlsv12
+        configuration.applicationProtocols = ["http/1.1"]
+        do {
+            return try NIOSSLContext(configuration: configuration)
+        } catch { throw CommandFailure("\(certificate) and \(key) cannot be used together: \(error)") }
+    }
+}

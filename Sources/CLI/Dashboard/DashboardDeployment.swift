@@ -1,0 +1,32 @@
+import Compose
+import SwarmClient
+import SwarmCommands
+
+extension EngineClient {
+    /// Starts the deployment, which continues if the stream's reader goes away.
+    ///
+    /// - Returns: ``DashboardLine``s with its output. The last line is a problem or `{"done":true}`.
+    /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview.
+    func deploy(_ draft: StackDraft) async throws -> AsyncThrowingStream<[UInt8], any Error> {
+        let plan = try await confirmedPlan(of: draft)
+        // A slow reader loses old lines, never the outcome.
+        let (lines, continuation) = AsyncThrowingStream.makeStream(
+            of: [UInt8].self, bufferingPolicy: .bufferingNewest(DashboardLimits.pieces))
+        let sink = Console.Sink { text in
+            for line in text.split(separator: "\n") {
+                continuation.yield(with: Result { try DashboardLine(text: String(line)).bytes })
+            }
+        }
+        // The task is never cancelled. It ends anyway, because the deployment's waits have a timeout.
+        Task {
+            do {
+                try await Console.$sink.withValue(sink) { try await run(draft, plan) }
+                continuation.yield(Array("{\"done\":true}\n".utf8))
+            } catch {
+                continuation.yield(with: Result { try DashboardLine(problem: CommandFailure.text(of: error)).bytes })
+            }
+            continuation.finish()
+        }
+        return lines
+    }
+}

@@ -1,0 +1,223 @@
+import Foundation
+import Primitives
+import SwarmClient
+
+/// The parts of a request that identify its sender.
+struct DashboardCaller: Hashable {
+    /// The kind of resource requested, as far as it matters for authorization.
+    enum Wish: Hashable {
+        /// A static file of the page, which reveals nothing about the cluster.
+        case file
+        case login
+        case cluster
+        /// A shell counts as a change, although WebSockets open with `GET`.
+        case shell
+    }
+
+    /// Whether the request changes state, like `POST`.
+    var isChange: Bool
+    /// The header `Host`; nil where there is none, or more than one.
+    var host: String?
+    var origin: String?
+    /// The header `Sec-Fetch-Site`, in which browsers describe the requesting page.
+    var site: String?
+    /// The cookies by name.
+    var cookies: [String: String] = [:]
+    /// The token of the link that the command printed.
+    var token: String?
+    var wish = Wish.cluster
+    /// The client's IP address.
+    var address = ""
+}
+
+/// Access control for the dashboard, which may have the full power of the API. Times are relative to an arbitrary
+/// origin.
+///
+/// Other pages in the same browser must not reach the dashboard, not even through a name that resolves to this machine.
+struct DashboardGuard {
+    enum Verdict: Hashable {
+        case admitted
+        /// Admitted through the link; the browser presents this cookie from now on.
+        case enters(cookie: String)
+        case refused(String)
+        /// The browser is not logged in, or its session has expired.
+        case isOut
+    }
+
+    /// The result of a login attempt.
+    enum Login: Hashable {
+        case enters(cookie: String)
+        case isWrong
+        /// The password was not checked, because there were too many failed attempts.
+        case wait(seconds: Int64)
+    }
+
+    /// The authentication method.
+    private enum Door {
+        /// The token is valid until its first use. From then on, that browser presents the session.
+        case link(token: String?, session: String)
+        case password(DashboardPassword)
+    }
+
+    /// The cookie's name. It is unique per dashboard, because browsers share cookies between all ports of a host.
+    private let cookie: String
+    private let hostNames: [String]
+    /// Whether the dashboard itself terminates TLS.
+    private let isSecure: Bool
+    private var door: Door
+    private var sessions = DashboardSessions()
+    private var pace = LoginRateLimiter()
+
+    /// - Parameters:
+    ///   - name: unique among the dashboards of a machine.
+    ///   - token: admits only the first browser that presents it.
+    ///   - session: the cookie value of that browser. Both must be unguessable.
+    ///   - hostNames: the allowed host names, besides IP addresses and `localhost`.
+    init(name: String, token: String, session: String, hostNames: [String] = [], isSecure: Bool = false) {
+        cookie = "swarm-" + name
+        door = .link(token: token, session: session)
+        self.hostNames = hostNames.map { $0.lowercased() }
+        self.isSecure = isSecure
+    }
+
+    /// Admits any browser that logs in with the password.
+    init(name: String, password: DashboardPassword, hostNames: [String] = [], isSecure: Bool = false) {
+        cookie = "swarm-" + name
+        door = .password(password)
+        self.hostNames = hostNames.map { $0.lowercased() }
+        self.isSecure = isSecure
+    }
+
+    var hasLogin: Bool { if case .password = door { true } else { false } }
+
+    mutating func judge(_ caller: DashboardCaller, at now: Duration = .zero) -> Verdict {
+        guard let host = caller.host, let name = DashboardGuard.name(in: host), isOwn(name) else {
+            return .refused(
+                "use an IP address or localhost in the URL, or a name that `swarmctl dashboard --host-name` allows: "
+                    + "other host names are refused, as others may control them")
+        }
+        // With a password login, static files are public, so that links from other sites can open the login page.
+        if hasLogin, caller.wish == .file { return .admitted }
+        // `same-site` is rejected too, because it includes other ports of this machine.
+        guard caller.site.map({ ["same-origin", "none"].contains($0) }) ?? true,
+            caller.origin.map({ isOwn(origin: $0, host: host, name: name) }) ?? !caller.isChange
+        else {
+            return .refused(
+                "requests from other web pages are refused. A reverse proxy must pass on the Host header with its "
+                    + "port, and `swarmctl dashboard --host-name` must allow the name or address in it")
+        }
+        switch door {
+        case .password: return caller.wish == .login || isIn(caller, at: now) ? .admitted : .isOut
+        case .link(let token?, let session) where !caller.isChange && caller.token == token:
+            door = .link(token: nil, session: session)
+            return .enters(cookie: text(ofCookie: session, for: caller))
+        case .link:
+            return isIn(caller, at: now)
+                ? .admitted : .refused("open the link that `swarmctl dashboard` prints; it works once, in one browser")
+        }
+    }
+
+    // MARK: Sessions
+
+    /// Whether the caller has a valid session.
+    func isIn(_ caller: DashboardCaller, at now: Duration) -> Bool { session(of: caller, at: now) != nil }
+
+    func session(of caller: DashboardCaller, at now: Duration) -> DashboardSessions.Entry? {
+        guard case .link(nil, let session) = door else {
+            return shown(by: caller).compactMap { sessions.entry($0, at: now) }.first
+        }
+        return shown(by: caller).contains(session) ? DashboardSessions.Entry(session: session, end: now) : nil
+    }
+
+    /// - Parameter session: the new session ID. It must be unguessable, and never come from the browser.
+    mutating func logIn(
+        _ given: String, _ caller: DashboardCaller, session: String, at now: Duration
+    ) -> Login {
+        guard case .password(let password) = door else { return .isWrong }
+        let client = LoginRateLimiter.client(at: caller.address)
+        if let wait = pace.wait(of: client, at: now) { return .wait(seconds: wait) }
+        guard password.isSame(as: given) else {
+            pace.noteWrong(client, at: now)
+            return .isWrong
+        }
+        logOut(caller)
+        sessions.open(session, at: now)
+        return .enters(cookie: text(ofCookie: session, for: caller))
+    }
+
+    /// Decides whether the daemon is asked about a ticket. Wrong tickets count as wrong passwords.
+    ///
+    /// - Returns: the refusal; nil if it is asked.
+    mutating func refusal(ofTicketFrom caller: DashboardCaller, at now: Duration) -> Login? {
+        guard hasLogin else { return .isWrong }
+        // The daemon limits each user's sessions, and counts expired ones until they are closed.
+        sessions.closeEnded(at: now)
+        return pace.wait(of: LoginRateLimiter.client(at: caller.address), at: now).map { .wait(seconds: $0) }
+    }
+
+    mutating func noteWrongTicket(from caller: DashboardCaller, at now: Duration) {
+        pace.noteWrong(LoginRateLimiter.client(at: caller.address), at: now)
+    }
+
+    /// Logs in a user whose ticket the daemon has accepted.
+    mutating func logIn(at seat: DashboardSeat, _ caller: DashboardCaller, session: String, at now: Duration) -> Login {
+        logOut(caller)
+        sessions.open(session, seat: seat, at: now)
+        return .enters(cookie: text(ofCookie: session, for: caller))
+    }
+
+    mutating func logOut(_ caller: DashboardCaller) {
+        for session in shown(by: caller) { sessions.close(session) }
+    }
+
+    /// The prefix keeps pages without TLS from setting the cookie (RFC 6265bis §4.1.3).
+    private static let securePrefix = "__Host-"
+
+    private func shown(by caller: DashboardCaller) -> [String] {
+        [cookie, DashboardGuard.securePrefix + cookie].compactMap { caller.cookies[$0] }
+    }
+
+    private func text(ofCookie session: String, for caller: DashboardCaller) -> String {
+        let text = "\(cookie)=\(session); HttpOnly; SameSite=Strict; Path=/"
+        let isSecure = isSecure || caller.origin?.hasPrefix("https://") == true
+        return isSecure ? DashboardGuard.securePrefix + text + "; Secure" : text
+    }
+
+    // MARK: Names
+
+    /// Whether the name needs no DNS lookup, or is one that the operator allowed.
+    private func isOwn(_ name: String) -> Bool {
+        name == "localhost" || AddressText.isValid(name) || hostNames.contains(name.lowercased())
+    }
+
+    /// Whether the request comes from the dashboard's own page.
+    private func isOwn(origin: String, host: String, name: String) -> Bool {
+        if origin == (isSecure ? "https://" : "http://") + host { return true }
+        // A reverse proxy terminates TLS. It either passes on the browser's `Host` or replaces it.
+        return hostNames.contains(name.lowercased()) && origin == "https://" + host
+            || hostNames.contains { origin == "https://" + $0 }
+    }
+
+    /// Whether the text is an IP address or a host name without a port.
+    static func isName(_ text: String) -> Bool {
+        if AddressText.isValid(text) { return true }
+        return !text.isEmpty && text.utf8.allSatisfy { $0.isLetterOrDigit || "-._".utf8.contains($0) }
+    }
+
+    /// Returns a `Host` header without its port; nil if it is malformed.
+    static func name(in host: String) -> String? {
+        var name = host[...]
+        if let colon = name.lastIndex(of: ":"), !name.hasSuffix("]") {
+            guard UInt16(name[name.index(after: colon)...]) != nil else { return nil }
+            name = name[..<colon]
+        }
+        guard name.hasPrefix("[") else { return name.contains(":") ? nil : String(name) }
+        guard name.hasSuffix("]"), name.contains(":") else { return nil }
+        return String(name.dropFirst().dropLast())
+    }
+
+    /// 256 random bits.
+    static func secret() -> String {
+        Hexadecimal.text(of: (0..<32).map { _ in UInt8.random(in: .min ... .max) })
+    }
+}

@@ -1,0 +1,247 @@
+import DashboardPage
+import DockerSchema
+import Foundation
+import NIOCore
+import NIOHTTP1
+import NIOPosix
+import NIOSSL
+import SwarmClient
+import SwarmCommands
+import Synchronization
+
+/// The dashboard's HTTP server.
+final class DashboardServer: Sendable {
+    /// Serves the browsers that came by the link or with the password.
+    private let own: DashboardSeat
+    private let access: Mutex<DashboardGuard>
+    private let certificate: DashboardCertificate?
+    private let shells = DashboardShells()
+    private let start = ContinuousClock.now
+    /// The path and query of the URL that opens the dashboard.
+    let link: String
+
+    /// Creates a server that is opened by a one-time link, in one browser.
+    init(_ engine: EngineClient, hostNames: [String] = [], certificate: DashboardCertificate? = nil) {
+        own = DashboardSeat(engine)
+        self.certificate = certificate
+        let token = DashboardGuard.secret()
+        link = "/?token=\(token)"
+        access = Mutex(
+            DashboardGuard(
+                name: String(DashboardGuard.secret().prefix(8)), token: token, session: DashboardGuard.secret(),
+                hostNames: hostNames, isSecure: certificate != nil))
+    }
+
+    /// Creates a server at which any number of browsers log in, with the password or with a user's ticket.
+    ///
+    /// - Parameter name: must be stable across restarts, so that browsers do not accumulate cookies.
+    init(
+        _ engine: EngineClient, name: String, password: DashboardPassword, hostNames: [String] = [],
+        certificate: DashboardCertificate? = nil
+    ) {
+        own = DashboardSeat(engine)
+        self.certificate = certificate
+        link = "/"
+        access = Mutex(
+            DashboardGuard(name: name, password: password, hostNames: hostNames, isSecure: certificate != nil))
+    }
+
+    /// Serves until the task is cancelled.
+    ///
+    /// - Parameter onListening: called with the bound port.
+    func run(_ host: String, port: Int, onListening: (Int) -> Void) async throws {
+        let server: any Channel
+        do {
+            server = try await ServerBootstrap(group: NIOSingletons.posixEventLoopGroup)
+                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+                .childChannelInitializer { channel in
+                    channel.eventLoop.makeCompletedFuture {
+                        if let context = self.certificate?.context {
+                            try channel.pipeline.syncOperations.addHandlers(
+                                DashboardRedirect(), NIOSSLServerHandler(context: context))
+                        }
+                        try channel.pipeline.syncOperations.addHandlers(
+                            ByteToMessageHandler(HTTPRequestDecoder(leftOverBytesStrategy: .dropBytes)),
+                            DashboardConnection(bodyLimit: self.bodyLimit) { await self.answer(to: $0) })
+                    }
+                }
+                .bind(host: host, port: port).get()
+        } catch { throw CommandFailure("cannot listen on \(PublishedPortText.host(host)):\(port): \(error)") }
+        onListening(server.localAddress?.port ?? port)
+        async let _: Void? = certificate?.follow()
+        try await withTaskCancellationHandler {
+            try await server.closeFuture.get()
+        } onCancel: {
+            server.close(promise: nil)
+        }
+    }
+
+    // MARK: Answers
+
+    /// Only those who are logged in can make the dashboard hold a large request.
+    func bodyLimit(of request: DashboardRequest) -> Int {
+        let caller = DashboardCaller(request, token: nil, wish: .cluster)
+        return access.withLock { $0.isIn(caller, at: now) }
+            ? DashboardLimits.draftBytes : DashboardLimits.requestBytes
+    }
+
+    func answer(to request: DashboardRequest) async -> DashboardAnswer {
+        let parts = request.head.uri.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(
+            String.init)
+        let query = DashboardQuery(parts.count > 1 ? parts[1] : "")
+        // `HEAD` is answered as `GET` is, and the connection leaves out the body. It does not use up the link.
+        let isHead = request.head.method == .HEAD
+        let route = DashboardRoute(isHead ? "GET" : request.head.method.rawValue, parts[0], query, request.body)
+        let caller = DashboardCaller(request, token: isHead ? nil : query["token"], wish: route?.wish ?? .cluster)
+        switch access.withLock({ $0.judge(caller, at: now) }) {
+        case .refused(let reason): return .text(reason, .forbidden)
+        case .isOut: return .text("log in first", .unauthorized)
+        case .enters(let cookie):
+            // Redirect to remove the token from the address bar.
+            var answer = DashboardAnswer.text("", .seeOther)
+            answer.fields = [("Set-Cookie", cookie), ("Location", "/")]
+            return answer
+        case .admitted: break
+        }
+        guard let route else { return .text("page not found", .notFound) }
+        do {
+            switch route {
+            case .file(let file): return DashboardAnswer(type: file.type, body: .whole(file.bytes))
+            case .logIn(let password): return logIn(password, caller)
+            case .redeem(let ticket): return await redeem(ticket, caller)
+            default: break
+            }
+            // A session that has just ended must not fall back to the dashboard's own rights.
+            guard let session = access.withLock({ $0.session(of: caller, at: now) }) else {
+                return .text("log in first", .unauthorized)
+            }
+            let seat = session.seat ?? own
+            var answer = try await answer(route, caller, at: seat)
+            // The closure keeps the seat, so that a shell can still be ended after a logout.
+            answer.goesOn = { !seat.hasEnded && self.access.withLock { $0.isIn(caller, at: self.now) } }
+            return answer
+        } catch {
+            let status = (error as? CommandFailure)?.dashboardStatus ?? 502
+            // A 401 comes from a registry, and must not look like the dashboard's own.
+            return .text(CommandFailure.text(of: error), .init(statusCode: status == 401 ? 502 : status))
+        }
+    }
+
+    private var now: Duration { ContinuousClock.now - start }
+
+    private func answer(
+        _ route: DashboardRoute, _ caller: DashboardCaller, at seat: DashboardSeat
+    ) async throws -> DashboardAnswer {
+        let (engine, look) = (seat.engine, seat.look)
+        switch route {
+        case .file, .logIn, .redeem: preconditionFailure("\(route.wish) needs no session")
+        case .cluster:
+            var picture = try await look.picture()
+            picture.hasLogin = access.withLock { $0.hasLogin }
+            return try .json(picture)
+        case .service(let id): return try .json(try await look.service(id))
+        case .dataOffers(let id):
+            let tasks = try await engine.get(
+                ["tasks"], try EngineClient.filters([("service", id)]), as: [Docker.Task].self)
+            return try .json(try await engine.offers(for: tasks))
+        case .change(let change): return try .json(try await look.perform(change))
+        case .tasks: return try .json(try await look.tasks())
+        case .tasksOfNode(let id): return try .json(try await look.tasks(on: [id]))
+        case .costOfDraining(let id): return try .json(try await look.costOfDraining(id))
+        case .events(let since): return .lines(try await engine.eventLines(since: since))
+        case .curves(let subject, let span): return try .json(try await engine.curves(of: subject, over: span))
+        case .logs(let subject, let query): return .lines(try await engine.logLines(of: subject, query))
+        case .shell(let id, let size):
+            return shells.answer(TaskShell(engine: engine, taskID: id), size, for: caller.address)
+        case .objects(let kind): return try .json(try await engine.objects(kind))
+        case .config(let id): return .text(try await engine.content(ofConfig: id), .ok)
+        case .stack(let name): return try .json(try await engine.stackSource(name))
+        case .preview(let draft): return try .json(try await engine.preview(draft))
+        case .deploy(let draft): return .lines(try await engine.deploy(draft))
+        case .sources: return try .json(try await engine.sources())
+        case .history(let name): return try .json(try await engine.history(ofStack: name))
+        case .stackAction(let name, let action):
+            try await engine.perform(action, onStack: name)
+            return try .json([String]())
+        case .logOut:
+            access.withLock { $0.logOut(caller) }
+            return .text("", .ok)
+        }
+    }
+
+    private func logIn(_ password: String, _ caller: DashboardCaller) -> DashboardAnswer {
+        answer(access.withLock { $0.logIn(password, caller, session: DashboardGuard.secret(), at: now) }, caller)
+    }
+
+    private func redeem(_ ticket: String, _ caller: DashboardCaller) async -> DashboardAnswer {
+        if let refusal = access.withLock({ $0.refusal(ofTicketFrom: caller, at: now) }) {
+            return answer(refusal, caller)
+        }
+        let seat: DashboardSeat
+        do { seat = try await DashboardSeat.open(ticket: ticket, from: caller.address, at: own.engine) } catch {
+            access.withLock { $0.noteWrongTicket(from: caller, at: now) }
+            Console.error("no login by ticket from \(caller.address): \(CommandFailure.text(of: error))")
+            return .text(CommandFailure.text(of: error), .forbidden)
+        }
+        let login = access.withLock { $0.logIn(at: seat, caller, session: DashboardGuard.secret(), at: now) }
+        return answer(login, caller, user: seat.session?.user)
+    }
+
+    private func answer(_ login: DashboardGuard.Login, _ caller: DashboardCaller, user: String? = nil)
+        -> DashboardAnswer
+    {
+        switch login {
+        case .enters(let cookie):
+            Console.error("login \(user.map { "of \($0) " } ?? "")from \(caller.address)")
+            var answer = DashboardAnswer.text("", .ok)
+            answer.fields = [("Set-Cookie", cookie)]
+            return answer
+        case .isWrong:
+            Console.error("wrong password from \(caller.address)")
+            return .text("wrong password", .forbidden)
+        case .wait(let seconds):
+            var answer = DashboardAnswer.text(
+                "too many wrong passwords: try again in \(seconds) s", .tooManyRequests)
+            answer.fields = [("Retry-After", "\(seconds)")]
+            return answer
+        }
+    }
+}
+
+extension CommandFailure {
+    /// The daemon's status, or else 400 for a request that the dashboard itself refuses, such as a faulty compose text.
+    var dashboardStatus: Int {
+        httpStatus ?? ([.refused, .wrongUsage].contains(status) && disconnection == nil ? 400 : 502)
+    }
+}
+
+extension DashboardAnswer {
+    fileprivate static func lines(_ lines: AsyncThrowingStream<[UInt8], any Error>) -> DashboardAnswer {
+        // Without this field, nginx holds lines back until its buffer is full.
+        DashboardAnswer(type: "application/x-ndjson", fields: [("X-Accel-Buffering", "no")], body: .stream(lines))
+    }
+}
+
+extension DashboardCaller {
+    fileprivate init(_ request: DashboardRequest, token: String?, wish: Wish) {
+        let head = request.head
+        isChange = wish == .shell || head.method != .GET && head.method != .HEAD
+        let hosts = head.headers["host"]
+        host = hosts.count == 1 ? hosts[0] : nil
+        origin = head.headers.first(name: "origin")
+        site = head.headers.first(name: "sec-fetch-site")
+        for pair in head.headers[canonicalForm: "cookie"].joined(separator: ";").split(separator: ";") {
+            let words = pair.trimmingCharacters(in: .whitespaces).split(separator: "=", maxSplits: 1).map(String.init)
+            if words.count == 2 { cookies[words[0]] = words[1] }
+        }
+        self.token = token
+        self.wish = wish
+        address = request.address
+        // A reverse proxy on this machine appends the address of its own client last.
+        if DashboardAddress.isLocal(address), let client = head.headers[canonicalForm: "x-forwarded-for"].last,
+            AddressText.isValid(String(client))
+        {
+            address = String(client)
+        }
+    }
+}

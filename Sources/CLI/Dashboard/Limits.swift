@@ -1,0 +1,53 @@
+/// All limits of this module.
+enum DashboardLimits {
+    /// Tasks in the dashboard's picture of the cluster.
+    static let picturedTasks: UInt64 = 10_000
+    /// Size of a dashboard request, and the timeout for receiving it.
+    static let requestBytes = 16 << 10
+    static let requestSeconds: Int64 = 10
+    /// Size of a request from a browser that is logged in, such as a compose file or a config in JSON.
+    static let draftBytes = 8 << 20
+    /// Log lines that the dashboard shows initially, and the most that it shows on request or catches up on.
+    static let lines = 100
+    static let missedLines = 2_000
+    /// Names of tasks and nodes that one log stream caches.
+    static let logNames = 4_096
+    /// Chunks buffered for a slow browser. Must exceed ``missedLines``, which arrive at once.
+    static let pieces = 4_096
+    /// Repositories of the cluster's registry that the dashboard lists, each with a request of its own.
+    static let repositories = 500
+    /// Entries of the audit log on a stack's page.
+    static let auditEntries = 20
+    /// Concurrent sessions. A new one evicts the oldest.
+    static let sessions = 100
+    static let sessionSeconds: Int64 = 24 * 3600
+    /// Shells that are open at once, in all browsers together.
+    static let shells = 32
+    /// Timeout for starting a shell, and the size of its output before it reports its process ID.
+    static let shellStartSeconds = 60
+    static let shellStartBytes = 64 << 10
+    /// Interval at which an idle shell's login and connection are checked.
+    static let shellCheckSeconds = 1
+    /// Time between SIGHUP and SIGKILL for a shell whose browser has left.
+    static let shellHangUpSeconds = 5
+    /// Size of a WebSocket message from the browser, and the number of its frames.
+    static let socketMessageBytes = 64 << 10
+    static let socketMessageFrames = 1_024
+    /// Ping interval. Proxies commonly close a connection after 60 idle seconds.
+    static let socketPingSeconds: Int64 = 20
+    /// Consecutive unanswered pings after which the browser counts as gone.
+    static let socketUnansweredPings = 6
+    /// Timeout for the browser's answer to a close frame.
+    static let socketCloseSeconds: Int64 = 30
+    /// Minimum password length: the password gives control of the cluster.
+    static let passwordCharacters = 12
+    /// Rate limit for wrong passwords: the burst, then the seconds per attempt. First per client, then for all clients
+    /// together.
+    static let guesses: Int64 = 5
+    static let guessSeconds: Int64 = 10
+    static let guessesOfAll: Int64 = 50
+    static let guessOfAllSeconds: Int64 = 1
+    /// Interval at which the dashboard's certificate files are checked.
+    static let certificateSeconds = 60
+    static let certificateBytes = 1 << 20
+}

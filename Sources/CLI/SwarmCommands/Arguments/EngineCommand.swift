@@ -1,0 +1,65 @@
+package import ArgumentParser
+import ClusterModel
+import Foundation
+package import SwarmClient
+
+/// A command that talks to the daemon.
+package protocol EngineCommand: AsyncParsableCommand {
+    var connection: ConnectionOptions { get }
+    /// Whether the choice of `swarmctl context use` applies.
+    static var usesCurrentContext: Bool { get }
+    func run(_ engine: EngineClient) async throws
+}
+
+extension EngineCommand {
+    package static var usesCurrentContext: Bool { true }
+
+    package mutating func run() async throws {
+        let environment = ProcessInfo.processInfo.environment
+        var engine = try connection.engine(environment, usesCurrentContext: Self.usesCurrentContext)
+        let scope = engine.context == nil ? .node : CommandScope(self)
+        var failover: ManagerFailover?
+        if scope != .node, let name = engine.context {
+            failover = ManagerFailover(context: name, in: ContextStore(environment: environment), own: engine)
+        }
+        if let failover { engine = try await failover.start(needsManager: scope.needsManager) }
+        try await scope.check(at: engine)
+        if self is any WaitingCommand { engine.restart = DaemonRestart() }
+        do {
+            try await run(engine)
+            if scope == .members { await failover?.refresh() }
+        } catch var failure as CommandFailure where failure.cause == .noSuchContainer {
+            if let tasks = await engine.tasks(insteadOf: failure, for: self) {
+                failure.message = tasks
+            } else if await engine.isWorker {
+                failure.message += "\nThis node is a worker: tasks on other nodes are reached from a manager"
+            } else {
+                let hints = await engine.fullNameHints(for: failure)
+                failure.message += hints
+            }
+            throw failure
+        } catch var failure as CommandFailure where failure.disconnection != nil {
+            if let progress = CommandInterruption.progress { failure.message += "\n" + progress }
+            throw failure
+        } catch var failure as CommandFailure {
+            let hints = await engine.fullNameHints(for: failure)
+            failure.message += hints
+            throw failure
+        }
+    }
+}
+
+/// A command that waits for the cluster, and continues if its daemon restarts meanwhile.
+protocol WaitingCommand: EngineCommand {}
+
+extension ServiceCreate: WaitingCommand {}
+extension ServiceUpdate: WaitingCommand {}
+extension ServiceScale: WaitingCommand {}
+extension ServiceRollback: WaitingCommand {}
+extension ServicePromote: WaitingCommand {}
+extension ServiceRun: WaitingCommand {}
+extension ServiceRebalance: WaitingCommand {}
+extension NodeRebalance: WaitingCommand {}
+extension StackDeploy: WaitingCommand {}
+extension StackRollbackCommand: WaitingCommand {}
+extension StackRemove: WaitingCommand {}

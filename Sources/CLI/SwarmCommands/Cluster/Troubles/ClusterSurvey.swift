@@ -1,0 +1,147 @@
+package import DockerSchema
+package import SwarmClient
+
+/// One look at the whole cluster: the dashboard's overview, and that of `status` with an older daemon.
+package struct ClusterSurvey: Sendable {
+    package var nodes: [Docker.Node] = []
+    package var services: [Docker.Service] = []
+    /// The number of completed tasks by service ID.
+    package var ended: [String: Int] = [:]
+    /// The tasks of services that are in trouble, by service ID.
+    var inside: [String: TasksOfService] = [:]
+    package var usage = ClusterUsage()
+    var volumes: [Docker.ClusterVolume] = []
+    /// Nil for an older daemon, whose troubles are derived from ``inside`` and ``volumes``.
+    var problems: [Docker.ClusterProblem]?
+
+    /// Failures first.
+    package var troubles: [ClusterTrouble] {
+        let byName = { (a: ClusterTrouble, b: ClusterTrouble) in a.name < b.name }
+        var found: [ClusterTrouble]
+        if let problems {
+            found = problems.map { ClusterTrouble($0) }
+            found += nodes.compactMap { node -> ClusterTrouble? in
+                if node.Status.Conditions?.contains(where: \.isOfRoom) == true { return nil }
+                guard let disk = usage.disk(of: node.ID), let reason = NodeDisks.trouble(of: disk) else { return nil }
+                return ClusterTrouble(
+                    kind: .node, id: node.ID, name: node.Description?.Hostname ?? node.ID, reasons: [reason])
+            }.sorted(by: byName)
+        } else {
+            found = nodes.compactMap { ClusterTrouble($0, state: row(of: $0)["StatusText"] ?? "") }.sorted(by: byName)
+            found += services.filter { $0.needsAttention(ended: ended[$0.ID] ?? 0) }
+                .compactMap { ClusterTrouble($0, inside[$0.ID]) }.sorted(by: byName)
+            found += volumes.filter { !$0.Problems.isEmpty }.map { ClusterTrouble($0) }
+        }
+        return found.filter(\.isFailure) + found.filter { !$0.isFailure }
+    }
+
+    /// The names of the services whose volumes have a problem.
+    package var servicesAtRisk: Set<String> {
+        guard let problems else { return Set(volumes.filter { !$0.Problems.isEmpty }.flatMap(\.Services)) }
+        let all = problems + problems.flatMap(\.Consequences)
+        return Set(all.filter { $0.Object == "volume" }.flatMap(\.Services))
+    }
+
+    /// The node's row of `node ls`, with the use of its disk.
+    package func row(of node: Docker.Node) -> [String: String] {
+        var row = NodeList.row(node, own: "", tls: nil, forQuiet: true)
+        let disk = usage.disk(of: node.ID)
+        row["DiskPerc"] = disk.map { "\(NodeDisks.usedPercent(of: $0))%" }
+        if let trouble = NodeList.trouble(of: node, among: nodes, disk: disk.flatMap(NodeDisks.trouble)) {
+            row["StatusText", default: ""] += " (\(trouble))"
+        }
+        return row
+    }
+}
+
+extension ClusterSurvey {
+    /// - Parameter previous: the figures of the last survey, from which rates are computed.
+    package init(_ engine: EngineClient, usage previous: ClusterUsage) async throws {
+        async let listed = engine.get(["services"], [("status", "true")], as: [Docker.Service].self)
+        let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
+        var usage = previous
+        usage.update(nodes, only: nil)
+        let asked = usage.next(limit: CommandLimits.nodesAtOnce)
+        await withTaskGroup(of: (String, Result<[Docker.ContainerStats], CommandFailure>).self) { group in
+            for node in asked {
+                // Never wait for a second sample, not even the first time: the next survey provides it.
+                group.addTask {
+                    let usage = await engine.usage(of: node, [("one-shot", "1")])
+                    return (node, usage)
+                }
+            }
+            for await (node, answer) in group { usage.note(answer, of: node) }
+        }
+        let services = try await listed
+        let ended = try await engine.endedTasks(of: services)
+        let problems = try await engine.problems()?.Problems
+        let troubled = services.filter { problems == nil && $0.needsAttention(ended: ended[$0.ID] ?? 0) }
+            .sorted { $0.Spec.Name ?? "" < $1.Spec.Name ?? "" }
+        let explained = ServiceTrouble.explained(among: troubled, limit: CommandLimits.troubledServices)
+        let inside = try await engine.tasks(ofServices: explained.map(\.ID))
+        let volumes = problems == nil ? try await engine.troubledVolumes() : []
+        self.init(
+            nodes: nodes, services: services, ended: ended, inside: inside, usage: usage, volumes: volumes,
+            problems: problems)
+    }
+}
+
+/// All tasks of a service.
+package struct TasksOfService {
+    package var tasks: [Docker.Task]
+    /// The IDs of those that were created from its newest spec.
+    package var current: Set<String>
+
+    package init(tasks: [Docker.Task], current: Set<String>) { (self.tasks, self.current) = (tasks, current) }
+}
+
+extension EngineClient {
+    /// - Returns: the tasks by service ID.
+    package func tasks(ofServices ids: [String]) async throws -> [String: TasksOfService] {
+        guard !ids.isEmpty else { return [:] }
+        let filters = ids.map { ("service", $0) }
+        let tasks = try await get(["tasks"], try EngineClient.filters(filters), as: [Docker.Task].self)
+        let current = try await upToDateTasks(filters)
+        let byService = Dictionary(grouping: tasks) { $0.ServiceID ?? "" }
+        return Dictionary(ids.map { ($0, .init(tasks: byService[$0] ?? [], current: current)) }) { first, _ in first
+        }
+    }
+
+    fileprivate func troubledVolumes() async throws -> [Docker.ClusterVolume] {
+        do {
+            return try await clusterVolumes(.stored, try EngineClient.filters([("problems", "true")])).Volumes
+        } catch let failure as CommandFailure where failure.httpStatus == 404 {
+            // An older daemon has neither backups nor copies.
+            return []
+        }
+    }
+
+    /// Counts the completed tasks of each service that does not restart them.
+    fileprivate func endedTasks(of services: [Docker.Service]) async throws -> [String: Int] {
+        let asked = services.filter { $0.isShortOfTasks && $0.isDoneOnce }
+        guard !asked.isEmpty else { return [:] }
+        // Tasks from before the last update do not count.
+        let filters = try EngineClient.filters(asked.map { ("service", $0.ID) } + [("_up-to-date", "true")])
+        let tasks = try await get(["tasks"], filters, as: [Docker.Task].self)
+        return Dictionary(grouping: tasks.filter { $0.Status.State == "complete" }) { $0.ServiceID ?? "" }
+            .mapValues(\.count)
+    }
+}
+
+extension Docker.Service {
+    private var missingTasks: Int {
+        Int(clamping: ServiceStatus?.DesiredTasks ?? 0) - Int(clamping: ServiceStatus?.RunningTasks ?? 0)
+    }
+
+    fileprivate var isShortOfTasks: Bool { JobStatus == nil && missingTasks > 0 }
+
+    /// The API reports a job that failed permanently as a paused update.
+    ///
+    /// - Parameter ended: the number of its completed tasks.
+    package func lacksTasks(ended: Int) -> Bool { JobStatus == nil ? missingTasks > ended : isPaused }
+
+    fileprivate func needsAttention(ended: Int) -> Bool { isPaused || lacksTasks(ended: ended) }
+
+    /// Whether completed tasks are not restarted.
+    var isDoneOnce: Bool { Spec.TaskTemplate?.RestartPolicy?.Condition ?? "any" != "any" }
+}

@@ -1,0 +1,48 @@
+package import ArgumentParser
+import LocalLab
+
+extension CommandGroup {
+    /// The top-level commands, in the order of `--help`. The parameters are those of the modules that import this one.
+    package static func all(dashboard: any ParsableCommand.Type, migrate: any ParsableCommand.Type) -> [CommandGroup] {
+        [
+            CommandGroup(
+                name: "Cluster",
+                subcommands: [
+                    InitCommand.self, JoinCommand.self, LeaveCommand.self, TokenCommand.self, NodeCommand.self,
+                    UpdateCommand.self, dashboard, EventsCommand.self, AuthorityCommand.self,
+                    UnlockCommand.self, UnlockKeyCommand.self, BackupCommand.self, RestoreCommand.self,
+                    RecoverCommand.self, UpgradeCommand.self, migrate, UserCommand.self, WhoAmICommand.self,
+                    AuditCommand.self, StatusCommand.self, NotifyCommand.self,
+                ]),
+            CommandGroup(
+                name: "Application",
+                subcommands: [
+                    StackCommand.self, GitCommand.self, ServiceCommand.self, HTTPCommand.self, NetworkCommand.self,
+                    SecretCommand.self,
+                    ConfigCommand.self,
+                ]),
+            CommandGroup(
+                name: "Container",
+                subcommands: [
+                    RunCommand.self, PSCommand.self, ExecCommand.self, LogsCommand.self, AttachCommand.self,
+                    CreateCommand.self, StartCommand.self, StopCommand.self, RestartCommand.self, KillCommand.self,
+                    RemoveCommand.self, InspectCommand.self, StatsCommand.self, TopCommand.self, CopyCommand.self,
+                    WaitCommand.self, PauseCommand.self, UnpauseCommand.self, RenameCommand.self, PortCommand.self,
+                    PortForwardCommand.self, DiffCommand.self, CommitCommand.self, ExportCommand.self,
+                    ContainerCommand.self, VolumeCommand.self,
+                ]),
+            CommandGroup(
+                name: "Image",
+                subcommands: [
+                    ImageCommand.self, BuildCommand.self, BuilderCommand.self, ManifestCommand.self, LoginCommand.self,
+                    LogoutCommand.self, RegistryCommand.self, SearchCommand.self,
+                ]),
+            CommandGroup(
+                name: "Machine",
+                subcommands: [
+                    InfoCommand.self, VersionCommand.self, CheckCommand.self, SystemCommand.self, ContextCommand.self,
+                    LabCommand.self, DeployCommitCommand.self,
+                ]),
+        ]
+    }
+}
