@@ -23,8 +23,8 @@ import Testing
         var cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
         cluster.repositories = [BackupRepository(location: "/b", password: "p")]
         let tables = ClusterTables(objects: [ClusterObject.cluster(cluster)], index: 1)
-        func update(_ current: ServiceSpec?, to asked: ServiceSpec, knowsKeys: Bool = false) -> ServiceSpec {
-            let kept = KeptProtection(asked, replacing: current, knowsKeys: knowsKeys, in: tables)
+        func update(_ current: ServiceSpec?, to asked: ServiceSpec, isWhole: Bool = false) -> ServiceSpec {
+            let kept = KeptProtection(asked, replacing: current, isWhole: isWhole, in: tables)
             var next = kept.spec
             next.spellsOutProtection = kept.isSpelledOut
             return next
@@ -33,7 +33,7 @@ import Testing
         keyed.labels[SlotHomes.label] = "true"
         #expect(update(keyed, to: spec([:])) == keyed)
         #expect(update(update(keyed, to: keyed), to: spec([:])) == keyed)
-        #expect(update(keyed, to: spec([:]), knowsKeys: true) == spec([:]))
+        #expect(update(keyed, to: spec([:]), isWhole: true) == spec([:]))
         let off = spec(["swarm.standby": "false", "swarm.backup": "false"])
         #expect(update(spec(both), to: off) == spec(["swarm.standby": "false"]))
         #expect(update(update(nil, to: spec(both)), to: spec([:])) == spec([:]))

@@ -25,7 +25,7 @@ import Testing
         with others: [Change] = []
     ) throws -> Service {
         let service = Service(id: ServiceID(value: 9), spec: spec("new", text))
-        let rule = VolumeRivals(test.tables, now: test.world.now + .seconds(60), isReviewed: isReviewed, givers: givers)
+        let rule = VolumeRivals(test.tables, isReviewed: isReviewed, givers: givers)
         try test.apply(rule.marking(others + [.create(.service(service))]))
         return try test.world.stored(service)
     }
@@ -58,13 +58,21 @@ import Testing
         #expect(new.rivals == [old.id])
     }
 
+    @Test(arguments: [true, false]) func aTwinInTheStackWaitsOnlyForAServiceThatHasRun(hasRun: Bool) throws {
+        var test = try TransferWorld()
+        if !hasRun { test.silent = [0, 1, 2] }
+        let old = try test.deploy { $0 = spec("old", "s app /d mongod") }
+        try test.play(for: 60, step: 60)
+        #expect(try add("s app /d mongod", to: &test).rivals == (hasRun ? [old.id] : []))
+    }
+
     @Test func aVolumeMayBeGivenUpAfterItWasTaken() throws {
         var test = try TransferWorld()
         let first = try test.deploy { $0 = spec("old", "s a /a") }
         let new = try add("s b /b", to: &test)
         var old = try test.world.stored(first)
         old.spec.task.container.mounts = []
-        try test.apply(VolumeRivals(test.tables, now: test.world.now).marking([.update(.service(old), bySpec: true)]))
+        try test.apply(VolumeRivals(test.tables).marking([.update(.service(old), bySpec: true)]))
         #expect(test.tables.rivals(of: old.id) == [new.id])
     }
 
@@ -75,7 +83,7 @@ import Testing
         new.spec.task.container.image = "mongo:2"
         let update: [Change] = [.update(.service(new), bySpec: true)]
         #expect(new.rivals.isEmpty)
-        #expect(VolumeRivals(test.tables, now: test.world.now + .seconds(60)).marking(update) == update)
+        #expect(VolumeRivals(test.tables).marking(update) == update)
     }
 
     @Test(arguments: [
@@ -118,7 +126,7 @@ import Testing
         description?.volumes = [NodeVolume(name: "data", usedAt: .zero, service: old.id)]
         try test.world.apply([.observeNode(node.id, node.status, description)])
         let twin = Service(id: ServiceID(value: 9), spec: spec("new", "t app /d"))
-        let warnings = VolumeRivals(test.tables, now: test.world.now).warnings(for: twin)
+        let warnings = VolumeRivals(test.tables).warnings(for: twin)
         #expect(
             warnings.count == 1 && warnings[0].contains(isSticky ? "only one of the two runs" : "both write to data"))
         let new = try add("t app /d", to: &test)

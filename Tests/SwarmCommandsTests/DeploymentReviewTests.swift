@@ -164,8 +164,10 @@ import Testing
         let text =
             "services: {a: {image: a, volumes: [\"/d:/d\"], command: node}, b: {image: a, volumes: [\"/d:/d\"], command: npm}}"
         let writers = try plan([text]).services.map { VolumeWriter(Docker.ServiceSpec($0.spec), of: "/d") }
-        #expect(writers[0].mayBeSame(as: writers[1], isNextVersion: true))
-        #expect(!writers[0].mayBeSame(as: writers[1], isNextVersion: false))
+        let verdicts = [true, false].map {
+            SecondWriter.verdict(for: writers[0], beside: writers[1], .leftOut(isNextVersion: $0))
+        }
+        #expect(verdicts == [.isRefused, .warns])
     }
 
     private static let groups: [(String, [String?])] = [

@@ -48,7 +48,7 @@ extension Simulation {
     /// - Parameter interest: the coverage case to count once the changes are applied.
     func propose(_ changes: [Change], through process: ManagerProcess, as interest: Interest? = nil) {
         if changes.isEmpty { return }
-        let changes = VolumeRivals(process.tables, now: wallClock(of: process.id)).marking(changes)
+        let changes = VolumeRivals(process.tables).marking(changes)
         noteProposal(changes, in: process.tables)
         let transaction = Transaction(changes, time: wallClock(of: process.id)).checked(in: process.tables)
         process.propose(transaction) { [self] outcome in

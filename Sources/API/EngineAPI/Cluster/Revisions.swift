@@ -154,7 +154,7 @@ extension EngineAPI {
                     defer { rest = rest.dropFirst(step.count) }
                     return Array(rest.prefix(step.count))
                 }
-                let rivals = VolumeRivals(tables, now: cluster.now())
+                let rivals = VolumeRivals(tables)
                 for step in steps.map({ rivals.marking($0, of: Array(steps.joined())) }) {
                     _ = try await propose(step, in: tables)
                     written += 1

@@ -79,7 +79,7 @@ extension Service: UpdatableKind {
                 try EngineAPI.checkVersion(version, service.meta, "service \(service.spec.name)")
                 let updated = try ServiceChanges.rolledBack(service, to: rollback, in: tables, now: now)
                 effects = api.updateWarnings(from: service, to: updated, in: tables, now: now)
-                return VolumeRivals(tables, now: now).marking(
+                return VolumeRivals(tables).marking(
                     api.changes(from: service, to: updated, in: tables, now: now))
             }
             return try Reply.json(Docker.Updated(Version: written).adding(effects))
@@ -106,7 +106,7 @@ extension Service: UpdatableKind {
         } else if body.value.Mode?.Replicated != nil {
             ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
         }
-        let protection = KeptProtection(spec, replacing: current.spec, knowsKeys: exchange.isFromSwarmctl, in: tables)
+        let protection = KeptProtection(spec, replacing: current.spec, isWhole: body.value.isWhole, in: tables)
         spec = protection.spec
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
@@ -145,7 +145,8 @@ extension Service: UpdatableKind {
         if spec.task.container.imageNames != current.spec.task.container.imageNames {
             warnings += await api.shareImages(of: spec)
         }
-        warnings += exchange.volumeWarnings(for: wanted, in: tables, now: now)
+        let writers = WriterDeclaration(exchange, body.value, spec, isNew: false)
+        warnings += writers.warnings(for: wanted, in: tables, now: now)
         warnings += Confinement.warnings(ofVolumesOf: wanted, by: api.caller, in: tables)
         let former = await FormerBackups(of: spec, replacing: current, in: tables, api: api)
         warnings += former.warnings
@@ -163,7 +164,7 @@ extension Service: UpdatableKind {
             return try release.updates(for: spec, in: tables, now: now).flatMap {
                 api.changes(from: $0.former, to: $0.service, in: tables, now: now)
             }
-                + exchange.rivals(in: tables, now: now).marking(
+                + writers.rivals(in: tables).marking(
                     api.changes(from: service, to: updated, in: tables, now: now))
         }
         return try Reply.json(
@@ -225,7 +226,7 @@ extension EngineAPI {
         if picksName { spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
         try ServiceValidation.validateAlone(spec)
         ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
-        let protection = KeptProtection(spec, replacing: nil, knowsKeys: exchange.isFromSwarmctl, in: tables)
+        let protection = KeptProtection(spec, replacing: nil, isWhole: body.value.isWhole, in: tables)
         spec = protection.spec
         try ServiceChanges.checkPolicyLabels(of: spec, in: tables)
         warnings += protection.warnings + ServiceChanges.removeUnreadSettings(from: &spec, in: tables)
@@ -254,14 +255,15 @@ extension EngineAPI {
         let former = await FormerBackups(of: spec, replacing: nil, in: tables, api: self)
         former.bind(&service)
         warnings += former.warnings
-        warnings += exchange.volumeWarnings(for: service, in: tables, now: now)
+        let writers = WriterDeclaration(exchange, body.value, spec, isNew: true)
+        warnings += writers.warnings(for: service, in: tables, now: now)
         warnings += Confinement.warnings(ofVolumesOf: service, by: caller, in: tables)
         let written = try await write(picksName: picksName) { tables in
             if picksName { service.spec.name = ServiceName.free(for: spec.task.container.image, in: tables) }
             try ServiceName.checkIsFree(service.spec.name, in: tables)
             return try release.updates(for: service.spec, in: tables, now: now).flatMap {
                 changes(from: $0.former, to: $0.service, in: tables, now: now)
-            } + exchange.rivals(in: tables, now: now).marking([.create(.service(service))])
+            } + writers.rivals(in: tables).marking([.create(.service(service))])
         }
         return try Reply.json(
             Docker.Created(ID: service.id.description, Warnings: warnings, Version: written).adding(delays),

@@ -10,10 +10,11 @@ extension StackDeployment {
             of: plan.name, from: objects.services(of: plan.name), to: plan.services.map { Docker.ServiceSpec($0.spec) })
     }
 
-    /// The query that names the services which stay in the files, and hand a volume over to this one.
+    /// The query that declares the stack's writers as reviewed, and names the services which stay in the files and
+    /// hand a volume over to this one.
     func volumeGivers(for spec: ServiceSpec) -> [(String, String)] {
         let sources = Set(spec.task.writtenStores.map(\.source))
-        return objects.services(of: plan.name).compactMap { service in
+        let givers = objects.services(of: plan.name).compactMap { service -> (String, String)? in
             let mounts = service.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
             guard mounts.contains(where: { sources.contains($0.Source ?? "") }),
                 let next = plan.services.first(where: { $0.spec.name == service.Spec.Name })?.spec,
@@ -21,6 +22,7 @@ extension StackDeployment {
             else { return nil }
             return ("volumesFrom", next.name)
         }
+        return sources.isEmpty ? [] : givers + [("writersReviewed", "true")]
     }
 
     /// Removes the services whose volumes the revision gives to others, and waits for their tasks. The managers'

@@ -46,8 +46,10 @@ struct VolumeSuccession {
         for former in services where !names.contains(former.Spec.Name ?? "") && !former.isPreDeploy {
             let volumes = former.Spec.TaskTemplate?.writableVolumes ?? []
             for gain in gains where volumes.contains(gain.volume) {
-                let mayBeSame = gain.writer.mayBeSame(
-                    as: VolumeWriter(former.Spec, of: gain.volume), isNextVersion: isNextVersion)
+                let mayBeSame =
+                    SecondWriter.verdict(
+                        for: gain.writer, beside: VolumeWriter(former.Spec, of: gain.volume),
+                        .leftOut(isNextVersion: isNextVersion)) == .isRefused
                 handovers.append(
                     Handover(volume: gain.volume, former: former, successor: gain.service, mayBeRenaming: mayBeSame))
             }

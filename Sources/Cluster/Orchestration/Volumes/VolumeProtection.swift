@@ -63,11 +63,6 @@ extension ContainerSpec {
         "/bitnami/mysql", "/bitnami/mariadb", "/bitnami/mongodb",
     ]
 
-    /// The last part of the image's repository: `postgres`.
-    var imageBaseName: String {
-        String((image.split(separator: "/").last ?? "").prefix { $0 != ":" && $0 != "@" })
-    }
-
     var runsDatabaseServer: Bool {
         guard let program = (command + arguments).first, !program.hasPrefix("-") else {
             return Self.databaseImages.contains(imageBaseName)

@@ -2,24 +2,20 @@ public import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Decides which services must not write to a volume together: `Service.rivals`. Agents start no task beside a rival's.
+/// Applies ``SecondWriter`` to a request, and stores the result as `Service.rivals`. Agents start no task beside a rival's.
 ///
 /// The decision is made once, when a service gets the volume. So services that share one go on doing so through
 /// updates, restarts and upgrades, in whatever order their tasks start.
 public struct VolumeRivals {
-    /// A service whose tasks are younger than this may be part of the deployment that is under way.
-    private static let deploymentTime = Duration.seconds(1)
-
     private let tables: ClusterTables
-    private let now: Timestamp
     private let isReviewed: Bool
     private let givers: [String]
 
     /// - Parameters:
     ///   - isReviewed: the client checks the running writers of the service's stack itself.
     ///   - givers: the names of services from which the client is about to take the volumes.
-    public init(_ tables: ClusterTables, now: Timestamp, isReviewed: Bool = false, givers: [String] = []) {
-        (self.tables, self.now, self.isReviewed, self.givers) = (tables, now, isReviewed, givers)
+    public init(_ tables: ClusterTables, isReviewed: Bool = false, givers: [String] = []) {
+        (self.tables, self.isReviewed, self.givers) = (tables, isReviewed, givers)
     }
 
     /// A user's changes, with the rivals of each service that gets a volume or gives one up.
@@ -69,9 +65,9 @@ public struct VolumeRivals {
         return waits
             + tables.services.sorted.compactMap { other -> String? in
                 guard other.id != service.id, !rivals.contains(other.id), !other.spec.sharesVolumes,
-                    !other.spec.mode.isJob,
+                    !other.spec.mode.isJob, !givers.contains(other.spec.name),
                     let store = service.spec.task.stores(sharedWith: other.spec.task).first(where: {
-                        gained.contains($0.own) && isTwin(service, other, $0)
+                        gained.contains($0.own) && [.warns, .waits].contains(verdict(service, other, $0))
                     })
                 else { return nil }
                 return "services \(service.spec.name) and \(other.spec.name) run the same program, and both write to "
@@ -118,7 +114,9 @@ public struct VolumeRivals {
             if pairs.isEmpty { continue }
             // If they have shared another volume before, that decision stands.
             let isNewPair = pairs.count == all.count
-            if givers.contains(other.spec.name) || isNewPair && pairs.contains(where: { isRival(service, other, $0) }) {
+            if isNewPair || givers.contains(other.spec.name),
+                pairs.contains(where: { verdict(service, other, $0) == .waits })
+            {
                 rivals.insert(other.id)
             } else if isNewPair {
                 partners.append(other.id)
@@ -135,39 +133,38 @@ public struct VolumeRivals {
         return (rivals, partners.sorted())
     }
 
-    /// A twin may be meant to run beside the other, as with blue and green.
-    private func isRival(_ service: Service, _ other: Service, _ store: (own: WrittenStore, other: WrittenStore))
-        -> Bool
+    private func verdict(_ service: Service, _ other: Service, _ store: (own: WrittenStore, other: WrittenStore))
+        -> SecondWriter.Verdict
     {
-        isTwin(service, other, store) && tables.isProtected(store.own.source, by: [service.spec, other.spec])
+        SecondWriter.verdict(
+            for: service.spec.writer(of: store.own), beside: other.spec.writer(of: store.other),
+            standing(of: other, beside: service, on: store.own))
     }
 
-    /// Whether the service seems to be the other one by a new name, and not a second program that works with it.
-    private func isTwin(_ service: Service, _ other: Service, _ store: (own: WrittenStore, other: WrittenStore)) -> Bool
-    {
-        let (own, theirs) = (service.spec.task.container, other.spec.task.container)
+    private func standing(of other: Service, beside service: Service, on store: WrittenStore) -> SecondWriter.Standing {
+        if givers.contains(other.spec.name) { return .leaving }
         let isOfStack = !service.spec.task.stack.isEmpty && service.spec.task.stack == other.spec.task.stack
         let isIdle = other.wantedMode == .replicated(0)
-        if isReviewed, isOfStack, !isIdle { return false }
-        if own.servesDatabase(in: store.own), theirs.servesDatabase(in: store.other) {
-            return own.environment.filter { $0.hasPrefix("PGDATA=") }
-                == theirs.environment.filter { $0.hasPrefix("PGDATA=") }
+        if isReviewed, isOfStack, !isIdle { return .accepted }
+        return .unstated {
+            // Docker's client creates the services of a file one by one, and does not say that they belong together.
+            let isOwner = isOfStack ? isIdle && !isReviewed || hasRun(other, on: store) : keepsData(other, in: store)
+            return SecondWriter.Use(
+                isOwner: isOwner, isProtected: tables.isProtected(store.source, by: [service.spec, other.spec]))
         }
-        // A program that runs in several replicas on one volume is made for several writers.
-        for spec in [service.spec, other.spec] where !store.own.source.contains(".Task.Slot") {
-            if case .replicated(2...) = spec.mode { return false }
-        }
-        guard store.own.mount.target.pathNames == store.other.mount.target.pathNames, own.runsSameProgram(as: theirs)
-        else { return false }
-        if isOfStack {
-            return isIdle && !isReviewed
-                || tables.tasks(of: other.id).contains {
-                    $0.meta.createdAt + Self.deploymentTime <= now
-                        && $0.spec.writtenStores.contains(where: store.own.overlaps)
-                }
-        }
-        return other.spec.keepsDatabase
-            || tables.nodes.sorted.contains { $0.volumes.named(store.own.source)?.service == other.id }
+    }
+
+    private func hasRun(_ service: Service, on store: WrittenStore) -> Bool {
+        service.volumeBindings.contains { $0.volume == store.source }
+            || tables.tasks(of: service.id).contains {
+                $0.status.state >= .starting && $0.spec.writtenStores.contains(where: store.overlaps)
+            }
+    }
+
+    /// Whether the service's spec or a `VOLUME` of its image declares that.
+    private func keepsData(_ service: Service, in store: WrittenStore) -> Bool {
+        service.spec.keepsDatabase
+            || tables.nodes.sorted.contains { $0.volumes.named(store.source)?.service == service.id }
     }
 }
 
@@ -191,29 +188,15 @@ extension ServiceSpec {
     var stopsDatabaseFirst: Bool { localVolumeTie == .firm && !sharesVolumes && keepsDatabase }
 
     /// Whether the spec alone shows that a volume takes only one writer.
-    var keepsDatabase: Bool {
-        standbyInterval != nil || task.writtenStores.contains { task.container.servesDatabase(in: $0) }
-    }
-}
+    var keepsDatabase: Bool { standbyInterval != nil || servesDatabase }
 
-extension ContainerSpec {
-    /// Whether nothing that could give a container another role differs. The image's version may.
-    fileprivate func runsSameProgram(as other: ContainerSpec) -> Bool {
-        guard imageBaseName == other.imageBaseName, command + arguments == other.command + other.arguments else {
-            return false
-        }
-        return Set(environment) == Set(other.environment) && hostname == other.hostname
-            && workingDirectory == other.workingDirectory && configs.map(\.id) == other.configs.map(\.id)
-            && Set(mounts.map(\.sourceName)) == Set(other.mounts.map(\.sourceName))
-    }
-}
+    /// Whether a known database server has its data folder in a volume or bind.
+    public var servesDatabase: Bool { task.writtenStores.contains { task.container.servesDatabase(in: $0) } }
 
-extension Mount {
-    fileprivate var sourceName: String {
-        switch source {
-        case .volume(let name, _, _), .bind(let name, _, _): name
-        default: ""
-        }
+    fileprivate func writer(of store: WrittenStore) -> VolumeWriter {
+        VolumeWriter(
+            task.container, mode: mode, source: store.source, targets: [store.mount.target],
+            servesDatabase: task.container.servesDatabase(in: store))
     }
 }
 

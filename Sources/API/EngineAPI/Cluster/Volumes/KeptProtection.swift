@@ -17,21 +17,21 @@ struct KeptProtection {
 
     /// - Parameters:
     ///   - current: nil for a new service.
-    ///   - knowsKeys: whether the client reads the three keys.
-    init(_ asked: ServiceSpec, replacing current: ServiceSpec?, knowsKeys: Bool, in tables: ClusterTables) {
+    ///   - isWhole: the request declares that its spec omits nothing.
+    init(_ asked: ServiceSpec, replacing current: ServiceSpec?, isWhole: Bool, in tables: ClusterTables) {
         spec = asked
-        // Only swarmctl writes the folder's label, so a request with it is an edit of the whole stored spec.
-        let mayLackKeys = asked.stack != nil && asked.labels[ServiceSpec.folderLabel] == nil
+        let isOfStack = asked.stack != nil
         let wasSpelledOut = current?.spellsOutProtection == true
-        if mayLackKeys, !knowsKeys, !wasSpelledOut { keep(of: current, tables) }
+        if isOfStack, !isWhole, !wasSpelledOut { keep(of: current, tables) }
         for (index, mount) in spec.task.container.mounts.enumerated()
         where mount.volume?.labels[Self.backupLabel] == BackupPolicy.off {
             changeLabels(at: index) { $0.filter { !BackupPolicy.isLabel($0.key) } }
         }
-        guard mayLackKeys, warnings.isEmpty, spec.asksForProtection else { return }
-        if knowsKeys {
+        guard isOfStack, warnings.isEmpty, spec.asksForProtection else { return }
+        if isWhole {
+            // A deployment from a folder may have derived the same labels from keys.
             isSpelledOut =
-                wasSpelledOut && spec.isSticky == current?.isSticky
+                wasSpelledOut && spec.labels[ServiceSpec.folderLabel] == nil && spec.isSticky == current?.isSticky
                 && spec.task.container.mounts == current?.task.container.mounts
         } else {
             isSpelledOut = wasSpelledOut || current?.asksForProtection != true
@@ -91,6 +91,12 @@ struct KeptProtection {
         spec.task.container.mounts[index].source = .volume(
             name: name, copiesImageContent: copies, definition: definition)
     }
+}
+
+extension Docker.ServiceSpec {
+    /// Whether the spec is in the API's complete form, which names the runtime. The managers return specs so, and every
+    /// swarmctl sends them so. Docker's client names no runtime in a spec that it converts from a compose file.
+    var isWhole: Bool { TaskTemplate?.Runtime?.isEmpty == false }
 }
 
 extension ServiceSpec {

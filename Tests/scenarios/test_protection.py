@@ -1,0 +1,56 @@
+"""A request ends a volume's protection by what it declares, whichever client sends it."""
+
+from harness import IMAGE, LabCase, releases
+
+# 0.5.0, whose swarmctl declares no more than its spec.
+RELEASE = "3d58e7b6"
+STICKY = {"x-sticky": True}
+
+
+class DeclaredProtection(LabCase):
+    budget_seconds, at_once = 40, 3
+
+    def setUp(self) -> None:
+        # A stack with its folder's name gets a label, which would tell the clients apart too.
+        self.name = f"{self.folder.name}-stack"
+
+    def file(self, *names: str, **keys: object) -> dict:
+        service = {"image": IMAGE, "init": True, "command": "sleep 9999", "volumes": ["data:/data"]} | keys
+        return {"version": "3.8", "services": dict.fromkeys(names or ["db"], service), "volumes": {"data": {}}}
+
+    def sticky(self) -> str | None:
+        return self.bed.get(f"/services/{self.name}_db")["Spec"]["Labels"].get("swarm.sticky")
+
+    def deploy_with_release(self, file: dict) -> None:
+        if RELEASE not in releases.archives():
+            self.skipTest(f"{releases.RELEASED} lacks {RELEASE}")
+        release = releases.unpack(RELEASE)
+        words = ["stack", "deploy", "--detach", "--resolve-image=never", "-c", self.write("old.yml", file), self.name]
+        self.execute(release / "swarmctl", "-H", self.bed.socket("n1"), *words)
+
+    def test_older_swarmctl_ends_it_with_a_file_without_the_key(self) -> None:
+        self.deploy(self.file(**STICKY), "--detach")
+        self.deploy(self.file(**STICKY), client="docker")
+        self.assertEqual(self.sticky(), "true")
+        self.deploy_with_release(self.file())
+        self.assertIsNone(self.sticky())
+
+    def test_dockers_client_ends_it_by_removing_the_label(self) -> None:
+        self.deploy(self.file(**STICKY), "--detach")
+        self.docker("service", "update", "-d", "--no-resolve-image", "--label-rm", "swarm.sticky", f"{self.name}_db")
+        self.assertIsNone(self.sticky())
+
+    def test_older_swarmctl_adds_an_equal_worker(self) -> None:
+        self.deploy_with_release(self.file(**STICKY))
+        self.becomes(lambda: len(self.tasks(f"{self.name}_db")), 1)
+        self.deploy_with_release(self.file("db", "second", **STICKY))
+        self.becomes(lambda: len(self.tasks(f"{self.name}_second")), 1)
+
+    def test_service_that_dockers_client_renames_waits(self) -> None:
+        keys = {"deploy": {"labels": {"swarm.sticky": "true"}}}
+        self.deploy(self.file(**keys), client="docker")
+        self.becomes(lambda: len(self.tasks(f"{self.name}_db")), 1)
+        self.deploy(self.file("new", **keys), client="docker")
+        listing = ["service", "ps", "--no-trunc", f"{self.name}_new"]
+        self.becomes(lambda: "two writers" in self.swarmctl(*listing).text, True)
+        self.assertEqual(self.tasks(f"{self.name}_new"), [])
