@@ -259,6 +259,7 @@ public final class VolumeBackups: Sendable {
             return try await volumes.install(staging, as: name, labels: labels, identity: identity)
                 ?? ""
         }
+        if !result.keptAs.isEmpty { result.warning = volumes.diskWarning(of: name, keptAs: result.keptAs) ?? "" }
         await transfers.restartSending(of: name)
         log.info("the volume \(name) is restored from \(order.snapshot) in \(order.repository.name)")
         update { $0.known.insert(name) }

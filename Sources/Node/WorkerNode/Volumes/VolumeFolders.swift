@@ -199,6 +199,8 @@ extension VolumeFolders {
     /// The label of a volume that is kept aside: its former name.
     static let asideLabel = "swarm.volume.aside-of"
 
+    static func asidePrefix(of name: String) -> String { "\(name.prefix(ModelLimits.volumeNameBytes - 40))-aside-" }
+
     func copy(_ name: String) throws(Failure) -> VolumeCopy? { try VolumeMarker.read("\(path)/\(name)/\(Marker.copy)") }
     func isLocked(_ name: String) -> Bool { File.exists("\(path)/\(name)/\(Marker.locked)") }
 
@@ -228,7 +230,7 @@ extension VolumeFolders {
     /// Renames a volume to `NAME-aside-20261225T140320`, and forgets everything but its data, its identity and the user's labels.
     func keepAside(_ volume: Volume, now: Timestamp) throws(Failure) -> Volume {
         let stamp = now.rfc3339.prefix(19).filter { $0 != "-" && $0 != ":" }
-        let base = "\(volume.name.prefix(ModelLimits.volumeNameBytes - 40))-aside-\(stamp)"
+        let base = "\(VolumeFolders.asidePrefix(of: volume.name))\(stamp)"
         var kept = volume
         kept.name = (1...).lazy.map { $0 == 1 ? base : "\(base)-\($0)" }.first { !File.exists("\(path)/\($0)") } ?? base
         kept.mountpoint = data(kept.name)

@@ -54,6 +54,8 @@ enum VolumeLimits {
     static let sealTimeout = Duration.seconds(10)
     /// Files that a user brings count as complete after this time without a change.
     static let restTime = Duration.seconds(3)
+    /// The same while a container has the volume. No process may have one of the files open then.
+    static let mountedRestTime = Duration.seconds(30)
     /// The least pause between two looks at them.
     static let restInterval = Duration.milliseconds(500)
     static let flushCeiling = Duration.seconds(120)

@@ -51,6 +51,11 @@ struct IdentityMarker: Equatable, StructMessage {
         _ = ioctl(directory, generationRequest, &generation)
         return "\(system.f_fsid):\(status.st_ino):\(generation)"
     }
+
+    /// Whether two stamps differ at most in the file system's id, which a reboot may change.
+    static func isSameInode(_ first: String, _ second: String) -> Bool {
+        first.drop { $0 != ":" } == second.drop { $0 != ":" }
+    }
 }
 
 extension VolumeIdentity {

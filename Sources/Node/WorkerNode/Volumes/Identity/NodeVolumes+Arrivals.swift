@@ -1,4 +1,5 @@
 public import ClusterModel
+import Glibc
 import LinuxSystem
 import Primitives
 import Synchronization
@@ -8,6 +9,7 @@ struct DataArrival: Equatable {
     enum Stage { case awaited, watched, atRest }
 
     var identity: VolumeIdentity
+    var isMounted = false
     var stage = Stage.awaited
 }
 
@@ -41,15 +43,14 @@ extension NodeVolumes {
         }
     }
 
-    /// Begins to watch the files once no container has them mounted.
+    /// Begins to watch the files, and does so anew when the first container mounts them or the last one ends.
     private func isAtRest(_ name: String, _ identity: VolumeIdentity) -> Bool {
         let isMounted = identities.wasMounted(name, since: Clock.now)
-        let watched = DataArrival(identity: identity, stage: .watched)
-        let stage = arrivals.withLock { all -> DataArrival.Stage? in
-            if isMounted || all[name]?.identity != identity { all[name] = DataArrival(identity: identity) }
-            let found = isMounted ? nil : all[name]?.stage
-            if found == .awaited { all[name] = watched }
-            return found
+        let watched = DataArrival(identity: identity, isMounted: isMounted, stage: .watched)
+        let stage = arrivals.withLock { all -> DataArrival.Stage in
+            let known = all[name].flatMap { $0.identity == identity && $0.isMounted == isMounted ? $0.stage : nil }
+            if known ?? .awaited == .awaited { all[name] = watched }
+            return known ?? .awaited
         }
         if stage == .awaited { Task { await self.watch(name, while: watched) } }
         return stage == .atRest
@@ -57,19 +58,38 @@ extension NodeVolumes {
 
     private func watch(_ name: String, while watched: DataArrival) async {
         let folder = folders.data(name)
+        // A container may be pausing in its copying, or may only have served as the target of `cp`.
+        let rest = watched.isMounted ? VolumeLimits.mountedRestTime : VolumeLimits.restTime
+        if watched.isMounted { try? await Task.sleep(for: rest) }
         while arrivals.withLock({ $0[name] == watched }) {
             let (start, time) = (Clock.now, Clock.wallTime)
             // A ctime far in the future stems from a clock that was wrong.
             let isQuiet = try? await OwnThread.run("volume-rest") { () throws -> Bool in
-                VolumeWrites.allEntries(below: folder) { _, change in
-                    change + VolumeLimits.restTime <= time || change > Clock.wallTime + VolumeLimits.restTime
+                let open = watched.isMounted ? Self.openInodes(onDiskOf: folder) : []
+                return VolumeWrites.allEntries(below: folder) { inode, change in
+                    !open.contains(inode) && (change + rest <= time || change > Clock.wallTime + rest)
                 }
             }
             if isQuiet == true {
                 arrivals.withLock { if $0[name] == watched { $0[name]?.stage = .atRest } }
                 return onChange()
             }
-            try? await Task.sleep(for: max(VolumeLimits.restInterval, Clock.now - start))
+            let pause = watched.isMounted ? rest / 3 : VolumeLimits.restInterval
+            try? await Task.sleep(for: max(pause, Clock.now - start))
         }
+    }
+
+    /// The files of that folder's file system that any process has open. Processes may end meanwhile.
+    private static func openInodes(onDiskOf folder: String) -> Set<UInt64> {
+        var (disk, file) = (stat(), stat())
+        guard stat(folder, &disk) == 0 else { return [] }
+        var found: Set<UInt64> = []
+        for process in (try? File.names(in: "/proc")) ?? [] where Int32(process) != nil {
+            for number in (try? File.names(in: "/proc/\(process)/fd")) ?? [] {
+                guard stat("/proc/\(process)/fd/\(number)", &file) == 0, file.st_dev == disk.st_dev else { continue }
+                found.insert(UInt64(file.st_ino))
+            }
+        }
+        return found
     }
 }

@@ -13,7 +13,7 @@ final class VolumeIdentities: Sendable {
         /// The copy of a volume that has neither an identity nor a creation time.
         case unidentified
         /// `_data` is gone, is another directory than the written one and empty, or has lost the files of its standby
-        /// copy while no container had it.
+        /// copy or its backup while no container had it.
         case missing(VolumeIdentity?)
         /// The marker cannot be read now, or has a newer version.
         case unreadable(Failure)
@@ -64,8 +64,19 @@ final class VolumeIdentities: Sendable {
             guard let isEmpty = isEmpty(name) else { return .missing(entry.marker.identity) }
             if entry.marker.directory != stamp {
                 if entry.marker.isWritten, !entry.marker.isEmptied, isEmpty { return .missing(entry.marker.identity) }
+                if entry.asideOf.isEmpty,
+                    let former = returnedDisk(at: name, stamp: stamp, last: entry.marker.directory)
+                {
+                    return .present(VolumeData(identity: former, isWritten: true, target: entry.target))
+                }
                 writes.forget(data)
                 entry.marker.directory = stamp
+            }
+            // Backups of an empty start would in time replace those of the data.
+            if isEmpty, entry.marker.isWritten, !entry.marker.isEmptied, !hasWriter(name),
+                BackupRecord.read(of: name, in: folders).saved != nil
+            {
+                return .missing(entry.marker.identity)
             }
             if entry.marker.expectsFiles, isEmpty {
                 guard hasWriter(name) else { return .missing(entry.marker.identity) }
@@ -89,6 +100,21 @@ final class VolumeIdentities: Sendable {
                     identity: entry.marker.identity, origin: entry.marker.origin, isWritten: entry.marker.isWritten,
                     target: entry.target, asideOf: entry.asideOf))
         }
+    }
+
+    /// The identity of former data whose disk is at the volume's `_data` again. A mounted disk goes along when its volume
+    /// is kept aside, but `fstab` puts it back at the next boot, over the present data.
+    private func returnedDisk(at name: String, stamp: String, last: String) -> VolumeIdentity? {
+        guard !IdentityMarker.isSameInode(stamp, last), (try? LocalMounts.isMounted(folders.data(name))) == true,
+            let names = try? folders.names()
+        else { return nil }
+        for aside in names.filter({ $0.hasPrefix(VolumeFolders.asidePrefix(of: name)) }).sorted(by: >) {
+            guard let marker: IdentityMarker = try? VolumeMarker.read(file(aside)), marker.isWritten, !marker.isEmptied,
+                isEmpty(aside) == true
+            else { continue }
+            return marker.identity
+        }
+        return nil
     }
 
     /// Takes the marks of all orders.

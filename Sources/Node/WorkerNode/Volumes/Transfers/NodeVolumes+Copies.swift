@@ -34,6 +34,26 @@ extension NodeVolumes {
         }
     }
 
+    /// Whether a copy or a backup on another node has replaced this node's volume, which is not kept aside yet.
+    func isTakenOver(_ name: String) -> Bool {
+        let ids = transfers.withLock { all in
+            all.filter { $0.isSource && $0.transfer.phase == .takenOver && $0.transfer.volumes.contains(name) }
+                .map(\.transfer.id)
+        }
+        guard !ids.isEmpty, catalog.copy(of: name) == nil, let identity = data(of: name)?.identity else { return false }
+        // A restored cluster may repeat the order for a volume that has moved back since.
+        return !ids.allSatisfy(identity.handovers.contains)
+    }
+
+    private func checkNotTakenOver(_ name: String) throws(Failure) {
+        guard isTakenOver(name) else { return }
+        let users = claims.activeUsers(of: name).map(\.name).joined(separator: ", ")
+        throw Failure(
+            .conflict,
+            "another node has taken the volume \(name) over. The former data on this node is kept under another name "
+                + "once no container has it" + (users.isEmpty ? "" : ": remove \(users)"))
+    }
+
     /// Keeps a task from creating an empty volume in place of one that a transfer has taken from this node, or has
     /// failed to bring here.
     private func checkPresence(of name: String, for slot: VolumeTransfer.Slot?) throws(Failure) {
@@ -62,6 +82,7 @@ extension NodeVolumes {
                 do throws(Failure) {
                     if !(isArriving && user.kind == .task) { try checkUsable(name) }
                     try checkPresence(of: name, for: slot)
+                    if user.kind == .container { try checkNotTakenOver(name) }
                 } catch {
                     if Clock.now >= end { throw error }
                     return nil
@@ -290,7 +311,16 @@ extension NodeVolumes {
         // Users choose between aside volumes by their times, and a copy is older than its original.
         if let dataTime { catalog.backdate(kept.name, to: dataTime) }
         log.notice("the former data of the volume \(volume.name) is kept as \(kept.name)")
+        if let warning = diskWarning(of: volume.name, keptAs: kept.name) { log.warning("\(warning)") }
         return kept.name
+    }
+
+    /// Nil unless a disk that was mounted at the volume's `_data` has gone aside with it.
+    func diskWarning(of name: String, keptAs kept: String) -> String? {
+        guard (try? LocalMounts.isMounted(folders.data(kept))) == true else { return nil }
+        return
+            "the disk that was mounted at \(folders.data(name)) is now at \(folders.data(kept)), with the former data, "
+            + "and the volume \(name) is on the disk of \(folders.path): change the disk's line in /etc/fstab"
     }
 
     /// Ends all transfers of a node that leaves its cluster, without deleting complete data.
