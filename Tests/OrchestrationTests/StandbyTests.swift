@@ -73,6 +73,25 @@ import Testing
         #expect(Set(test.places(members)) == [0, 1] && Set(standbyNodes) == [0, 1])
     }
 
+    @Test(arguments: [true, false]) mutating func aCopyLeavesTheOnlyManagerWithoutAGap(isSourceLost: Bool) throws {
+        test.hasIdentities = true
+        var manager = try test.node(1)
+        manager.manager = ManagerStatus(raftID: 1, address: "192.0.2.2:2377")
+        try test.apply([.update(.node(manager), bySpec: false)])
+        try test.set(2, .pause)
+        let db = try deploy()
+        test.silent = [2]
+        try test.set(2, .active)
+        try test.play(for: 30, step: 30)
+        #expect(standbyNodes == [1])
+        try test.play(for: 60, step: 30)
+        #expect(standbyNodes == [1, 2])
+        if isSourceLost { try test.set(0, isDown: true) }
+        test.silent = []
+        try test.play(for: 45, step: 15)
+        #expect(test.places(db) == [isSourceLost ? 1 : 0] && standbyNodes == [2] && test.keptAside == [])
+    }
+
     @Test mutating func aCopyFollowsConstraintsThatLeaveItsTaskRunning() throws {
         let db = try test.deploy("db", Self.mounts) {
             $0.task.placement.constraints = [Constraint(key: .hostname, .equal("n1"))]

@@ -23,6 +23,8 @@ private struct LeaseWorld {
     var cut: Set<Link> = []
     /// Only the fence process renews, and there are no heartbeats.
     var isDaemonAway = false
+    /// The fence process finds no container.
+    var isIdle = false
     var hasSaidFarewell = false
     var hasMajority = true
     /// Node 1, which is the only manager, has said farewell.
@@ -128,7 +130,8 @@ private struct LeaseWorld {
         guard !cut.contains(link), answers[link] == nil else { return }
         let (sentAt, now) = (clock(number), clock(3))
         let request = LeaseRequest(held: holder.orders.map(\.lease.id), ended: grantors[number].ended(at: sentAt))
-        let orders = keeper.onRequest(isAway ? LeaseRequest() : request, from: id, tables, now: now)
+        let ofFence = LeaseRequest(idle: isIdle ? request.held : [])
+        let orders = keeper.onRequest(isAway ? ofFence : request, from: id, tables, now: now)
         answer(link) { world in
             if isAway { return world.holder.onRenewal(by: orders, sentAt: sentAt) }
             if number == 0 { world.holder.onAnswer(orders, on: id, sentAt: sentAt) }
@@ -194,6 +197,7 @@ private struct LeaseWorld {
             ("source", 17...18, 19...21, { $0.cut = [.leader(0), .peer(1)] }),
             ("link to the managers", 32...35, 34...37, { $0.cut = [.leader(0)] }),
             ("swarmd", nil, nil, { $0.isDaemonAway = true }),
+            ("swarmd and the task", 48...53, 50...56, { ($0.isDaemonAway, $0.isIdle) = (true, true) }),
         ]
         for (name, killed, stopped, lose) in rows {
             var world = try LeaseWorld()
@@ -225,6 +229,32 @@ private struct LeaseWorld {
         try world.apply(.observeNode(target.id, target.status, target.description))
         try world.run(60)
         #expect(world.fence == (isRefreshed ? .stopped : .pending))
+    }
+
+    enum Doubt: CaseIterable { case none, notRefreshed, laterRun, unstartedTask, returned }
+
+    @Test(arguments: Doubt.allCases) func aLastRefreshEndsTheWaitForTheLease(_ doubt: Doubt) throws {
+        var world = try LeaseWorld()
+        let (source, target) = (LeaseWorld.nodes[0], LeaseWorld.nodes[1])
+        var original = NodeVolume(name: "data", usedAt: .zero)
+        original.sender = SenderStatus(run: doubt == .laterRun ? 2 : 1)
+        var (own, other) = (world.tables.nodes[source]?.description, world.tables.nodes[target]?.description)
+        own?.volumes = [original]
+        if doubt != .notRefreshed { other?.volumes?[0].copy?.lastOfRun = 1 }
+        try world.apply(.observeNode(source, NodeStatus(state: .down), own))
+        try world.apply(.observeNode(target, NodeStatus(state: .ready), other))
+        try world.change { cluster, _ in cluster.transfers[0].sender = SenderStatus(run: 1, hasEnded: true) }
+        let task = ClusterTask(
+            id: TaskID(value: 1), serviceID: LeaseWorld.slot.service, slot: 1, nodeID: source, name: "db.1",
+            serviceName: "db", serviceVersion: 0, spec: TaskSpec(container: ContainerSpec(image: "db")),
+            status: TaskStatus(state: doubt == .unstartedTask ? .ready : .running))
+        try world.apply(.create(.task(task)))
+        let (tables, now) = (world.tables, world.clock(3) + .seconds(1))
+        if let cluster = world.keeper.review(tables, now: now, random: &world.random) {
+            try world.apply(.update(.cluster(cluster), bySpec: false))
+        }
+        if doubt == .returned { try world.apply(.observeNode(source, NodeStatus(state: .ready), nil)) }
+        #expect(world.fence == (doubt == .none ? .stopped : .pending))
     }
 
     @Test(arguments: [200, 400]) func aCopyAgesWhileItsSourceRunsWithoutSwarmd(seconds: Int) throws {

@@ -147,6 +147,8 @@ class PlannedOutages(PlannedCase):
         self.reboot_source()
         self.allow("n1")
         self.await_copy("n1")
+        # Otherwise the copy would in time leave the only manager for that worker.
+        self.swarmctl("node", "update", "--label-rm", self.name, "n2")
         self.start("n2")
         self.becomes(self.folders, [])
 

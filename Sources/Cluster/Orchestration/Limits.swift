@@ -108,6 +108,8 @@ public enum OrchestrationLimits {
     static let standbyLag = Duration.seconds(300)
     /// How often a node is searched for a standby copy that has none, or for tasks that cannot run on theirs.
     static let standbySearchInterval = Duration.seconds(30)
+    /// How long a standby copy has been on a manager, and a worker has been up, before the copy moves to that worker.
+    static let relocationDelay = Duration.seconds(60)
     /// Interval between two evaluations of an autoscaled service's usage.
     static let autoscaleInterval = Duration.seconds(15)
     /// Replicas that a small service may gain in one step; a larger one at most doubles.

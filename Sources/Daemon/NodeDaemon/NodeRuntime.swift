@@ -63,9 +63,9 @@ final class NodeRuntime: Sendable {
         agent: LocalAgent, credentials: Credentials, keys: KeyRing, surroundings: Surroundings, log: Logger
     ) async throws -> NodeRuntime {
         let record = agent.record
-        await agent.worker.leases.reclaimPort { (try? checkListening(record.value.listenAddress, besides: nil)) != nil }
-        let listener = try listen(record.value.listenAddress)
-        try SegmentSize.limit(onListener: listener.number)
+        // A large log takes longer to load than a lease lasts, so a process that grants leases keeps the port meanwhile.
+        var port: OwnedDescriptor?
+        if !agent.worker.leases.hasStandIn { port = try await takePort(for: agent) }
         let credentials = CredentialStore(credentials) { Clock.wallTime }
         let own = record.value.translatedContact(of: credentials.current.identity.node, Interfaces.all())
         let connections = NodeConnections(credentials: credentials, own: own) { record.value.knownManagers }
@@ -98,6 +98,14 @@ final class NodeRuntime: Sendable {
                 throw error
             }
         }
+        if port == nil {
+            do { port = try await takePort(for: agent) } catch {
+                connections.close()
+                try await slot.manager?.end()
+                throw error
+            }
+        }
+        guard let listener = port.take() else { throw Failure(.internal, "the node has no listener") }
         if let loss { log.error("this node is not a manager for now: \(loss)") }
         let keeper = MembershipKeeper(
             record: record, credentials: credentials, keys: keys, connections: connections, slot: slot,
@@ -109,6 +117,14 @@ final class NodeRuntime: Sendable {
         }
         return NodeRuntime(
             agent, credentials, keys, connections, keeper, slot, listener, surroundings, log)
+    }
+
+    private static func takePort(for agent: LocalAgent) async throws -> OwnedDescriptor {
+        let address = agent.record.value.listenAddress
+        await agent.worker.leases.reclaimPort { (try? checkListening(address, besides: nil)) != nil }
+        let listener = try listen(address)
+        try SegmentSize.limit(onListener: listener.number)
+        return listener
     }
 
     private init(

@@ -96,10 +96,13 @@ public struct LeaseRequest: StructMessage, Hashable {
     public var held: [LeaseID]
     /// Revoked leases whose last renewal by this grantor has run out.
     public var ended: [LeaseID]
+    /// The leases whose containers have ended while swarmd is away, so that nothing restarts them.
+    public var idle: [LeaseID]
 
-    public init(held: [LeaseID] = [], ended: [LeaseID] = []) {
+    public init(held: [LeaseID] = [], ended: [LeaseID] = [], idle: [LeaseID] = []) {
         self.held = held
         self.ended = ended
+        self.idle = idle
     }
 
     public static let blank = LeaseRequest()
@@ -107,6 +110,7 @@ public struct LeaseRequest: StructMessage, Hashable {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.list(1, "held", &held)
         try coder.list(2, "ended", &ended)
+        try coder.list(3, "idle", &idle)
     }
 }
 

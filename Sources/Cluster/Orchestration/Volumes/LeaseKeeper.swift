@@ -18,6 +18,8 @@ public struct LeaseKeeper: Sendable {
         var isHeld = false
         /// The last renewal came from swarmd. The fence process names no leases in its requests.
         var hasDaemon = false
+        /// The tasks have ended since swarmd's last renewal.
+        var isIdle = false
         var hasEndedAtGrantor = false
         var nodeDownSince: Instant?
         var grantorRemovedSince: Instant?
@@ -43,6 +45,7 @@ public struct LeaseKeeper: Sendable {
             if lease.node == node, lease.phase == .granted {
                 note.renewedAt = now
                 note.hasDaemon = !request.held.isEmpty
+                note.isIdle = !note.hasDaemon && (note.isIdle || request.idle.contains(lease.id))
                 if request.held.contains(lease.id) { note.isHeld = true }
             }
             if lease.grantor == node, request.ended.contains(lease.id) { note.hasEndedAtGrantor = true }
@@ -93,7 +96,8 @@ public struct LeaseKeeper: Sendable {
     private func aged(_ transfer: VolumeTransfer, _ tables: ClusterTables) -> VolumeTransfer {
         guard transfer.phase.isSending, tables.nodes[transfer.source]?.status.isUnheard == true,
             let lease = tables.leases.last(where: { $0.node == transfer.source && transfer.slots.contains($0.slot) }),
-            let note = notes[lease.id], !note.hasDaemon, let since = note.nodeDownSince, note.renewedAt > since,
+            let note = notes[lease.id], !note.hasDaemon, !note.isIdle, let since = note.nodeDownSince,
+            note.renewedAt > since,
             let dataTime = tables.nodes[transfer.target]?.copy(for: transfer)?.dataTime,
             tables.shortfall(of: transfer) == nil
         else { return transfer }
@@ -137,10 +141,10 @@ public struct LeaseKeeper: Sendable {
         guard let since = note.nodeDownSince else { return false }
         let labels = tables.services[lease.slot.service]?.spec.labels ?? [:]
         if let wait = Disconnect.replaceAfter.duration(in: labels), now - since < wait - lease.expiry { return false }
-        if now >= note.renewedAt + LeaseLimits.silence { return true }
+        if now >= note.renewedAt + LeaseLimits.silence || tables.isSurrendered(lease) { return true }
         // The machine is alive. Without swarmd it refreshes no copy, so a takeover would lose confirmed writes.
         let isExplicit = tables.services[lease.slot.service]?.spec.statesDisconnect == true
-        if node.status.isUnheard, !note.hasDaemon, !isExplicit { return false }
+        if node.status.isUnheard, !note.hasDaemon, !note.isIdle, !isExplicit { return false }
         // Its tasks are killed only for a copy that can take over, and not while they shut down.
         let hasCopy = transfers.contains { transfer in
             guard let target = tables.nodes[transfer.target], target.copy(for: transfer)?.dataTime != nil else {

@@ -28,7 +28,7 @@ extension ClusterTables {
         let found = leases.filter {
             $0.node == node && (slots.contains($0.slot) || $0.volumes.contains(where: volumes.contains))
         }
-        let open = found.filter { $0.phase != .ended }
+        let open = found.filter(isOpen)
         if nodes[node]?.status.state != .ready, let grantor = open.compactMap(\.grantor).first(where: isOutOfReach) {
             return .unreachable(grantor)
         }
@@ -58,12 +58,35 @@ extension ClusterTables {
         guard task.slot > 0, task.status.state < .starting else { return nil }
         let slot = VolumeTransfer.Slot(of: task)
         return leases.first { lease in
-            guard lease.phase != .ended, lease.node != task.nodeID,
+            guard lease.node != task.nodeID, isOpen(lease),
                 lease.phase == .revoked || nodes[lease.node]?.status.state != .ready
             else { return false }
             if lease.slot == slot || handovers(of: lease).contains(where: { $0.slots.contains(slot) }) { return true }
             // Only the names tell that a removed node ran another service on the data, such as this one before a rename.
             return nodes[lease.node] == nil && task.volumeBindings.contains { lease.volumes.contains($0.volume) }
+        }
+    }
+
+    /// Whether a task may still run under the lease. Only a revoked one is closed early, because that keeps holding
+    /// successors back if its node returns before they start.
+    private func isOpen(_ lease: WriterLease) -> Bool {
+        lease.phase == .granted || lease.phase == .revoked && !isSurrendered(lease)
+    }
+
+    /// Whether the lease's node has gone on purpose, and has proved by its last refresh that the tasks have ended.
+    func isSurrendered(_ lease: WriterLease) -> Bool {
+        guard let node = nodes[lease.node], node.status.state == .down, !node.status.isUnheard,
+            node.description?.restoredAt == nil,
+            // The node's next swarmd may start a task that has not run yet.
+            !tasks(in: lease.slot).contains(where: { $0.nodeID == node.id && $0.status.state < .running })
+        else { return false }
+        return transfers.contains { transfer in
+            guard transfer.source == node.id, transfer.slots.contains(lease.slot), let run = transfer.sender?.run,
+                run != 0, transfer.volumes.allSatisfy({ node.volumes.named($0)?.sender?.run == run })
+            else { return false }
+            // A takeover has `keptAs` only after that refresh, whose mark ends with the copy.
+            if transfer.phase == .takenOver { return transfer.keptAs != nil }
+            return transfer.phase == .standby && nodes[transfer.target]?.copy(for: transfer)?.lastOfRun == run
         }
     }
 

@@ -67,7 +67,7 @@ struct TargetChoice {
                 let node = tables.nodes[candidate.node], node.isHeard,
                 let vacancy = vacancy(for: group, from: source, on: node)
             else { continue }
-            let fitness = isForStandby ? fitness(of: node, candidate) : .good
+            let fitness = isForStandby ? fitness(of: node, candidate, source) : .good
             ranked.append((node, (handicap(of: node, for: group), vacancy, fitness, candidate)))
         }
         for (node, _) in ranked.sorted(by: { $0.rank < $1.rank })
@@ -90,19 +90,17 @@ struct TargetChoice {
         return other.map { handicap(of: $0, for: group) < own } ?? false
     }
 
-    private func handicap(of node: Node, for group: VolumeGroup) -> Handicap {
+    func handicap(of node: Node, for group: VolumeGroup) -> Handicap {
         tables.handicap(of: node, usingOverlay: group.tasks.contains { tables.usesOverlay($0.spec, ports: $0.ports) })
     }
 
     private enum Fitness: Comparable { case good, fair, poor }
 
     /// How well a node suits a standby copy. If its loss also loses the majority, nobody renews the source's lease.
-    private func fitness(of node: Node, _ candidate: Candidate) -> Fitness {
+    private func fitness(of node: Node, _ candidate: Candidate, _ source: Node) -> Fitness {
         if candidate.isFailing { return .poor }
-        if node.manager == nil { return candidate.serviceTasks > 0 ? .fair : .good }
-        var managers = 0
-        tables.nodes.forEachUnordered { if $0.manager != nil { managers += 1 } }
-        return managers - 1 > managers / 2 ? .fair : .poor
+        if node.renewsWithoutManagers(for: source) { return candidate.serviceTasks > 0 ? .fair : .good }
+        return tables.isNeededForMajority(node) ? .poor : .fair
     }
 
     private enum Vacancy: Comparable { case hasBase, free, hasLeftover }

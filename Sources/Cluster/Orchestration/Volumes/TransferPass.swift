@@ -310,7 +310,18 @@ struct TransferPass {
             if isRescuing { continue }
             let present = related.first
             var target = present.flatMap { tables.nodes[$0.target] }.flatMap { isOfUse($0, for: group) ? $0.id : nil }
-            if target != nil, present?.volumes == group.volumes { continue }
+            if related.count == 2, related.allSatisfy({ $0.volumes == group.volumes }) {
+                let ended = surplus(of: related[0], and: related[1], group)
+                transfers = transfers.map { $0 == ended ? $0.cancelled("", at: now) : $0 }
+                continue
+            }
+            if let present, target != nil, present.volumes == group.volumes {
+                if hasRoom, var next = relocation(of: present, group, from: node, without: nodesBusy(with: standby)) {
+                    next.id = TransferID(using: &random)
+                    transfers.append(next)
+                }
+                continue
+            }
             // The former source's standby copy is about to be released, and is the best base for the new one.
             let isEarly = tables.transfers.contains { other in
                 other.phase == .standby && other.volumes == group.volumes
@@ -336,7 +347,7 @@ struct TransferPass {
     }
 
     /// Whether a standby copy should stay on its node. A restart of that node is no reason to copy everything again.
-    private mutating func isOfUse(_ target: Node, for group: VolumeGroup) -> Bool {
+    mutating func isOfUse(_ target: Node, for group: VolumeGroup) -> Bool {
         target.spec.availability != .drain
             && group.tasks.map(tables.withCurrentPlacement).allSatisfy { target.satisfies($0.spec.placement) }
             && (target.status.state == .ready

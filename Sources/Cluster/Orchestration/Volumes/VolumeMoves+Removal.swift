@@ -8,13 +8,12 @@ extension VolumeMoves {
     /// - Returns: nil if no volume can move.
     public static func vacate(_ id: NodeID, in tables: ClusterTables, now: Timestamp) -> Cluster? {
         guard var cluster = tables.cluster, tables.nodes[id]?.isHeard == true else { return nil }
-        cluster.transfers = cluster.transfers.map { transfer in
+        for (index, transfer) in tables.transfers.enumerated() {
             guard transfer.source == id, transfer.phase == .standby, tables.canFinishSoon(transfer),
-                !tables.transfers.contains(where: { $0.phase.isMoving && $0.overlaps(transfer) })
-            else { return transfer }
-            var move = transfer.entering(.copying, at: now)
-            move.interval = .zero
-            return move
+                !cluster.transfers.contains(where: { $0.phase.isMoving && $0.overlaps(transfer) })
+            else { continue }
+            cluster.transfers[index] = transfer.entering(.copying, at: now)
+            cluster.transfers[index].interval = .zero
         }
         return cluster.transfers == tables.transfers ? nil : cluster
     }

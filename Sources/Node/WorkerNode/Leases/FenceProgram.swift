@@ -58,7 +58,8 @@ final class FenceProgram: Sendable {
     private func renewAtLeader() async {
         guard isDaemonAway.load(ordering: .relaxed) else { return }
         let sentAt = LeaseClock.now
-        guard case .orders(let orders, _) = await client.askLeader(LeaseRequest(), connections) else { return }
+        let request = FenceState.request(in: folder, layout)
+        guard case .orders(let orders, _) = await client.askLeader(request, connections) else { return }
         client.holder.withLock { $0.onRenewal(by: orders, sentAt: sentAt) }
     }
 

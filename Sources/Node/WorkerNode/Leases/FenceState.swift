@@ -71,6 +71,13 @@ struct FenceState: StructMessage {
         return holder
     }
 
+    /// The request of a process that stands in for swarmd, whose last state is in the folder.
+    static func request(in folder: String, _ layout: CgroupLayout) -> LeaseRequest {
+        guard let plan = read(of: .daemon, in: folder) else { return LeaseRequest() }
+        let busy = plan.containers.filter { !Cgroup(layout: layout, path: $0.key).processes.isEmpty }.values
+        return LeaseRequest(idle: plan.orders.map(\.lease).filter { !busy.contains($0.slot) }.map(\.id))
+    }
+
     /// Kills the containers whose leases have expired, frozen or not.
     func killExpired(_ layout: CgroupLayout) {
         let expired = holder.expired(at: Instant(nanoseconds: writtenAt))

@@ -32,6 +32,9 @@ struct GrantorProcess {
         try File.replace(record, with: Array(text.utf8), isDurable: false)
     }
 
+    /// Whether a process runs, also that of an earlier daemon.
+    var isRunning: Bool { Self.recorded(in: record)?.isAlive == true }
+
     mutating func reap() {
         if let pid = child?.pid, waitpid(pid, nil, WNOHANG) != 0 { child = nil }
     }

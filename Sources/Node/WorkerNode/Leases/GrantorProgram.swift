@@ -13,6 +13,7 @@ final class GrantorProgram: Sendable {
     private let record: String
     private let file: String
     private let address: (host: String, port: Int)
+    private let layout: CgroupLayout
     private let credentials: CredentialStore
     /// The ids of those grantors.
     private let guests: [String]
@@ -24,12 +25,13 @@ final class GrantorProgram: Sendable {
 
     /// - Parameter arguments: the record of ``GrantorProcess``, the file of leases, the listener's address, the
     ///   guests with commas between them, and the managers' addresses.
-    init(_ arguments: [String], credentials: CredentialStore) throws {
+    init(_ arguments: [String], layout: CgroupLayout, credentials: CredentialStore) throws {
         guard arguments.count >= 4 else { throw Failure(.invalidArgument, "arguments are missing") }
         record = arguments[0]
         file = arguments[1]
         address = try HostPort.split(arguments[2])
         guests = arguments[3].split(separator: ",").map(String.init)
+        self.layout = layout
         self.credentials = credentials
         client.managers.withLock { $0 = Array(arguments[4...]) }
     }
@@ -92,7 +94,8 @@ final class GrantorProgram: Sendable {
     private func followLeader(_ connections: NodeConnections) async {
         // The request also renews this node's own leases, which are to end with its tasks.
         guard orders.contains(where: { $0.lease.grantor == credentials.current.identity.node }) else { return }
-        switch await client.askLeader(LeaseRequest(), connections) {
+        let folder = "/" + record.pathNames.dropLast().joined(separator: "/")
+        switch await client.askLeader(FenceState.request(in: folder, layout), connections) {
         case .orders(let orders, _):
             let ids = orders.filter { $0.lease.phase == .granted }.map(\.lease.id)
             confirmed.withLock { $0 = ids }

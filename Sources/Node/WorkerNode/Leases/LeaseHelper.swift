@@ -26,7 +26,7 @@ public enum LeaseHelper {
             try settle(in: Cgroup(layout: layout, path: words[2]))
             switch role {
             case .hold: await FenceProgram(folder: words[3], layout: layout, credentials: credentials).run()
-            case .grant: try await GrantorProgram(Array(words[3...]), credentials: credentials).run()
+            case .grant: try await GrantorProgram(Array(words[3...]), layout: layout, credentials: credentials).run()
             }
         } catch { exit(1) }
         exit(0)

@@ -197,6 +197,9 @@ public final class NodeLeases: Sendable {
 
     // MARK: Granting
 
+    /// Whether a process may have the node's port, to grant leases in swarmd's place.
+    public var hasStandIn: Bool { standIn.withLock { $0.isRunning } }
+
     /// Ends the process that grants leases in swarmd's place, and waits until the node's port is free.
     public func reclaimPort(isFree: @Sendable () -> Bool = { true }) async {
         guard standIn.withLock({ $0.end() }) else { return }

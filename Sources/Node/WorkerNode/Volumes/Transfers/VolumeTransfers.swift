@@ -2,6 +2,7 @@ import AgentCore
 import ClusterMessages
 public import ClusterModel
 public import ClusterWire
+import ContainerRuntime
 import GRPCCore
 import LinuxSystem
 import Logging
@@ -102,11 +103,17 @@ public actor VolumeTransfers {
         }
     }
 
+    /// The sendings with complete copies last, so that their reports prevail while a standby copy changes nodes.
+    private var rankedSendings: [Sending] {
+        let all = sendings.sorted { $0.key < $1.key }.map { ($0.value, $0.value.read { $0.copy?.dataTime != nil }) }
+        return (all.filter { !$0.1 } + all.filter { $0.1 }).map { $0.0 }
+    }
+
     /// Reports one status for each volume. That of its standby copy takes precedence.
     private func publishSenders() {
         var statuses: [String: SenderStatus] = [:]
         var costs: [String: FreezeCost] = [:]
-        for sending in sendings.values {
+        for sending in rankedSendings {
             let (transfer, status) = (sending.order.transfer, sending.status(run: run))
             for name in transfer.volumes where statuses[name] == nil || transfer.phase == .standby {
                 statuses[name] = status
@@ -156,7 +163,13 @@ public actor VolumeTransfers {
     ///
     /// - Returns: a warning for each copy that lacks writes.
     public func flush() async -> [String] {
-        let (start, standbys) = (Clock.now, standbys)
+        let (start, all) = (Clock.now, standbys)
+        // While a standby copy changes nodes, only the complete one can take over.
+        let complete = all.filter { $0.read { $0.copy?.dataTime != nil } }
+        let standbys = all.filter { sending in
+            complete.contains { $0 === sending }
+                || !complete.contains { $0.order.transfer.volumes == sending.order.transfer.volumes }
+        }
         let unsealed = standbys.filter { sending in sending.read { $0.endingRun == 0 } }
         await volumes.seal(unsealed.flatMap(\.order.transfer.volumes), inRun: run)
         for sending in standbys { sending.change { ($0.flushRequest, $0.endingRun) = (Clock.now, run) } }
@@ -205,7 +218,7 @@ public actor VolumeTransfers {
     /// wait for it to clear.
     private func publishFaults() {
         var faults: [String: String] = [:]
-        for (transfer, fault) in sendings.values.map({ $0.read { ($0.order.transfer, $0.fault) } }) {
+        for (transfer, fault) in rankedSendings.reversed().map({ $0.read { ($0.order.transfer, $0.fault) } }) {
             for name in transfer.volumes where faults[name] == nil || transfer.phase.isMoving { faults[name] = fault }
         }
         for volume in volumes.catalog.list where volume.transferFault != faults[volume.name] ?? "" {
@@ -238,6 +251,7 @@ public actor VolumeTransfers {
             case .send, .keepLocked: break
             case .unlock: try await tidyLocks()
             case .giveUp:
+                try await killPlainContainers(on: transfer.volumes.filter(volumes.isTakenOver))
                 for name in transfer.volumes { try await volumes.giveUp(name, after: transfer) }
             case .receive, .holdCopy: try await journal.recover()
             case .promote:
@@ -247,6 +261,14 @@ public actor VolumeTransfers {
                 try journal.discard()
                 try await volumes.endCopies(of: transfer.id, named: transfer.volumes, .delete)
             }
+        }
+    }
+
+    /// No lease covers plain containers, and after a takeover they would work on data that no task gets any more.
+    private nonisolated func killPlainContainers(on names: [String]) async throws {
+        for (user, container) in await freezer.runningContainers(of: names) where user.kind == .container {
+            volumes.log.warning("container \(user.name) is killed: another node has taken its volume over")
+            _ = try await container.kill()
         }
     }
 
