@@ -24,6 +24,27 @@ import Testing
         #expect(try !door.service.isAsleep && door.world.active(door.web).map(\.slot) == [1, 2])
     }
 
+    @Test(arguments: [false, true]) func onlyAPreviewSleepsAndWakesAsOne(isPreview: Bool) throws {
+        let labels = [Sleep.label: "10s", ClusterTask.stackLabel: "p"]
+        var door = try DoorWorld(replicas: 1, labels.merging([ServiceSpec.dependenciesLabel: "api"]) { $1 })
+        var record = StackRecord(id: StackID(value: 900), name: "p")
+        record.source = StackSource()
+        record.source?.previewOf = isPreview ? "shop" : ""
+        try door.world.create(.stack(record))
+        let api = try door.world.service("p_api", mode: .replicated(1)) {
+            $0.labels = labels.merging([HTTPRoute.label: "api.test"]) { $1 }
+            $0.task.httpPorts = [80]
+        }
+        try door.pass(seconds: 30, waiting)
+        #expect(try door.world.stored(api).isAsleep != isPreview)
+        try door.pass(seconds: 14)
+        #expect(try door.service.isAsleep && door.world.stored(api).isAsleep)
+        try door.pass(seconds: 2, waiting)
+        #expect(try !door.service.isAsleep && door.world.stored(api).isAsleep != isPreview)
+        guard isPreview else { return }
+        #expect(try door.world.stored(api).meta.version < door.service.meta.version, "the backend wakes first")
+    }
+
     @Test func aServiceThatARouteAsksAboutLoginsStaysAwake() throws {
         var door = try DoorWorld(replicas: 1, [Sleep.label: "10s", "swarm.http.forward-auth": "http://web:80/verify"])
         try door.pass(seconds: 30)

@@ -34,7 +34,7 @@ extension ClusterTables {
         return nil
     }
 
-    private func dependencies(of service: Service) -> [Service] {
+    func dependencies(of service: Service) -> [Service] {
         service.spec.dependencies.compactMap { name in
             service.spec.namesakes(of: String(name)).lazy.compactMap { self.service(named: $0) }.first
         }
