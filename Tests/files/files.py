@@ -147,13 +147,13 @@ def files_reach_every_node(bed: Testbed) -> None:
     def modified() -> str:
         return bed.swarmctl("exec", site.tasks("web")["n1"], "stat", "-c", "%Y", "/w/index").stdout
 
-    times = {modified()}
+    times = [int(modified())]
     for version in "23":
         site.write({"static/index": version})
         site.stack("deploy", "--ship-files")
         site.expect_output("web", "cat /w/index", version)
-        times.add(modified())
-    expect("different times of a changed file", len(times), 3)
+        times.append(int(modified()))
+    expect("the rising times of a changed file", times, sorted(set(times)))
     expect("the tasks of proxy", site.tasks("proxy"), proxies)
     expect("the cluster's image names", bed.get("/v2/site/shipped.files/tags/list")["tags"], ["latest"])
 

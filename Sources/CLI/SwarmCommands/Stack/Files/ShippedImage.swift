@@ -4,8 +4,8 @@ import Crypto
 import Foundation
 import SwarmClient
 
-/// A file or folder as an image of one layer. Its digest depends only on names, contents, links, and which files are
-/// executable.
+/// A file or folder as an image of one layer. Its digest depends only on names, contents, links, which files are
+/// executable, and the times of ``ShippedTimes``.
 struct ShippedImage {
     /// The path of the file or folder in the image.
     static let subpath = "content"
@@ -29,12 +29,20 @@ struct ShippedImage {
     let config: Blob
     let manifest: Blob
 
-    init(_ archive: ShippedArchive) {
-        layer = Blob(archive.bytes + TarEntry.end)
+    /// The manifest's annotation with the digest that the layer has without the files' times.
+    static let contentAnnotation = "swarm.shipped.content"
+
+    init(_ archive: ShippedArchive) { self.init(layer: archive.bytes + TarEntry.end, content: nil) }
+
+    /// - Parameter content: the value of ``contentAnnotation``.
+    init(layer bytes: [UInt8], content: String?) {
+        layer = Blob(bytes)
+        let annotations = content.map { #","annotations":{"\#(Self.contentAnnotation)":"\#($0)"}"# } ?? ""
         // Without an architecture, the image fits every node.
         config = Blob(Array(#"{"os":"linux","rootfs":{"type":"layers","diff_ids":["\#(layer.digest)"]}}"#.utf8))
         let parts = #""config":\#(config.descriptor("config.v1+json")),"layers":[\#(layer.descriptor("layer.v1.tar"))]"#
-        manifest = Blob(Array(#"{"schemaVersion":2,"mediaType":"\#(Self.manifestType)",\#(parts)}"#.utf8))
+        manifest = Blob(
+            Array(#"{"schemaVersion":2,"mediaType":"\#(Self.manifestType)",\#(parts)\#(annotations)}"#.utf8))
     }
 }
 
@@ -111,8 +119,8 @@ struct ShippedArchive {
         }
     }
 
-    /// A time between 2004 and 2013 that follows from the content. Web servers build their ETag from a file's time and
-    /// size, so with one fixed time, a change that keeps the size would never reach a browser.
+    /// A time that follows from the content, until ``ShippedTimes`` replaces it. Version 0.5.0 shipped these times, so
+    /// its layers are recognized as unchanged.
     private static func time(of content: [UInt8]) -> Int64 {
         let number = Array(SHA256.hash(data: content)).prefix(4).reduce(Int64(0)) { $0 << 8 | Int64($1) }
         return (1 << 30) + (number >> 4)

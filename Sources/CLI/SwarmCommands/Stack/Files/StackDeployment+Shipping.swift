@@ -12,16 +12,24 @@ struct Shipment {
     /// One name for all of a stack's files, because the cluster remembers a limited number of names. Services mount
     /// digests. The dot keeps it apart from the names of services.
     let repository: String
-    /// By digest.
-    private(set) var images: [String: (image: ShippedImage, shownPath: String)] = [:]
+    /// The images to upload, by digest.
+    var images: [String: (image: ShippedImage, shownPath: String)] = [:]
     private(set) var hints: [ComposeWarning] = []
     private let checkout: Checkout?
+
+    static func repository(ofStack name: String) -> String { "\(name.lowercased())/shipped.files" }
+
+    /// Nil unless the mount has shipped files.
+    static func digest(of mount: Docker.Mount, in repository: String) -> String? {
+        guard let source = mount.Source, source.hasPrefix(repository + "@") else { return nil }
+        return String(source.dropFirst(repository.count + 1))
+    }
 
     /// Replaces the plan's relative binds by mounts of images.
     ///
     /// - Throws: ``CommandFailure`` for a source that is missing, or that is meant for data.
     init(packing plan: inout StackPlan) throws {
-        repository = "\(plan.name.lowercased())/shipped.files"
+        repository = Shipment.repository(ofStack: plan.name)
         checkout = try plan.checkout.map { try Checkout($0) }
         for index in plan.services.indices {
             let service = plan.services[index]
@@ -130,22 +138,17 @@ extension StackDeployment {
             for index in plan.services.indices { plan.services[index].relativeBinds = [] }
             return warnings.print()
         }
-        let packed = try Shipment(packing: &plan)
+        var packed = try Shipment(packing: &plan)
         packed.hints.print()
+        plan = try await packed.setTimes(in: plan, engine)
         shipment = packed
     }
 
-    /// Pushes the packed files to the cluster's registry, except for those that a service already mounts.
+    /// Pushes the packed files to the cluster's registry.
     func shipFiles() async throws {
         guard let shipment else { return }
-        let mounts = objects.services(of: plan.name).flatMap { $0.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? [] }
         let root = ["v2", shipment.repository]
-        for (digest, (image, path)) in shipment.images.sorted(by: { $0.value.shownPath < $1.value.shownPath }) {
-            if mounts.contains(where: { $0.Source == "\(shipment.repository)@\(digest)" }),
-                (try? await engine.send("GET", root + ["manifests", digest])) != nil
-            {
-                continue
-            }
+        for (image, path) in shipment.images.values.sorted(by: { $0.shownPath < $1.shownPath }) {
             say("Shipping \(path)")
             for blob in [image.layer, image.config] {
                 try await upload(
