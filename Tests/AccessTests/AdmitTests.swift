@@ -290,6 +290,20 @@ import Testing
         #expect(teams.lifts(preview.mounting(.named("shop_data"))) == [Allowance(.volume, "shop_data")])
     }
 
+    @Test func aPreviewUsesTheLoginsOfItsStackAndNothingElseOfIt() throws {
+        var teams = try TwoTeams()
+        var source = StackSource()
+        (source.previewOf, source.host) = ("shop", "x.example.com")
+        try teams.record(of: "shop--x") { $0.source = source }
+        let preview = TwoTeams.spec("shop--x").with { $0.route("x.example.com") }
+        let guarded = preview.with { $0.labels["swarm.http.forward-auth"] = "http://login_gate:80/verify" }
+        let gate = Allowance(.service, "login_gate")
+        #expect(teams.lifts(guarded) == [gate])
+        try teams.allow(gate)
+        #expect(teams.lifts(guarded) == [])
+        #expect(teams.lifts(preview.with { $0.labels[Affinity.labelPrefix + "with"] = "login_gate" }) == [gate])
+    }
+
     // MARK: Stamps
 
     @Test func aDeployersChangeConfinesTheServiceForGood() throws {

@@ -99,7 +99,7 @@ import Testing
         Checked("StackPolicyEntry", StackPolicy.Entry.self),
         Checked("StackPolicy", StackPolicy.self), Checked("StackSource", StackSource.self),
         Checked("FollowedRepository", FollowedRepository.self), Checked("SourceFault", SourceFault.self),
-        Checked("SourceDeployment", SourceDeployment.self),
+        Checked("SourceDeployment", SourceDeployment.self), Checked("DeployedInputs", DeployedInputs.self),
         Checked("AuditRecord", AuditRecord.self),
         Checked("StoredVolume", StoredVolume.self), Checked("StoredVolume.Policy", StoredVolume.Policy.self),
     ]

@@ -46,7 +46,8 @@ import Testing
     ]
     static let forDeployer = [
         "POST /stacks/shop/source/pause", "POST /stacks/shop/source/resume", "POST /stacks/shop/source/sync",
-        "POST /stacks/shop/source/push", "POST /stacks/shop/key", "POST /stacks/shop/key/unwrap",
+        "POST /stacks/shop/source/approve", "POST /stacks/shop/source/push", "POST /stacks/shop/key",
+        "POST /stacks/shop/key/unwrap",
         "POST /stacks/shop/admission", "POST /services/shop_web/update", "DELETE /services/shop_web",
         "GET /services/shop_web/logs?stdout=1",
         "POST /services/shop_web/rebalance?dry-run=1", "POST /services/shop_web/promote",

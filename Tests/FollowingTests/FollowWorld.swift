@@ -22,6 +22,8 @@ struct FollowWorld {
     private(set) var revisions = [""]
     /// Commits that do not deploy.
     var faults: [String: CommitReport.Result] = [:]
+    /// The digests of what commits ask of the stack.
+    var digests: [String: String] = [:]
     private(set) var jobs: [CommitJob] = []
     private(set) var notices: [FailureNotice] = []
     private(set) var (polls, writes) = (0, 0)
@@ -133,10 +135,14 @@ struct FollowWorld {
 
     private mutating func deploy(_ job: CommitJob) -> CommitReport {
         guard let head = head(for: job) else { return CommitReport(Outcome: .unreachable) }
-        let outcome = faults[head] ?? .deployed
+        let isApproved = faults[head] == .held && job.Baseline?.Approved == head
+        let outcome = isApproved ? .deployed : faults[head] ?? .deployed
         if outcome == .deployed { running[job.Stack] = head }
         if outcome == .failed { running[job.Stack] = revisions[Int(job.ReturnTo ?? 0)] }
-        return CommitReport(Outcome: outcome, Commit: head, Author: "ann", Message: "because")
+        var report = CommitReport(Outcome: outcome, Commit: head, Author: "ann", Message: "because")
+        (report.Digest, report.Warnings) = (digests[head], ["mind \(head)"])
+        report.IsUnchanged = report.Digest != nil && report.Digest == job.Baseline?.Digest
+        return report
     }
 
     /// Runs the shell for a time, and passes only when the real one would: after an event, or at the wake-up.

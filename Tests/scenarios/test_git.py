@@ -1,4 +1,4 @@
-"""Git changes only what it was told to: settings, pruning and previews."""
+"""Git changes only what it was told to: settings, pruning, held and unrelated commits, and previews."""
 
 import json
 
@@ -24,9 +24,7 @@ def compose(environment: dict[str, str], **sections: object) -> str:
     return json.dumps({"services": {"web": web | {"deploy": {"update_config": {"monitor": "1s"}}}}} | sections)
 
 
-class Following(LabCase):
-    at_once, budget_seconds = 3, 90
-
+class GitCase(LabCase):
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()
@@ -48,6 +46,10 @@ class Following(LabCase):
 
     def environment(self, stack: str) -> list[str]:
         return self.bed.get(f"/services/{stack}_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
+
+
+class Following(GitCase):
+    at_once, budget_seconds = 3, 90
 
     def test_each_setting_is_kept_printed_and_removable(self) -> None:
         url = self.forge.url(self.name)
@@ -149,3 +151,94 @@ class Following(LabCase):
         self.await_commit(commit, f"{self.name}--try")
         self.assertEqual(self.environment(self.name), ["DB=live", "MAIL=live"])
         self.assertEqual(self.environment(f"{self.name}--try"), ["DB=beside", "MAIL=top"])
+
+
+class Commits(GitCase):
+    at_once, budget_seconds = 3, 120
+
+    def await_hold(self, commit: str) -> dict:
+        def state() -> object:
+            view = self.source()
+            return view.get("Cause"), view.get("Attempt", {}).get("Commit")
+
+        self.becomes(state, ("held", commit))
+        return self.source()
+
+    def spec(self) -> dict:
+        return self.bed.get(f"/services/{self.name}_web")["Spec"]
+
+    def test_commit_that_would_empty_a_password_waits_for_its_value_or_an_approval(self) -> None:
+        repository, file = Repository(self.forge.folder / self.name), compose({"JWT": "${JWT}"})
+        variables = self.write("variables", "JWT=hunter2-long\n")
+        self.swarmctl("stack", "deploy", "-c", self.write("compose.yml", file), "--env-file", variables, self.name)
+        commit = repository.commit({"compose.yml": file})
+        self.follow(self.forge.url(self.name), "--interval=1s")
+        # Clients before 0.6.0 cannot read the state `held`.
+        self.assertEqual(self.await_hold(commit)["State"], "failed")
+        self.assertRegex(self.swarmctl("git", "ls").output, f"{self.name} .* held .*environment.JWT")
+        self.assertEqual(self.environment(self.name), ["JWT=hunter2-long"])
+        self.follow("--env-file", variables)
+        self.await_commit(commit)
+        self.assertEqual(self.environment(self.name), ["JWT=hunter2-long"])
+
+        misspelt = repository.commit({"compose.yml": compose({"JWT": "${JTW}"})})
+        self.assertNotIn("hunter2", self.await_hold(misspelt)["Why"])
+        refusal = self.swarmctl("stack", "approve", self.name, commit, must_succeed=False).output
+        self.assertIn(f"the held commit is {misspelt[:7]}", refusal)
+        self.swarmctl("stack", "approve", self.name, misspelt[:7])
+        self.await_commit(misspelt)
+        self.assertEqual(self.environment(self.name), ["JWT="])
+        self.assertIn("JTW is not set", self.source()["Deployed"]["Warnings"][0])
+        self.assertRegex(self.swarmctl("git", "ls").output, f"{self.name} .* deployed .*2 warnings")
+
+    def test_unrelated_commit_does_nothing_unless_asked_or_the_stack_is_gone(self) -> None:
+        def replicas() -> int:
+            return self.spec()["Mode"]["Replicated"]["Replicas"]
+
+        repository = Repository(self.forge.folder / self.name)
+        commit = repository.commit({"compose.yml": compose({})})
+        self.follow(self.forge.url(self.name), "--interval=1s")
+        self.await_commit(commit)
+        self.swarmctl("service", "scale", f"{self.name}_web=0")
+        commit = repository.commit({"README": "1"})
+        self.becomes(lambda: self.source()["Deployed"]["Commit"], commit)
+        self.assertEqual((replicas(), self.source()["State"]), (0, "drifted"))
+        self.swarmctl("git", "sync", "--deploy", self.name)
+        self.await_commit(commit)
+        self.assertEqual(replicas(), 1)
+        self.assertIn("deploy.replicas", self.source()["Deployed"]["Warnings"][0])
+        self.swarmctl("stack", "rm", self.name)
+        self.await_commit(repository.commit({"README": "2"}))
+        self.assertEqual(replicas(), 1)
+
+    def test_dockerfile_keeps_its_variables_and_secrets(self) -> None:
+        repository, secret = Repository(self.forge.folder / self.name), f"{self.name}_key"
+        dockerfile = f'FROM {IMAGE}\nCOPY version /\nSTOPSIGNAL SIGKILL\nCMD ["sleep", "999"]\n'
+        commit = repository.commit({"Dockerfile": dockerfile, "version": "1", ".env": "GONE=1\n"})
+        self.follow(self.forge.url(self.name), "--interval=1s", "-e", "FOLLOW=1")
+        self.await_commit(commit)
+        self.swarmctl("secret", "create", "--label", f"com.docker.stack.namespace={self.name}", secret, "-", input="a")
+        self.swarmctl("service", "update", "-d", "--env-add=HAND=1", "--secret-add", secret, f"{self.name}_web")
+        self.await_commit(repository.commit({"version": "2", ".env": ""}))
+        self.assertEqual(self.environment(self.name), ["FOLLOW=1", "HAND=1"])
+        self.assertEqual(self.spec()["TaskTemplate"]["ContainerSpec"]["Secrets"][0]["SecretName"], secret)
+
+    def test_preview_gets_only_the_variables_and_secrets_that_are_named(self) -> None:
+        repository, secret = Repository(self.forge.folder / self.name), f"{self.name}_key"
+        self.swarmctl("secret", "create", "--label", f"com.docker.stack.namespace={self.name}", secret, "-", input="a")
+        file = json.loads(compose({"A": "${A:-}", "B": "${B:-}"}, secrets={secret: {"external": True}}))
+        file["services"]["web"]["secrets"] = [secret]
+        commit, preview = repository.commit({"compose.yml": json.dumps(file)}), f"{self.name}--try"
+        repository.git("branch", "try")
+
+        def given() -> object:
+            container = self.bed.get(f"/services/{preview}_web")["Spec"]["TaskTemplate"]["ContainerSpec"]
+            return container["Env"], [use["SecretName"] for use in container.get("Secrets") or []]
+
+        self.follow(self.forge.url(self.name), "-e", "A=1", "-e", "B=2", "--previews=try", "--preview-domain=b.test")
+        self.await_commit(commit, preview)
+        self.assertEqual(given(), (["A=", "B="], []))
+        self.follow("--preview-env=A", "--preview-secret", secret)
+        self.becomes(given, (["A=1", "B="], [secret]))
+        self.follow("--unset=preview-env", "--unset=preview-secret")
+        self.becomes(given, (["A=", "B="], []))

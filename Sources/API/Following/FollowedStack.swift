@@ -54,18 +54,21 @@ struct FollowedStack {
             source.attempt = nil
             return nil
         }
+        if let attempt = source.attempt, attempt.commit == head { next.approvedBy = attempt.approvedBy }
         (next.commit, next.request, next.time) = (head, max(request, next.request), now)
         next.runs += 1
         return next
     }
 
-    func job(commit: String) -> CommitJob {
+    func job(commit: String, in tables: ClusterTables) -> CommitJob {
         var job = CommitJob(Stack: name, URL: repository?.url ?? "", Branch: source.branch, Commit: commit)
         job.Files = repository?.files.isEmpty == false ? repository?.files : nil
-        job.Variables = isPreview ? nil : repository?.variables
+        job.Variables = isPreview ? repository?.previewVariables : repository?.variables
         job.Host = source.host.isEmpty ? nil : source.host
         job.Preview = isPreview ? CommitJob.PreviewPlace(Of: source.previewOf, Host: source.host) : nil
+        job.Preview?.Secrets = repository?.previewSecrets
         job.ReturnTo = source.returnRevision
+        job.Baseline = source.baseline(in: tables)
         return job
     }
 

@@ -153,7 +153,7 @@ public struct Follower: Sendable {
                     pass.directives += made.map { .write(.create(stack: $0.name, $0.source)) }
                 }
                 deliver(&stack, now: now, &pass)
-                revision = advance(&stack, answer, now: now, &pass)
+                revision = advance(&stack, answer, tables, now: now, &pass)
             }
             if stack.source != stored { pass.directives.append(.write(.update(stack.record, revision))) }
         }
@@ -213,16 +213,18 @@ public struct Follower: Sendable {
 
     /// Takes the next step of a stack's deployment: store a run, start it, or store its outcome.
     private mutating func advance(
-        _ stack: inout FollowedStack, _ answer: Polls.Answer?, now: Timestamp, _ pass: inout Pass
+        _ stack: inout FollowedStack, _ answer: Polls.Answer?, _ tables: ClusterTables, now: Timestamp,
+        _ pass: inout Pass
     ) -> SourceWrite.RevisionUse? {
         guard let remote = stack.remote else { return nil }
         if let run = runs[stack.name] {
             if run.isCancelled { return nil }
             if let outcome = run.outcome {
                 stack.finish(outcome, wasWhole: run.wasWhole, now: now)
-                return stack.source.attempt == nil ? .outcome : nil
+                stack.source.dropUnreadable(in: tables)
+                return stack.source.attempt == nil && !outcome.isUnchanged ? .outcome : nil
             }
-            if !run.isStarted { pass.directives.append(.deploy(stack.job(commit: run.commit), remote)) }
+            if !run.isStarted { pass.directives.append(.deploy(stack.job(commit: run.commit, in: tables), remote)) }
             runs[stack.name]?.isStarted = true
             return nil
         }

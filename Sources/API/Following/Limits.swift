@@ -42,6 +42,12 @@ public enum FollowLimits {
     /// An author, a subject, a branch, an address.
     public static let textBytes = 255
     public static let addresses = 20
+    /// The stored warnings of one commit. Earlier commits keep only their first few.
+    public static let warnings = 30
+    public static let earlierWarnings = 3
+    public static let warningBytes = 1000
+    /// The stored uses of unset variables. A further one holds each commit that changes its setting.
+    public static let unsetVariables = 200
     /// All settings of a source together.
     public static let settingsBytes = 64 << 10
 

@@ -44,6 +44,7 @@ extension SourceView {
         guard let last = source.attempt ?? source.deployed, last.request >= source.deployRequests else {
             return (.pending, nil)
         }
+        if last.fault?.cause == .held { return (.held, last.fault) }
         return (last.fault == nil ? .deployed : last.retryAt == nil ? .failed : .waiting, last.fault)
     }
 }
@@ -52,5 +53,7 @@ extension SourceView.Deployment {
     public init(_ run: SourceDeployment) {
         self.init(Commit: run.commit, Author: run.author, Subject: run.subject, Time: run.time.rfc3339, By: run.runner)
         (Revision, Addresses, Runs, RetryAt) = (run.revision, run.addresses, run.runs, run.retryAt?.rfc3339)
+        if !run.warnings.isEmpty { (Warnings, WarningCount) = (run.warnings, run.warnings.count) }
+        ApprovedBy = run.approvedBy.isEmpty ? nil : run.approvedBy
     }
 }

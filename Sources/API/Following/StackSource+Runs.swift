@@ -9,6 +9,9 @@ public enum RunOutcome: Hashable, Sendable {
     case notStarted(String)
     /// The child was ended after ``FollowLimits/runTimeout``.
     case timedOut
+
+    /// Whether the stack was left alone. It keeps the revision of the commit before, so changes by hand still show.
+    var isUnchanged: Bool { if case .reported(let report) = self { report.IsUnchanged == true } else { false } }
 }
 
 /// The changes of a source that the follower and the API share.
@@ -53,7 +56,10 @@ extension StackSource {
         var (cause, message, mayRetry) = (SourceCause.interrupted, "", retries)
         switch outcome {
         case .reported(let report):
-            if let commit = report.Commit, GitName.isCommit(commit) { run.commit = commit }
+            if let commit = report.Commit, GitName.isCommit(commit), commit != run.commit {
+                (run.commit, run.approvedBy) = (commit, "")
+            }
+            run.warnings = StackSource.stored(report.Warnings ?? [], limit: FollowLimits.warnings)
             run.author = (report.Author ?? run.author).clipped(to: FollowLimits.textBytes)
             run.subject = (report.Subject ?? run.subject).clipped(to: FollowLimits.textBytes)
             message = report.Message.clipped(to: FollowLimits.messageBytes)
@@ -62,10 +68,13 @@ extension StackSource {
                 run.addresses = report.Addresses.prefix(FollowLimits.addresses).map {
                     $0.clipped(to: FollowLimits.textBytes)
                 }
-                history = [run] + history.prefix(FollowLimits.rememberedDeployments - 1)
+                if outcome.isUnchanged { run.revision = deployed?.revision }
+                run.inputs = DeployedInputs(report)
+                history = [run] + history.prefix(FollowLimits.rememberedDeployments - 1).map(\.asEarlier)
                 (attempt, returnRevision) = (nil, nil)
                 return
             case .failed: (cause, mayRetry, returnRevision) = (.commitFailed, false, nil)
+            case .held: (cause, mayRetry, returnRevision) = (.held, false, nil)
             case .waiting: cause = .imageMissing
             case .unreachable: cause = .serverUnreachable
             case .interrupted: break
@@ -75,6 +84,8 @@ extension StackSource {
             message = "the deployment was ended after \(FollowLimits.runTimeout.components.seconds / 60) minutes"
             mayRetry = false
         }
+        // The stack may differ from the deployed commit now, so a revert has to be deployed.
+        if [.commitFailed, .interrupted].contains(cause), !history.isEmpty { history[0].inputs?.digest = "" }
         if wasWhole, cause != .interrupted { returnRevision = nil }
         if mayRetry, run.runs < FollowLimits.runsPerCommit {
             let pause = FollowLimits.backoff(
@@ -110,7 +121,7 @@ extension StackSource {
             return
         }
         finish(.reported(report), wasWhole: returnRevision == revision, retries: false, now: now)
-        if report.Outcome == .deployed { history[0].revision = revision }
+        if report.Outcome == .deployed, report.IsUnchanged != true { history[0].revision = revision }
     }
 
     /// Throws as ``apply(_:by:revision:now:)`` does.

@@ -46,6 +46,10 @@ extension StackSource {
             next.publicKey = kept?.publicKey ?? secrets.publicKey
             next.knownHosts = settings.KnownHosts ?? known?.knownHosts ?? ""
         }
+        if !next.previewPatterns.isEmpty {
+            next.previewVariables = settings.PreviewVariables ?? repository?.previewVariables ?? [:]
+            next.previewSecrets = settings.PreviewSecrets ?? repository?.previewSecrets ?? []
+        }
         let newHost = try SourceSettings.host(settings.Host, option: "--host-name")
         let differs = repository?.files != next.files || repository?.variables != next.variables || host != newHost
         if repository == nil { attempt = nil }
@@ -103,6 +107,8 @@ extension SourceSettings {
         (Notify, Previews) = (given(repository.noticeURL), repository.previewPatterns)
         guard !repository.previewPatterns.isEmpty else { return }
         (PreviewDomain, PreviewLimit) = (given(repository.previewDomain), repository.previewLimit)
+        PreviewVariables = repository.previewVariables.isEmpty ? nil : repository.previewVariables
+        PreviewSecrets = repository.previewSecrets.isEmpty ? nil : repository.previewSecrets
     }
 
     fileprivate static func host(_ text: String?, option: String) throws(Failure) -> String {
@@ -130,6 +136,14 @@ extension SourceSettings {
         try require(
             Previews?.isEmpty == false || PreviewDomain == nil && PreviewLimit == nil,
             "--preview-domain and --preview-limit need --previews")
+        try require(
+            Previews?.isEmpty == false || PreviewVariables?.isEmpty != false && PreviewSecrets?.isEmpty != false,
+            "--preview-env and --preview-secret need --previews")
+        for name in PreviewSecrets ?? [] {
+            try require(
+                !name.isEmpty && !name.contains("*"),
+                "--preview-secret: \(name.debugDescription) is not the name of one secret")
+        }
         try require(
             PreviewLimit.map(FollowLimits.previews.contains) ?? true,
             "--preview-limit: it is from \(FollowLimits.previews.lowerBound) to \(FollowLimits.previews.upperBound)")

@@ -101,6 +101,9 @@ struct Diagnostics {
     var budget = ComposeBudget()
     /// By service name; see ``StackPlan/interpretedLines``.
     var interpretedLines: [String: [InterpretedLine]] = [:]
+    var missingValues: [MissingValue] = []
+    /// The lines of env files that use an unset variable, by the variable that they set.
+    var incompleteLines: [String: Place] = [:]
     /// The settings with a required file that could not be read, such as `services.web.env_file`.
     var unreadFiles: Set<String> = []
     private(set) var warnings: [ComposeWarning] = []
@@ -140,6 +143,8 @@ struct Diagnostics {
         case .null: break
         case .scalar(let scalar):
             for name in scalar.unset { unset(name, in: path, at: element.place) }
+            // A service's reader notes those of its environment, with each variable's name.
+            if !(path + ".").contains(".environment.") { noteMissingValues(in: element, path: path) }
             if let first = scalar.text.first, "“”„‘".contains(first), scalar.isPlain {
                 warn("\(path): \(first) is part of the value: write \" for quotes", at: element.place)
             }

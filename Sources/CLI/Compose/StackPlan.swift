@@ -25,6 +25,7 @@ public struct StackPlan: Hashable, Sendable {
     public var folder: String?
     /// By service name, each list sorted by variable.
     public var interpretedLines: [String: [InterpretedLine]] = [:]
+    public var missingValues: [MissingValue] = []
     public var nearMisses: [NearMiss] = []
     /// The declarations of external volumes, by name.
     public var externalVolumes: [String: Place] = [:]
@@ -183,4 +184,10 @@ public struct PayloadPlan: Hashable, Sendable {
     public var isTemplate = false
     /// Where it is declared.
     public var place: Place
+}
+
+extension PayloadPlan {
+    public static func external(_ name: String, at place: Place) -> PayloadPlan {
+        PayloadPlan(name: name, source: .external, place: place)
+    }
 }

@@ -65,6 +65,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case access
     /// A stack's repository and key.
     case stackSource
+    /// A commit's warnings, inputs and approval, and the variables and secrets of previews.
+    case commitReview
     case notification
     case nodeCondition
     /// The counts of a ``VolumeCopy``, ``FreezeCost``, and ``VolumeData/isBeingFilled``.
@@ -87,6 +89,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
+        case .commitReview: EngineVersion(0, 6, 0)
         case .nodeCondition, .notification, .refreshCount, .storedVolume, .nodeRoutes, .otherAddress:
             EngineVersion(0, 6, 0)
         }
@@ -153,6 +156,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .volumeProtection: "the state of a volume's protection"
         case .notification: "a receiver of notifications"
         case .access: "a user or a confined stack"
+        case .commitReview: "the approval of a commit, or a variable or secret for previews"
         case .stackSource: "a stack's repository or key"
         case .storedVolume: "the record of a volume"
         case .refreshCount: "the count of a copy's refreshes"

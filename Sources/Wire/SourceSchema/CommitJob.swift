@@ -6,6 +6,8 @@ public struct CommitJob: Codable, Hashable, Sendable {
         /// The name of the production stack.
         public var Of: String
         public var Host: String
+        /// The external secrets that the preview gets.
+        public var Secrets: [String]?
 
         public init(Of: String, Host: String) {
             self.Of = Of
@@ -27,6 +29,8 @@ public struct CommitJob: Codable, Hashable, Sendable {
     public var Preview: PreviewPlace?
     /// The revision to return to after a failure; 0 if the stack did not exist.
     public var ReturnTo: UInt64?
+    /// Nil while a node is too old to store an approval: no commit is held then.
+    public var Baseline: CommitBaseline?
 
     public init(Stack: String, URL: String, Branch: String, Commit: String) {
         self.Stack = Stack
@@ -34,6 +38,20 @@ public struct CommitJob: Codable, Hashable, Sendable {
         self.Branch = Branch
         self.Commit = Commit
     }
+}
+
+/// The facts by which a commit is held, or found to change nothing.
+public struct CommitBaseline: Codable, Hashable, Sendable {
+    /// The stack's revision after the deployed commit; nil if no commit has been deployed.
+    public var Revision: UInt64?
+    /// The deployed commit's ``CommitReport/Digest``; nil if this one is deployed in any case.
+    public var Digest: String?
+    /// The deployed commit's ``CommitReport/UnsetVariables``; nil if they are not known.
+    public var UnsetVariables: [String]?
+    /// The commit that is deployed even if it loses something.
+    public var Approved: String?
+
+    public init() {}
 }
 
 /// The outcome of deploying a commit: the last line of the standard output of `swarmctl deploy-commit`.
@@ -48,6 +66,8 @@ public struct CommitReport: Codable, Hashable, Sendable {
         case unreachable
         /// The daemon or the leader went away. The stack may be deployed in part.
         case interrupted
+        /// The commit would lose something by accident. Nothing of it is deployed.
+        case held
     }
 
     public var Outcome: Result
@@ -60,6 +80,12 @@ public struct CommitReport: Codable, Hashable, Sendable {
     public var Addresses: [String]
     /// The warnings that a push would have shown to its user, such as an unset variable.
     public var Warnings: [String]?
+    /// Digest of all that the commit asks of the stack; nil if its files alone do not decide that.
+    public var Digest: String?
+    /// Each use of a variable that is not set.
+    public var UnsetVariables: [String]?
+    /// Whether the commit counts as deployed because it asks for the same as the one before it.
+    public var IsUnchanged: Bool?
 
     public init(
         Outcome: Result, Commit: String? = nil, Author: String? = nil, Subject: String? = nil, Message: String = "",
@@ -103,6 +129,7 @@ public struct PushAnswer: Codable, Hashable, Sendable {
     public var DeployedCommit: String?
     /// The revision to return to after a failure: the one before this push, or before an unfinished earlier one.
     public var ReturnTo: UInt64?
+    public var Baseline: CommitBaseline?
 
     public init(DeployedCommit: String? = nil, ReturnTo: UInt64? = nil) {
         self.DeployedCommit = DeployedCommit

@@ -17,6 +17,9 @@ public struct SourceView: Codable, Hashable, Sendable {
         case waiting
         /// The deployment will not be tried again.
         case failed
+        /// The commit waits for `stack approve`. Clients that do not ask with `held=1` get `failed`, because those
+        /// before 0.6.0 refuse an unknown state.
+        case held
         /// The repository or the branch cannot be read.
         case unreachable
         case paused
@@ -38,6 +41,11 @@ public struct SourceView: Codable, Hashable, Sendable {
         public var Runs: UInt64 = 0
         /// RFC 3339.
         public var RetryAt: String?
+        /// Nil if there are none. Viewers get only their number, because warnings quote the files.
+        public var Warnings: [String]?
+        public var WarningCount: Int?
+        /// The user who has approved the commit after it was held.
+        public var ApprovedBy: String?
 
         public init(Commit: String, Author: String, Subject: String, Time: String, By: String) {
             self.Commit = Commit
@@ -112,6 +120,9 @@ public struct SourceSettings: Codable, Hashable, Sendable {
     public var Previews: [String]?
     public var PreviewDomain: String?
     public var PreviewLimit: UInt64?
+    /// This and ``PreviewSecrets`` are kept if they are omitted, as clients before 0.6.0 do.
+    public var PreviewVariables: [String: String]?
+    public var PreviewSecrets: [String]?
     /// Replaces the deploy key and the webhook's secret.
     public var Rotate: Bool?
 

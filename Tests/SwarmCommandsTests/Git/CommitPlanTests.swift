@@ -99,8 +99,8 @@ import Testing
         #expect(host?.description == "my-shop.apps.test")
         #expect(CommitFiles.host(of: "shop", allowed: ["*.apps.test", "shop.test"])?.description == "shop.test")
         let service = try #require(
-            try plan(CommitFiles.generated(host: host, hasDotEnv: true, replicas: 3)).services.first)
-        #expect(service.spec.name == "shop_web" && service.build != nil && service.spec.mode == .replicated(3))
+            try plan(CommitFiles.generated(host: host, hasDotEnv: true)).services.first)
+        #expect(service.spec.name == "shop_web" && service.build != nil)
         #expect(service.spec.update.order == .startFirst && service.spec.httpRoutes.first?.hosts.first == host)
         #expect(service.spec.task.container.environment == ["A=1"])
     }
@@ -259,6 +259,15 @@ import Testing
     @Test func aPreviewNeverLosesItsLogin() throws {
         let plan = try plan(
             "{services: {web: {image: a, x-http: {host: a.test, auth: users}}}, secrets: {users: {external: true}}}")
-        #expect(refusal { _ = try PreviewRules(plan, host: "x.test") }.contains("external secret users"))
+        let preview = try PreviewRules(plan, host: "x.test").plan
+        #expect(preview.services[0].spec.httpRoutes.map(\.auth) == ["users"] && preview.secrets.isEmpty)
+    }
+
+    @Test func aPreviewMountsOnlyTheExternalSecretsThatAreShared() throws {
+        let plan = try plan(
+            "{services: {web: {image: a, secrets: [mail, db]}}, secrets: {mail: {external: true}, db: {external: true}}}"
+        )
+        let preview = try PreviewRules(plan, host: "x.test", sharedSecrets: ["mail"]).plan
+        #expect(preview.services[0].secrets.map(\.name) == ["mail"] && preview.secrets.map(\.name) == ["mail"])
     }
 }

@@ -94,7 +94,8 @@ extension SourceRoute {
         case .list: .view(.filtered)
         case .inspect(let name): .view(.stack(name))
         case .follow, .unfollow: .admin
-        case .pause(let name), .resume(let name), .sync(let name), .push(let name): .deploy(.stack(name))
+        case .pause(let name), .resume(let name), .sync(let name), .push(let name), .approve(let name):
+            .deploy(.stack(name))
         }
     }
 }

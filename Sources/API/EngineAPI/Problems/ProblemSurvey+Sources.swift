@@ -18,8 +18,15 @@ extension ProblemSurvey {
                 found.append(problem)
             }
             if let attempt = source.attempt, let fault = fault(of: attempt, isFollowed: source.isFollowed) {
-                let summary = "The deployment of commit \(attempt.commit.prefix(7)) as stack \(name) has failed"
-                found.append(problem(.deploymentFailed, of: name, summary, fault))
+                let (commit, isHeld) = (String(attempt.commit.prefix(7)), fault.cause == .held)
+                if isHeld, !attempt.approvedBy.isEmpty { return }
+                let summary = "The deployment of commit \(commit) as stack \(name) \(isHeld ? "is held" : "has failed")"
+                var problem = problem(.deploymentFailed, of: name, summary, fault)
+                if isHeld, source.isFollowed {
+                    problem.remedies.append(
+                        Docker.Remedy("Deploy it all the same", "swarmctl", "stack", "approve", name, commit))
+                }
+                found.append(problem)
             }
         }
         return found

@@ -13,7 +13,7 @@ import SourceSchema
 /// Routes for the git sources of stacks. An extension of Docker's API.
 enum SourceRoute: SubjectRoute {
     case list, inspect(String), follow(String), unfollow(String)
-    case pause(String), resume(String), sync(String), push(String)
+    case pause(String), resume(String), sync(String), push(String), approve(String)
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         if method == .get, path == ["sources"] {
@@ -29,24 +29,30 @@ enum SourceRoute: SubjectRoute {
         case (.post, ["resume"]): self = .resume(path[1])
         case (.post, ["sync"]): self = .sync(path[1])
         case (.post, ["push"]): self = .push(path[1])
+        case (.post, ["approve"]): self = .approve(path[1])
         default: return nil
         }
     }
 
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        let knowsHeld = exchange.query.flag("held")
         switch self {
-        case .list: return try await api.sourceList()
-        case .inspect(let name): return try await api.sourceInspect(name)
+        case .list: return try await api.sourceList(knowsHeld: knowsHeld)
+        case .inspect(let name): return try await api.sourceInspect(name, knowsHeld: knowsHeld)
         case .follow(let name):
             let settings = try await exchange.body(SourceSettings.self).value
             try await api.follow(name, settings, isComplete: exchange.query.flag("complete"))
-            return try await api.sourceInspect(name)
+            return try await api.sourceInspect(name, knowsHeld: knowsHeld)
         case .push(let name): return try await api.notePush(name, try await exchange.body(PushUpdate.self).value)
         case .unfollow(let name): try await api.unfollow(name)
         case .pause(let name):
             try await api.changeFollowed(name) { source, now in
                 let user = api.caller.author.name
                 source.pause = source.pause ?? SourceFault(.pausedByUser, "paused by \(user)", since: now)
+            }
+        case .approve(let name):
+            try await api.changeFollowed(name, ifPushed: "push the commit again, with `git push -o approve`") {
+                try $0.approve(exchange.query["commit"] ?? "", by: api.caller.author.name, now: $1)
             }
         case .resume(let name): try await api.changeFollowed(name) { $0.resume(now: $1) }
         case .sync(let name):
@@ -66,20 +72,26 @@ enum SourceRoute: SubjectRoute {
 extension EngineAPI {
     // MARK: Reading
 
-    fileprivate func sourceList() async throws -> Response {
+    fileprivate func sourceList(knowsHeld: Bool) async throws -> Response {
         let tables = try await managerTables()
         let records = tables.stacks.sorted.filter { $0.source != nil && caller.rights.mayView($0.name) }
         let services = Dictionary(grouping: records.isEmpty ? [] : tables.services.sorted.map(\.spec), by: \.stack)
         return try Reply.json(
-            records.sorted { $0.name < $1.name }.compactMap { view(of: $0, services[$0.name] ?? [], tables) })
+            records.sorted { $0.name < $1.name }.compactMap {
+                view(of: $0, services[$0.name] ?? [], tables, knowsHeld: knowsHeld)
+            })
     }
 
-    fileprivate func sourceInspect(_ name: String) async throws -> Response {
+    fileprivate func sourceInspect(_ name: String, knowsHeld: Bool) async throws -> Response {
         let tables = try await managerTables()
         guard let record = tables.stack(named: name), let source = record.source,
-            var view = view(of: record, tables.services(ofStack: name).map(\.spec), tables)
+            var view = view(of: record, tables.services(ofStack: name).map(\.spec), tables, knowsHeld: knowsHeld)
         else { throw EngineAPI.noSource(name) }
-        view.History = source.history.map(SourceView.Deployment.init)
+        view.History = source.history.map { run in
+            var shown = SourceView.Deployment(run)
+            if !caller.rights.mayDeploy(name) { shown.Warnings = nil }
+            return shown
+        }
         if caller.isAdministrator, let repository = source.repository {
             view.Settings = SourceSettings(repository, of: source)
             view.TokenUser = repository.account?.user ?? ""
@@ -88,7 +100,9 @@ extension EngineAPI {
         return try Reply.json(view)
     }
 
-    private func view(of record: StackRecord, _ services: [ServiceSpec], _ tables: ClusterTables) -> SourceView? {
+    private func view(of record: StackRecord, _ services: [ServiceSpec], _ tables: ClusterTables, knowsHeld: Bool)
+        -> SourceView?
+    {
         guard let source = record.source else { return nil }
         var drift: [String] = []
         if let number = source.deployed?.revision {
@@ -101,9 +115,12 @@ extension EngineAPI {
         }
         let production = source.previewOf.isEmpty ? nil : tables.stack(named: source.previewOf)?.source
         var view = SourceView(stack: record.name, source, production: production, drift: drift, now: cluster.now())
+        if view.State == .held, !knowsHeld { view.State = .failed }
         // A failure's further lines are the output of a task or a build, which viewers do not get.
         if !caller.rights.mayDeploy(record.name) {
             view.Why = view.Why.map { String($0.prefix { !$0.isNewline }).outline }
+            view.Deployed?.Warnings = nil
+            view.Attempt?.Warnings = nil
         }
         return view
     }
@@ -124,6 +141,7 @@ extension EngineAPI {
             let stored = tables.stack(named: name)
             var record = stored ?? StackRecord(id: StackID(value: cluster.freshID()), name: name)
             try change(&record.source, tables)
+            record.source?.dropUnreadable(in: tables)
             if record.source == stored?.source { return [] }
             guard stored != nil else {
                 try EngineAPI.checkName(ofStack: name)
@@ -145,11 +163,14 @@ extension EngineAPI {
     }
 
     /// Changes the source of a stack that follows a branch, or of a preview.
-    func changeFollowed(_ name: String, _ change: (inout StackSource, Timestamp) throws -> Void) async throws {
+    func changeFollowed(
+        _ name: String, ifPushed advice: String = "it is deployed by `git push`",
+        _ change: (inout StackSource, Timestamp) throws -> Void
+    ) async throws {
         try await changeSource(name) { stored, _ in
             guard var source = stored else { throw EngineAPI.noSource(name) }
             guard source.isFollowed else {
-                throw Failure(.failedPrecondition, "stack \(name) follows no repository: it is deployed by `git push`")
+                throw Failure(.failedPrecondition, "stack \(name) follows no repository: \(advice)")
             }
             try change(&source, cluster.now())
             stored = source
@@ -164,6 +185,8 @@ extension EngineAPI {
         }
         let key = DeployKey(comment: "swarm-\(name)")
         let webhook = String(cluster.freshID() | 1 << 127, radix: 16)
+        var outdatedPreviews: [String] = []
+        var removedOfPreviews: [String] = []
         try await changeSource(name) { stored, tables in
             var (source, settings) = (stored ?? StackSource(), settings)
             if !isComplete { try source.checkNothingIsReset(by: settings) }
@@ -175,7 +198,21 @@ extension EngineAPI {
                 privateKey: key.privateText, publicKey: key.publicLine, webhook: webhook,
                 authorization: account.map { FollowedRepository.scheme + DockerJSON.base64(Array($0.utf8)) })
             try source.follow(settings, secrets, in: tables, now: cluster.now())
+            let (old, new) = (stored?.repository, source.repository)
+            if isComplete {
+                source.noteRemoval(
+                    ofVariables: (old?.variables ?? [:]).keys.filter { new?.variables[$0] == nil }.sorted())
+            }
+            removedOfPreviews = (old?.previewVariables ?? [:]).keys.filter { new?.previewVariables[$0] == nil }.sorted()
+            let isSame = old?.previewVariables == new?.previewVariables && old?.previewSecrets == new?.previewSecrets
+            outdatedPreviews = isSame ? [] : tables.stacks.sorted.filter { $0.source?.previewOf == name }.map(\.name)
             stored = source
+        }
+        for preview in outdatedPreviews {
+            try await changeSource(preview) { source, _ in
+                source?.noteRemoval(ofVariables: removedOfPreviews)
+                source?.requestPoll(deploys: true, now: cluster.now())
+            }
         }
     }
 
@@ -207,6 +244,7 @@ extension EngineAPI {
             }
             try source.apply(push, by: caller.author.name, revision: revision, now: cluster.now())
             answer = PushAnswer(DeployedCommit: source.deployed?.commit, ReturnTo: source.returnRevision)
+            answer.Baseline = source.baseline(in: tables)
             stored = source
         }
         return try Reply.json(answer)

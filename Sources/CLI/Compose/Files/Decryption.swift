@@ -118,10 +118,7 @@ public final class ClearText: Sendable {
         switch element.content {
         case .null: return nil
         case .scalar(let scalar):
-            let used = (scalar.written ?? "").replacing("$$", with: "").split(
-                separator: "$", omittingEmptySubsequences: false
-            ).dropFirst().map { String($0.drop { $0 == "{" }.prefix { $0.isLetter || $0.isNumber || $0 == "_" }) }
-            return (used + [scalar.text]).first(where: names.contains)
+            return (element.variableNames + [scalar.text]).first(where: names.contains)
         case .list(let items): return items.lazy.compactMap { first(of: names, in: $0) }.first
         case .map(let entries):
             return entries.lazy.compactMap { entry in

@@ -99,7 +99,8 @@ struct StackReader {
             secrets: secrets.values.sorted { $0.name < $1.name }, configs: configs.values.sorted { $0.name < $1.name },
             warnings: diagnostics.warnings, logFaults: diagnostics.logFaults,
             volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied,
-            interpretedLines: diagnostics.interpretedLines, externalVolumes: externalVolumes,
+            interpretedLines: diagnostics.interpretedLines, missingValues: diagnostics.missingValues,
+            externalVolumes: externalVolumes,
             checkout: loader.checkout, shipsFiles: shipsFiles || loader.shipsFiles || loader.checkout != nil)
     }
 

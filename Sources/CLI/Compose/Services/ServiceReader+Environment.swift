@@ -9,8 +9,16 @@ extension ServiceReader {
         for pair in pairs { known[pair.key] = pair.value }
         var values: [String: String] = [:]
         var interpreted: [String: InterpretedLine] = [:]
+        var missing: [String: (cause: MissingValue.Cause, place: Place)] = [:]
         for item in try service["env_file"]?.itemsOrSelf() ?? [] {
+            let outer = exchange(&stack.diagnostics.incompleteLines, with: [:])
             let found = try variables(ofFile: item, over: values.merging(known) { $1 })
+            let incomplete = exchange(&stack.diagnostics.incompleteLines, with: outer)
+            for (name, value) in found.values {
+                missing[name] =
+                    incomplete[name].map { (.unsetInLine(of: name), $0) }
+                    ?? (value.isEmpty ? (.optional(name), item.place) : nil)
+            }
             values.merge(found.values) { $1 }
             for name in found.values.keys { interpreted[name] = found.interpreted[name] }
             try stack.diagnostics.budget.checkTime(at: item.place)
@@ -19,14 +27,28 @@ extension ServiceReader {
         for pair in pairs {
             guard !pair.key.isEmpty else { throw pair.field.error("has no name before its value") }
             interpreted[pair.key] = nil
+            missing[pair.key] = nil
+            stack.diagnostics.noteMissingValues(
+                in: pair.field.element, path: "\(service.path).environment.\(pair.key)",
+                environment: stack.environment(at: pair.field.place))
             if let value = pair.value ?? stack.environment(at: pair.field.place)[pair.key] {
                 lines[pair.key] = "=" + value
+                if pair.value == nil, let place = stack.diagnostics.incompleteLines[pair.key] {
+                    missing[pair.key] = (.unsetInLine(of: pair.key), place)
+                } else if pair.value == nil, value.isEmpty {
+                    missing[pair.key] = (.optional(pair.key), pair.field.place)
+                }
             } else {
                 stack.diagnostics.warn(
                     "\(service.path).environment: \(pair.key) has no value here and is unset in the containers",
                     at: pair.field.place, kind: .unsetEnvironment, of: pair.key)
                 lines[pair.key] = ""
+                missing[pair.key] = (.unset(pair.key), pair.field.place)
             }
+        }
+        let path = service.path
+        stack.diagnostics.missingValues += missing.sorted { $0.key < $1.key }.map {
+            MissingValue(path: "\(path).environment.\($0.key)", cause: $0.value.cause, place: $0.value.place)
         }
         if !interpreted.isEmpty {
             stack.diagnostics.interpretedLines[spec.name] = interpreted.values.sorted { $0.variable < $1.variable }
@@ -52,6 +74,8 @@ extension ServiceReader {
         }
         guard let path else { throw item.error("has no path") }
         guard let file = try text(ofFile: path, in: "env_file", isRequired: isRequired, decrypts: decrypts) else {
+            stack.diagnostics.missingValues.append(
+                MissingValue(path: "\(service.path).environment", cause: .missingFile, place: path.place))
             return ([:], [:])
         }
         let outside = stack.environment(at: path.place)

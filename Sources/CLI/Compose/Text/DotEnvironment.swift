@@ -10,6 +10,8 @@ struct DotEnvironment {
     private var found: [String: String] = [:]
     private var interpreted: [String: InterpretedLine] = [:]
     private var diagnostics: Diagnostics
+    /// Whether the current line uses an unset variable.
+    private var isIncomplete = false
 
     /// - Parameters:
     ///   - environment: takes precedence over the file for interpolation, and supplies the value of a bare `KEY`.
@@ -109,7 +111,9 @@ struct DotEnvironment {
         let sign = place.column
         skipBlanks()
         let isQuoted = rest.first == "'" || rest.first == "\""
+        isIncomplete = false
         let value = try value(at: place, isAfterBlank: place.column > sign)
+        if isIncomplete { diagnostics.incompleteLines[name] = start }
         found[name] = value
         if value != literal {
             let loses = !isQuoted && (literal.contains("$$") || Self.withoutComment(literal, false) != literal)
@@ -200,11 +204,22 @@ struct DotEnvironment {
     private mutating func replaced(_ text: String, at place: Place) throws(ComposeError) -> String {
         let outcome = try diagnostics.budget.interpolate(text, variables, subject: "the value", at: place)
         for name in outcome.unset { diagnostics.unset(name, in: nil, at: place) }
+        isIncomplete = !outcome.unset.isEmpty
         return outcome.text
     }
 }
 
 extension ComposeLoader {
+    /// The variables of env files, read as a `.env` is. Later files override earlier ones.
+    public static func variables(
+        inEnvironmentFiles files: [ComposeFile]
+    ) throws(ComposeError) -> (variables: [String: String], warnings: [ComposeWarning]) {
+        var diagnostics = Diagnostics()
+        let loader = ComposeLoader(stack: nil, environment: [:], folder: "/") { _ in throw UnreadableFile.isMissing }
+        let found = try loader.variables(of: files, environment: [:], skipsFaults: false, &diagnostics)
+        return (found, diagnostics.warnings)
+    }
+
     /// The variables of an env file, for settings that are needed before loading. Nothing is decrypted, and invalid
     /// lines are skipped, because loading reports them.
     public static func settings(inEnvironmentFile bytes: [UInt8]) -> [String: String] {

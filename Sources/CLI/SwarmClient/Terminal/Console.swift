@@ -15,6 +15,9 @@ package enum Console {
     /// Receives the current task's output and errors in place of the terminal.
     @TaskLocal package static var sink: Sink?
 
+    /// Receives the current task's warnings, besides the terminal.
+    @TaskLocal package static var warnings: Sink?
+
     private static let hidden = Mutex<[String]>([])
 
     /// Masks the values in all further lines, errors and states. The daemon's refusals and the last lines of failed
@@ -37,6 +40,10 @@ package enum Console {
     /// Prints text that must stay on one line.
     package static func row(_ text: String) { data(TerminalText.line(masked(text))) }
     package static func error(_ text: String) { write(TerminalText.lines(masked(text)) + "\n", to: .standardError) }
+    package static func warning(_ text: String) {
+        warnings?.take(text)
+        error("WARNING: \(text)")
+    }
     /// Prints a line unchanged: JSON, or the result of a ``Template``.
     package static func data(_ text: String) { write(text + "\n", to: .standardOutput) }
     package static func write(bytes: some Sequence<UInt8>, toError: Bool = false) {

@@ -18,8 +18,8 @@ struct GitList: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List the stacks that are deployed from git",
         discussion: """
-            COMMIT and AUTHOR are those of the commit that runs. WHY names a newer one that is being deployed, waits or \
-            has failed; `swarmctl git inspect` has the whole message.
+            COMMIT and AUTHOR are those of the commit that runs. WHY names a newer one that is being deployed, waits, is \
+            held or has failed, or else the warnings of the one that runs. `swarmctl git inspect` has the whole messages.
 
             EXAMPLES
               swarmctl git ls
@@ -32,7 +32,9 @@ struct GitList: EngineCommand {
     private static let commitDigits = 7
 
     func run(_ engine: EngineClient) async throws {
-        let views = try await engine.newer { try await engine.get(["sources"], as: [SourceView].self) }
+        let views = try await engine.newer {
+            try await engine.get(["sources"], SourceView.query, as: [SourceView].self)
+        }
         let now = Timestamp(nanoseconds: Int64(Date().timeIntervalSince1970 * 1e9))
         let columns = [
             ("STACK", "Stack"), ("BRANCH", "Branch"), ("COMMIT", "Commit"), ("AUTHOR", "Author"),
@@ -48,11 +50,23 @@ struct GitList: EngineCommand {
         // A line that ends with a colon only announces the reason.
         let count = isWhole ? lines.count : lines.first?.hasSuffix(":") == true ? 2 : 1
         var why = lines.prefix(count).joined(separator: " ")
-        if let attempt = view.Attempt, [.deploying, .waiting, .failed].contains(view.State) {
+        if let attempt = view.Attempt, [.deploying, .waiting, .failed, .held].contains(view.State) {
             let commit = short(attempt.Commit) + (attempt.Author.isEmpty ? "" : " by \(attempt.Author)")
             why = why.isEmpty ? commit : "\(commit): \(why)"
+            if view.State != .deploying, !view.Drift.isEmpty {
+                why += "; not as \(short(view.Deployed?.Commit)) left it: \(view.Drift.joined(separator: ", "))"
+            }
+        } else if let attempt = view.Attempt, view.State != .pending {
+            why += (why.isEmpty ? "" : "; ") + "\(short(attempt.Commit)) is not deployed"
+        } else if let count = view.Deployed?.WarningCount {
+            let warnings = (view.Deployed?.Warnings ?? []).prefix(isWhole ? .max : 1).map {
+                $0.replacing("\n", with: " ")
+            }
+            why += (why.isEmpty ? "" : "; ") + (count == 1 ? "1 warning" : "\(count) warnings")
+            if !warnings.isEmpty { why += ": " + warnings.joined(separator: "; ") }
         }
         return [
+            "Warnings": String(view.Deployed?.WarningCount ?? 0),
             "Stack": view.Stack, "Kind": view.Kind.rawValue, "URL": view.URL ?? "", "Branch": view.Branch,
             "Commit": short(view.Deployed?.Commit), "Author": view.Deployed?.Author ?? "",
             "Subject": view.Deployed?.Subject ?? "", "Attempt": short(view.Attempt?.Commit),
@@ -78,7 +92,9 @@ struct GitInspect: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         var found: [JSONValue] = []
-        for name in names { found.append(try await engine.newer { try await engine.get(["stacks", name, "source"]) }) }
+        for name in names {
+            found.append(try await engine.newer { try await engine.get(["stacks", name, "source"], SourceView.query) })
+        }
         try Inspection.print(found, format: format)
     }
 }
@@ -178,4 +194,9 @@ struct GitUnfollow: EngineCommand {
         _ = try await engine.newer { try await engine.send("DELETE", ["stacks", name, "source"]) }
         Console.line("Stack \(name) is no longer deployed from git")
     }
+}
+
+extension SourceView {
+    /// Asks for the states that older clients do not know.
+    static let query = [("held", "1")]
 }

@@ -1,6 +1,8 @@
 import ArgumentParser
 import ClusterModel
+import Compose
 import DockerSchema
+import SOPS
 import SourceSchema
 import SwarmClient
 
@@ -18,6 +20,7 @@ struct GitFollow: EngineCommand {
               swarmctl git follow shop git@git.example:acme/shop.git
               swarmctl git follow shop https://git.example/shop.git \\
                 --branch main --previews 'feature/*'
+              swarmctl git follow shop --env-file .env --preview-env SMTP_HOST
               swarmctl git follow shop --rotate
               swarmctl git follow shop --unset previews --env-rm DEBUG
             """)
@@ -26,8 +29,13 @@ struct GitFollow: EngineCommand {
     @Option(help: "Branch to deploy (default: main)") var branch: String?
     @Option(name: .shortAndLong, help: "Compose file in the repository; repeatable (default: the usual names)")
     var composeFile: [String] = []
-    @Option(name: .shortAndLong, help: "Variable of the compose files, not for previews: KEY=VALUE; repeatable")
+    @Option(
+        name: .shortAndLong,
+        help:
+            "Variable of the compose files, or of the service of a Dockerfile; not for previews: KEY=VALUE; repeatable")
     var env: [String] = []
+    @Option(help: "Store the variables of this local file, such as a .env that is not in git; repeatable")
+    var envFile: [String] = []
     @Option(help: "Remove the variable of this name; repeatable") var envRm: [String] = []
     @Option(help: "Host name of a repository that has only a Dockerfile") var hostName: String?
     @Option(help: "Time between polls, such as 5m (default: 1m, longer with many repositories)") var interval: String?
@@ -42,6 +50,10 @@ struct GitFollow: EngineCommand {
     @Option(help: "Domain below which previews get their host names (default: the stack's shortest host name)")
     var previewDomain: String?
     @Option(help: "Most previews at a time (default: 5)", transform: FlagValue.count) var previewLimit: UInt64?
+    @Option(help: "Variable of previews: KEY=VALUE, or KEY to copy the stack's value; repeatable")
+    var previewEnv: [String] = []
+    @Option(help: "Remove the previews' variable of this name; repeatable") var previewEnvRm: [String] = []
+    @Option(help: "External secret that previews may mount; repeatable") var previewSecret: [String] = []
     @Option(help: "Return a setting to its default; repeatable") var unset: [SourceSetting] = []
     @Flag(help: "Replace the deploy key and the webhook's secret") var rotate = false
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
@@ -58,11 +70,20 @@ struct GitFollow: EngineCommand {
         if given.Token?.isEmpty == false, url.hasPrefix("http://") {
             Console.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
         }
-        let change = try SourceChange(given, branch: branch, unset: unset, removedVariables: envRm, over: former)
+        var change = try SourceChange(given, branch: branch, unset: unset, removedVariables: envRm, over: former)
+        try change.mergePreviewVariables(previewEnv, removing: previewEnvRm)
         let answer = try await engine.newer {
             try await engine.send("PUT", ["stacks", name, "source"], [("complete", "1")], change.settings)
         }
         let view = try DockerJSON.decode(SourceView.self, from: answer)
+        let wanted = change.settings
+        guard view.Settings?.PreviewVariables ?? [:] == wanted.PreviewVariables ?? [:],
+            view.Settings?.PreviewSecrets ?? [] == wanted.PreviewSecrets ?? []
+        else {
+            throw CommandFailure(
+                "the other settings are stored, but the daemon is too old for --preview-env and --preview-secret: upgrade it"
+            )
+        }
         Console.line("Stack \(name) follows the branch \(view.Branch) of \(url)")
         report(change, former: former)
         if let key = view.DeployKey { Console.line("The repository must let this deploy key read:\n  \(key)") }
@@ -89,10 +110,32 @@ struct GitFollow: EngineCommand {
         for name in envRm where former?.Settings?.Variables?[name] == nil {
             Console.error("WARNING: --env-rm: the stack had no variable \(name)")
         }
+        for name in previewEnvRm where former?.Settings?.PreviewVariables?[name] == nil {
+            Console.warning("--preview-env-rm: the previews had no variable \(name)")
+        }
         if former?.Settings != nil, former?.TokenUser == nil, change.settings.Token?.isEmpty == false, username == nil {
             Console.error(
                 "WARNING: the daemon is too old to keep a token's user name: give --username unless it is git")
         }
+    }
+
+    private func variablesOfFiles() throws -> [String: String] {
+        let files = try envFile.map { path in
+            do {
+                return ComposeFile(name: path, bytes: try InputFile.bytes(path, limit: ComposeLoader.fileBytes))
+            } catch {
+                throw CommandFailure("cannot read \(path): \(error)")
+            }
+        }
+        if let file = files.first(where: { (try? SOPSFile($0.bytes, name: $0.name)) != nil }) {
+            throw CommandFailure(
+                "\(file.name) is encrypted by SOPS: commit it, or give --env-file <(sops decrypt FILE)")
+        }
+        do {
+            let (variables, warnings) = try ComposeLoader.variables(inEnvironmentFiles: files)
+            warnings.print()
+            return variables
+        } catch { throw CommandFailure("\(error)") }
     }
 
     /// The settings of the options, without the URL and the branch.
@@ -110,7 +153,8 @@ struct GitFollow: EngineCommand {
         settings.Previews = previews.isEmpty ? nil : previews
         (settings.PreviewDomain, settings.PreviewLimit) = (previewDomain, previewLimit)
         (settings.KnownHosts, settings.Authorities) = (try knownHosts.map(text), try caFile.map(text))
-        var variables: [String: String] = [:]
+        settings.PreviewSecrets = previewSecret.isEmpty ? nil : previewSecret
+        var variables = try variablesOfFiles()
         for pair in env {
             let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard parts.count == 2, !parts[0].isEmpty else {

@@ -14,6 +14,8 @@ enum SourceSetting: String, CaseIterable, ExpressibleByArgument {
     case notify, previews
     case previewDomain = "preview-domain"
     case previewLimit = "preview-limit"
+    case previewEnv = "preview-env"
+    case previewSecret = "preview-secret"
 }
 
 /// Completes the options of `git follow` with the stored settings. Pure.
@@ -51,6 +53,9 @@ struct SourceChange {
         if settings.Previews?.isEmpty == false {
             try merge(.previewDomain, \.PreviewDomain) { $0 }
             try merge(.previewLimit, \.PreviewLimit) { String($0) }
+            try merge(.previewSecret, \.PreviewSecrets) { $0.joined(separator: ", ") }
+            // The daemon keeps what is omitted.
+            if stored.PreviewSecrets != nil { settings.PreviewSecrets = settings.PreviewSecrets ?? [] }
         }
         try mergeAccount(user: view?.TokenUser)
         try mergeBound(.knownHosts, \.KnownHosts, isStored: stored.KnownHosts != nil)
@@ -93,6 +98,30 @@ struct SourceChange {
             kept.append("env: \(name)=\(shown.new ?? "")")
         }
         settings.Variables = variables
+    }
+
+    /// - Parameter pairs: `KEY=VALUE`, or `KEY` for a copy of the stack's own value.
+    mutating func mergePreviewVariables(_ pairs: [String], removing removed: [String]) throws {
+        var variables: [String: String] = [:]
+        for pair in pairs {
+            let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+            guard !parts[0].isEmpty, let value = parts.count == 2 ? parts[1] : settings.Variables?[parts[0]] else {
+                throw CommandFailure(
+                    "--preview-env: the stack has no variable \(parts[0].debugDescription) to copy: write KEY=VALUE")
+            }
+            guard !removed.contains(parts[0]) else {
+                throw CommandFailure("\(parts[0]) is named by both --preview-env and --preview-env-rm: leave one out")
+            }
+            variables[parts[0]] = value
+        }
+        if !unset.contains(.previewEnv), settings.Previews?.isEmpty == false {
+            let former = (stored.PreviewVariables ?? [:]).filter {
+                variables[$0.key] == nil && !removed.contains($0.key)
+            }
+            if !former.isEmpty { kept.append("preview-env: " + former.keys.sorted().joined(separator: ", ")) }
+            variables.merge(former) { given, _ in given }
+        }
+        if !variables.isEmpty || stored.PreviewVariables != nil { settings.PreviewVariables = variables }
     }
 
     /// - Parameter user: see `SourceView.TokenUser`.

@@ -6,6 +6,7 @@ import DockerSchema
 import Dockerfile
 import SourceSchema
 import SwarmClient
+import Synchronization
 
 /// Deploys one commit as a stack, for `git push` and for a followed branch. It has the rights of its client.
 struct CommitDeployment {
@@ -26,6 +27,19 @@ struct CommitDeployment {
     ///
     /// - Parameter refusal: a fault of the commit that its fetch has shown.
     func run(refusal: CommandFailure? = nil) async -> CommitReport {
+        let warnings = Mutex<[String]>([])
+        let sink = Console.Sink { text in
+            warnings.withLock { if $0.count < CommitLimits.warnings, !$0.contains(text) { $0.append(text) } }
+        }
+        var report = await Console.$warnings.withValue(sink) { await deploy(refusal: refusal) }
+        report.Message = Console.masked(report.Message)
+        report.Warnings = warnings.withLock { $0 }.map {
+            String(Console.masked($0).replacing(folder + "/", with: "").prefix(CommitLimits.warningCharacters))
+        }
+        return report
+    }
+
+    private func deploy(refusal: CommandFailure?) async -> CommitReport {
         var report = CommitReport(Outcome: .deployed, Commit: commit.id, Author: commit.author, Subject: commit.subject)
         Console.line("Deploying \(commit.shortID) to stack \(job.Stack): \(commit.subject)")
         // The revision to return to if an interrupted deployment has left changes. It is found before the builds,
@@ -35,7 +49,10 @@ struct CommitDeployment {
         do {
             if try await engine.rememberStack(job.Stack) != job.ReturnTo { unfinished = job.ReturnTo }
             if let refusal { throw refusal }
-            var deployment = try await prepared(returningTo: unfinished)
+            guard var deployment = try await prepared(returningTo: unfinished, &report) else {
+                (report.IsUnchanged, report.Revision) = (true, job.Baseline?.Revision)
+                return report
+            }
             hasBegun = true
             try await deployment.runAndWait(prunes: true)
             report.Revision = try await engine.rememberStack(job.Stack)
@@ -43,7 +60,10 @@ struct CommitDeployment {
         } catch let missing as MissingImage {
             (report.Outcome, report.Message) = (.waiting, missing.message)
         } catch {
-            var failure = error as? CommandFailure ?? CommandFailure(ofConnection: error) ?? CommandFailure("\(error)")
+            let hold = error as? Hold
+            var failure =
+                error as? CommandFailure ?? CommandFailure(ofConnection: error)
+                ?? CommandFailure(hold?.message ?? "\(error)")
             var isInterrupted = failure.isInterruption
             do {
                 // A stream, such as a build's, may end with any error when the daemon goes away.
@@ -53,21 +73,24 @@ struct CommitDeployment {
                         .undone(after: failure)
                 }
             } catch { isInterrupted = true }
-            report.Outcome = isInterrupted || failure.isRollbackDue ? .interrupted : .failed
+            report.Outcome = isInterrupted || failure.isRollbackDue ? .interrupted : hold == nil ? .failed : .held
             report.Message = failure.message.replacing(folder + "/", with: "")
         }
         return report
     }
 
     /// Does all that comes before the first change of the stack.
-    private func prepared(returningTo revision: UInt64?) async throws -> StackDeployment {
+    ///
+    /// - Returns: nil if the commit changes nothing of the stack.
+    private func prepared(returningTo revision: UInt64?, _ report: inout CommitReport) async throws -> StackDeployment?
+    {
         let tree = try await repository.checkOut(commit.id, to: folder)
         let checkout = try Checkout(folder)
         let timeout = try CommitFiles.timeout(variables: job.Variables ?? [:], dotEnv: bytes(".env", in: checkout))
         let deployed = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
         ).map(\.Spec)
-        var plan = try await plan(of: tree, in: checkout, deployed: deployed)
+        var (plan, isDockerfile) = try await plan(of: tree, in: checkout, deployed: deployed)
         var digests: [String: String] = [:]
         var seen: Set<String> = []
         for service in plan.services where seen.insert(service.spec.task.container.image).inserted {
@@ -75,6 +98,22 @@ struct CommitDeployment {
                 try digest(of: $0, tree, checkout)
             }
         }
+        var review = CommitReview(
+            plan: plan, tree: tree, checkout: checkout, running: deployed, committed: try await committedServices())
+        report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
+        report.UnsetVariables = Set(plan.missingValues.compactMap(\.id)).sorted()
+        if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest, await isCurrent(review) {
+            Console.line("The commit changes nothing of stack \(job.Stack)")
+            report.Addresses = await addresses(of: plan)
+            return nil
+        }
+        if isDockerfile, let own = deployed.first(where: { $0.Name == plan.services[0].spec.name }) {
+            DockerfileService.keepSettings(
+                of: own, committed: review.committed?.first { $0.Name == own.Name }, in: &plan)
+            review.plan = plan
+        }
+        try checkLosses(review)
+        if revision == nil { warnOfChangesByHand(review) }
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(deployed))
         try await checkImages(of: plan, deployed: deployed)
         var deployment = try deployment(of: plan, returningTo: revision, timeout: timeout)
@@ -106,10 +145,10 @@ struct CommitDeployment {
     }
 
     private func plan(of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec]) async throws
-        -> StackPlan
+        -> (plan: StackPlan, isDockerfile: Bool)
     {
         if String(decoding: bytes(".gitattributes", in: checkout), as: UTF8.self).contains("filter=lfs") {
-            Console.error("WARNING: files in Git LFS are not fetched: builds and containers get their pointer files")
+            Console.warning("files in Git LFS are not fetched: builds and containers get their pointer files")
         }
         let names = try CommitFiles.names(
             in: tree, given: job.Files, dotEnv: bytes(".env", in: checkout), isPreview: job.Preview != nil,
@@ -123,16 +162,18 @@ struct CommitDeployment {
         files.readsTopVariables = job.Files?.isEmpty != false
         if names.isEmpty {
             try CommitFiles.checkOnlyService(replacing: deployed, of: job.Stack)
-            let own = deployed.first { $0.Name == "\(job.Stack)_\(CommitFiles.onlyService)" }
-            files.generated = CommitFiles.generated(
-                host: try await host(), hasDotEnv: tree.has(".env"),
-                replicas: max(1, own?.Mode?.Replicated?.Replicas ?? 1))
+            files.generated = CommitFiles.generated(host: try await host(), hasDotEnv: tree.has(".env"))
         }
+        // A failed task's last lines and the daemon's refusals may quote the values. They go to logs and notices.
+        let texts = names.map { String(decoding: bytes($0, in: checkout), as: UTF8.self) } + [job.Stack]
+        let values = (job.Variables ?? [:]).values.filter { value in !texts.contains { $0.contains(value) } }
+        Console.hide(ComposeInput.hiddenTexts(of: values, spelledOutIn: texts))
         var plan = try await files.plan(stack: job.Stack, engine)
         // The checkout's folder says nothing about the project.
         plan.folder = nil
+        if names.isEmpty { DockerfileService.add(job.Variables ?? [:], to: &plan) }
         if let preview = job.Preview {
-            let rules = try PreviewRules(plan, host: preview.Host)
+            let rules = try PreviewRules(plan, host: preview.Host, sharedSecrets: preview.Secrets ?? [])
             for note in rules.notes { Console.error("In a preview, \(note)") }
             plan = rules.plan
         }
@@ -141,7 +182,7 @@ struct CommitDeployment {
         guard !plan.isBlank else {
             throw CommandFailure("\(names.joined(separator: ", ")): no services to deploy: add some under services:")
         }
-        return plan
+        return (plan, names.isEmpty)
     }
 
     /// The host name of a repository that has only a Dockerfile.
@@ -150,8 +191,8 @@ struct CommitDeployment {
         let policy = try await engine.get(["stacks", job.Stack, "policy"], as: PolicyView.self)
         let host = CommitFiles.host(of: job.Stack, allowed: policy.Allowed["host"] ?? [])
         if host == nil {
-            Console.error(
-                "The service gets no host name. An administrator gives it one with `swarmctl stack allow \(job.Stack) "
+            Console.warning(
+                "the service gets no host name. An administrator gives it one with `swarmctl stack allow \(job.Stack) "
                     + "--http-host NAME`")
         }
         return host

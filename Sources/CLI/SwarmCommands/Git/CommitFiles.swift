@@ -12,6 +12,7 @@ enum CommitFiles {
     static let previewNames = ["compose.preview.yml", "compose.preview.yaml"]
     /// The service of a repository that has only a Dockerfile.
     static let onlyService = "web"
+    static let timeoutVariable = "SWARM_DEPLOY_TIMEOUT"
 
     /// - Parameters:
     ///   - given: the files that the stack's source names.
@@ -42,7 +43,7 @@ enum CommitFiles {
 
     /// The value for `--timeout`, from the source's variables or else from `.env`; nil for the default.
     static func timeout(variables: [String: String], dotEnv: [UInt8]) throws -> String? {
-        let name = "SWARM_DEPLOY_TIMEOUT"
+        let name = timeoutVariable
         guard let text = try variables[name] ?? value(of: name, in: dotEnv) else { return nil }
         let allowed = Duration.seconds(1)...Duration.seconds(CommitLimits.longestTimeoutSeconds)
         guard let time = Duration(goNotation: text), allowed.contains(time) else {
@@ -72,12 +73,10 @@ enum CommitFiles {
     }
 
     /// The compose file of a repository that has only a Dockerfile.
-    ///
-    /// - Parameter replicas: those of the deployed service, which a push keeps.
-    static func generated(host: HostName?, hasDotEnv: Bool, replicas: UInt64) -> ComposeFile {
+    static func generated(host: HostName?, hasDotEnv: Bool) -> ComposeFile {
         let lines = [
             "services:", "  \(onlyService):", "    build: .",
-            "    deploy: {replicas: \(replicas), update_config: {order: start-first}, rollback_config: {order: start-first}}",
+            "    deploy: {update_config: {order: start-first}, rollback_config: {order: start-first}}",
             host.map { "    x-http: \"\($0)\"" }, hasDotEnv ? "    env_file: .env" : nil,
         ]
         return ComposeFile(name: "Dockerfile", bytes: Array(lines.compactMap { $0 }.joined(separator: "\n").utf8))

@@ -18,9 +18,11 @@ enum CommitLimits {
     static let errorLines = 4
     /// An author's name, or a subject.
     static let textCharacters = 200
-    /// The warnings of a followed commit that reach the leader's log.
-    static let warnings = 20
-    static let warningCharacters = 500
+    /// The warnings in a commit's report.
+    static let warnings = 200
+    static let warningCharacters = 1000
+    /// The beginning of a shipped file by which text is told from data.
+    static let sampleBytes = 8000
     /// The paths that a message lists.
     static let shownPaths = 5
     /// The longest wait for a commit's tasks. With a rollback, it must fit into the hour that the leader gives a run.

@@ -3,7 +3,6 @@ import DockerSchema
 import Foundation
 import SourceSchema
 import SwarmClient
-import Synchronization
 
 /// The child that the leader starts for a followed branch. It reads a ``CommitJob`` and prints a ``CommitReport``.
 struct DeployCommitCommand: EngineCommand {
@@ -19,14 +18,7 @@ struct DeployCommitCommand: EngineCommand {
         // Standard output carries only the report.
         let output = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3)
         dup2(STDERR_FILENO, STDOUT_FILENO)
-        let warnings = Warnings()
-        let sink = Console.Sink { text in
-            warnings.note(text)
-            _ = BlockingIO.write(Array(text.utf8), to: STDERR_FILENO)
-        }
-        var report = try await Console.$sink.withValue(sink) { try await deploy(job, engine) }
-        report.Message = Console.masked(report.Message)
-        report.Warnings = warnings.all.map(Console.masked)
+        let report = try await deploy(job, engine)
         guard BlockingIO.write(try DockerJSON.encode(report) + [UInt8(ascii: "\n")], to: output) else {
             throw CommandFailure("cannot write the report")
         }
@@ -47,19 +39,5 @@ struct DeployCommitCommand: EngineCommand {
             return CommitReport(Outcome: .unreachable, Commit: job.Commit, Message: failure.message)
         }
         return await deployment.run()
-    }
-
-    /// Keeps the first warnings of the output, which nobody reads.
-    private final class Warnings: Sendable {
-        private static let prefix = "WARNING: "
-        private let lines = Mutex<[String]>([])
-
-        var all: [String] { lines.withLock { $0 } }
-
-        func note(_ text: String) {
-            guard text.hasPrefix(Warnings.prefix), let line = text.split(separator: "\n").first else { return }
-            let warning = String(line.dropFirst(Warnings.prefix.count).prefix(CommitLimits.warningCharacters))
-            lines.withLock { if $0.count < CommitLimits.warnings { $0.append(warning) } }
-        }
     }
 }

@@ -64,6 +64,7 @@ struct GitReceive {
                 switch report.Outcome {
                 case .deployed: deployed = report.Commit
                 case .interrupted: refusal = "the deployment was interrupted: push again"
+                case .held: refusal = "the commit is held"
                 case .failed, .waiting, .unreachable: break
                 }
                 Console.line(deployed == nil ? report.Message : summary(of: report))
@@ -99,8 +100,10 @@ struct GitReceive {
     private func deploy(
         _ id: String, of branch: String, _ request: PushRequest, _ cache: PushCache
     ) async throws -> CommitReport {
-        if let option = request.options.first(where: { $0 != PushRequest.forceOption }) {
-            throw CommandFailure("the push option \(option) is not known: there is only \(PushRequest.forceOption)")
+        let known = [PushRequest.forceOption, PushRequest.approveOption]
+        if let option = request.options.first(where: { !known.contains($0) }) {
+            throw CommandFailure(
+                "the push option \(option) is not known: there are only \(known.joined(separator: " and "))")
         }
         let repository = cache.repository
         if !request.shallowRoots.isEmpty {
@@ -120,19 +123,19 @@ struct GitReceive {
                     + "merge it first, or replace it with `git push --force -o \(PushRequest.forceOption)`")
         }
         let answer = try await lease(update) { running in if let loss = await loss(of: running) { throw loss } }
-        var report: CommitReport
+        let report: CommitReport
         // Another push may have ended just before the lease began.
         if let loss = await loss(of: answer.DeployedCommit) {
             report = CommitReport(Outcome: .failed, Commit: commit.id, Message: loss.message)
         } else {
             var job = CommitJob(Stack: stack, URL: "", Branch: branch, Commit: commit.id)
-            job.ReturnTo = answer.ReturnTo
+            (job.ReturnTo, job.Baseline) = (answer.ReturnTo, answer.Baseline)
+            if request.options.contains(PushRequest.approveOption) { job.Baseline?.Approved = commit.id }
             let deployment = CommitDeployment(
                 engine: engine, job: job, repository: repository, commit: commit, folder: cache.work + "/checkout")
             report = await renewing(update) { await deployment.run() }
         }
         var end = update
-        report.Message = Console.masked(report.Message)
         end.Report = report
         do { try await send(end) } catch {
             Console.error("WARNING: the outcome is not recorded, so `swarmctl git ls` does not show it: \(error)")

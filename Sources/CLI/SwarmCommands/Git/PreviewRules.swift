@@ -12,6 +12,8 @@ struct PreviewRules {
     /// The changes that may surprise the branch's author.
     private(set) var notes: [String] = []
     private let host: String
+    /// The external secrets that the preview gets.
+    private let sharedSecrets: Set<String>
     /// The preview's host for each host of the files.
     private var hosts: [HostName: String] = [:]
 
@@ -21,15 +23,16 @@ struct PreviewRules {
     private static let timeZoneFiles = ["/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo"]
 
     /// - Parameter host: the preview's host name.
-    /// - Throws: ``CommandFailure`` if the preview would lose its login.
-    init(_ plan: StackPlan, host: String) throws {
+    /// - Throws: ``CommandFailure`` if a service cannot get a host name.
+    init(_ plan: StackPlan, host: String, sharedSecrets: [String] = []) throws {
+        self.sharedSecrets = Set(sharedSecrets)
         self.plan = plan
         self.host = host
         dropSchedules()
         try assignHosts()
         for index in self.plan.services.indices {
             var service = self.plan.services[index]
-            try restrictRoutes(of: &service)
+            restrictRoutes(of: &service)
             restrictRunning(of: &service)
             restrictMounts(of: &service)
             restrictPayloads(of: &service)
@@ -100,19 +103,16 @@ struct PreviewRules {
         return "\(word)-\(host)"
     }
 
-    private func restrictRoutes(of service: inout ServicePlan) throws {
+    private func restrictRoutes(of service: inout ServicePlan) {
         let routes = service.spec.httpRoutes
         for route in routes {
             func label(_ key: HTTPRoute.Key?) -> String { HTTPRoute.label(key, ofRoute: route.number) }
             service.spec.labels[label(nil)] = hosts[route.hosts[0]]
             service.spec.labels[label(.redirectFrom)] = nil
             if case .secret = route.certificate { service.spec.labels[label(.certificate)] = nil }
-            guard let auth = route.auth else { continue }
-            guard plan.secrets.contains(where: { $0.name == auth && $0.source != .external }) else {
-                throw CommandFailure(
-                    "service \(service.key): the login of x-http needs the external secret \(auth), which a preview "
-                        + "does not get: define that secret with a file in \(CommitFiles.previewNames[0])")
-            }
+            // An external password file stays: the managers let a preview's routes use those of its stack.
+            guard let auth = route.auth, plan.secrets.contains(where: { $0.name == auth && $0.source != .external })
+            else { continue }
             service.spec.labels[label(.auth)] = own(auth)
         }
         if !routes.isEmpty, !service.spec.mode.isJob, service.spec.labels[Sleep.label] == nil {
@@ -163,9 +163,10 @@ struct PreviewRules {
 
     private mutating func restrictPayloads(of service: inout ServicePlan) {
         let key = service.key
-        func restricted(_ uses: [FileUse], _ payloads: [PayloadPlan], kind: String) -> [FileUse] {
+        func restricted(_ uses: [FileUse], _ payloads: [PayloadPlan], kind: String, shared: Set<String>) -> [FileUse] {
             uses.compactMap { use in
                 guard payloads.contains(where: { $0.name == use.name && $0.source != .external }) else {
+                    if shared.contains(use.name) { return use }
                     notes.append("service \(key) does not get the external \(kind) \(use.name)")
                     return nil
                 }
@@ -174,8 +175,8 @@ struct PreviewRules {
                 return use
             }
         }
-        service.secrets = restricted(service.secrets, plan.secrets, kind: "secret")
-        service.configs = restricted(service.configs, plan.configs, kind: "config")
+        service.secrets = restricted(service.secrets, plan.secrets, kind: "secret", shared: sharedSecrets)
+        service.configs = restricted(service.configs, plan.configs, kind: "config", shared: [])
     }
 
     // MARK: Objects
@@ -188,7 +189,9 @@ struct PreviewRules {
                 return payload
             }.sorted { $0.name < $1.name }
         }
+        let shared = plan.secrets.filter { $0.source == .external && sharedSecrets.contains($0.name) }
         (plan.secrets, plan.configs) = (restricted(plan.secrets), restricted(plan.configs))
+        plan.secrets = (plan.secrets + shared).sorted { $0.name < $1.name }
         var networks: [String: NetworkSpec] = [:]
         for network in plan.networks {
             // Production has the subnet already.

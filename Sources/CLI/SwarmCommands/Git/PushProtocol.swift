@@ -66,6 +66,8 @@ struct PushRequest: Hashable, Sendable {
     static let branchPrefix = "refs/heads/"
     /// The push option that deploys a commit which does not contain the deployed one.
     static let forceOption = "force"
+    /// Deploys a commit that would be held.
+    static let approveOption = "approve"
     private static let offered = "report-status delete-refs side-band-64k ofs-delta push-options object-format=sha1"
 
     var commands: [Command] = []

@@ -139,6 +139,6 @@ struct ComposeOptions: ParsableArguments {
 
 extension [ComposeWarning] {
     func print() {
-        for line in WarningSummary.lines(self) { Console.error("WARNING: \(line)") }
+        for line in WarningSummary.lines(self) { Console.warning(line) }
     }
 }

@@ -10,7 +10,7 @@ struct StackCommand: AsyncParsableCommand {
         subcommands: [
             StackDeploy.self, StackDiff.self, StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,
-            StackKey.self, StackAllow.self,
+            StackKey.self, StackAllow.self, StackApprove.self,
         ])
 }
 

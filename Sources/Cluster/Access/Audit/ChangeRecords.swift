@@ -192,6 +192,8 @@ public struct ChangeRecords {
                 found.append((after.pause == nil ? "git resume" : "git pause", []))
             } else if let push = after.attempt, push.runID != before.attempt?.runID {
                 found.append(("git push", ["\(after.branch) \(push.commit)"]))
+            } else if let held = after.attempt, !held.approvedBy.isEmpty, before.attempt?.approvedBy == "" {
+                found.append(("stack approve", [held.commit]))
             } else if after.deployRequests != before.deployRequests {
                 found.append(("git sync", []))
             }

@@ -148,11 +148,32 @@ extension Confinement {
             }
         }
         for route in routes {
-            for name in route.secrets { checkSecret(name, labels: tables.secret(named: name)?.labels, &findings) }
-            if let service = route.forwardAuth?.service {
+            for name in route.secrets where name != route.auth || production?.hasPasswordFile(name) != true {
+                checkSecret(name, labels: tables.secret(named: name)?.labels, &findings)
+            }
+            if let service = route.forwardAuth?.service, production?.mayAsk(service) != true {
                 checkReference(toService: service, "forward_auth", &findings)
             }
         }
+    }
+
+    /// The confinement of a preview's stack, whose logins the preview's routes may use. Only the front door reads them.
+    private var production: Confinement? {
+        guard let name = tables.stack(named: stack)?.source?.previewOf, !name.isEmpty else { return nil }
+        return Confinement(of: name, in: tables)
+    }
+
+    private func hasPasswordFile(_ name: String) -> Bool {
+        guard let secret = tables.secret(named: name), (try? PasswordFile(secret.data)) != nil else { return false }
+        return owns(name, labels: secret.labels) || policy.allows(.secret, name)
+    }
+
+    /// A service of the stack counts only if the stack's own routes ask it about logins.
+    private func mayAsk(_ service: String) -> Bool {
+        policy.allows(.service, service)
+            || tables.services(ofStack: stack).flatMap(\.spec.httpRoutes).contains {
+                $0.forwardAuth?.service == service
+            }
     }
 
     private static func covers(_ wildcard: HostName, _ host: HostName) -> Bool {

@@ -62,7 +62,8 @@ extension StackPolicy {
 extension ClusterTables {
     /// The policy in force, with the host name that an administrator gave the stack's git source.
     ///
-    /// A preview runs the code of any branch, so it inherits only limits and the use of managers.
+    /// A preview runs the code of any branch, so it inherits only limits, the use of managers, and the secrets that
+    /// `git follow --preview-secret` names.
     public func policy(ofStack name: String) -> StackPolicy {
         let record = stack(named: name)
         var policy = record?.policy ?? StackPolicy()
@@ -71,6 +72,9 @@ extension ClusterTables {
         if source.previewOf.isEmpty { return policy }
         if !source.host.isEmpty { policy.add(Allowance(.host, "*-" + source.host)) }
         let parent = stack(named: source.previewOf)?.policy ?? StackPolicy()
+        for secret in stack(named: source.previewOf)?.source?.repository?.previewSecrets ?? [] {
+            policy.add(Allowance(.secret, secret))
+        }
         if parent.allows(.managers) { policy.add(Allowance(.managers)) }
         policy.replicaLimit = policy.replicaLimit ?? parent.replicaLimit
         policy.memoryLimitBytes = policy.memoryLimitBytes ?? parent.memoryLimitBytes

@@ -84,6 +84,10 @@ public struct FollowedRepository: Hashable, Sendable {
     /// The domain below which previews get their host names; empty for the stack's own host name.
     public var previewDomain = ""
     public var previewLimit: UInt64 = 0
+    /// The ``variables`` of previews.
+    public var previewVariables: [String: String] = [:]
+    /// The external secrets that previews may mount.
+    public var previewSecrets: [String] = []
 
     public init() {}
 }
@@ -106,6 +110,9 @@ extension FollowedRepository: StructMessage {
         try coder.list(12, "preview_patterns", &previewPatterns)
         try coder.field(13, "preview_domain", &previewDomain)
         try coder.field(14, "preview_limit", &previewLimit)
+        try coder.map(15, "preview_variables", &previewVariables)
+        try coder.list(16, "preview_secrets", &previewSecrets)
+        coder.uses(.commitReview, if: !previewVariables.isEmpty || !previewSecrets.isEmpty)
     }
 }
 
@@ -137,6 +144,11 @@ public struct SourceDeployment: Hashable, Sendable {
     public var revision: UInt64?
     /// The URLs at which the stack answers after a success.
     public var addresses: [String] = []
+    public var warnings: [String] = []
+    /// The user who has approved the commit after it was held; empty if none has.
+    public var approvedBy = ""
+    /// Set on the deployed commit only.
+    public var inputs: DeployedInputs?
 
     public init() {}
 }
@@ -158,6 +170,29 @@ extension SourceDeployment: StructMessage {
         try coder.field(11, "runner", &runner)
         try coder.field(12, "revision", &revision)
         try coder.list(13, "addresses", &addresses)
+        try coder.list(14, "warnings", &warnings)
+        try coder.field(15, "approved_by", &approvedBy)
+        try coder.field(16, "inputs", &inputs)
+        coder.uses(.commitReview, if: !warnings.isEmpty || !approvedBy.isEmpty || inputs != nil)
+    }
+}
+
+/// The facts of the deployed commit with which the next one is compared. Viewers never get them.
+public struct DeployedInputs: Hashable, Sendable {
+    /// Digest of all that the commit asks of the stack; empty if the next commit is deployed in any case.
+    public var digest = ""
+    /// The variables that are known to be unset, so that they hold no commit.
+    public var unsetVariables: [String] = []
+
+    public init() {}
+}
+
+extension DeployedInputs: StructMessage {
+    public static let blank = DeployedInputs()
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "digest", &digest)
+        try coder.list(2, "unset_variables", &unsetVariables)
     }
 }
 
@@ -210,6 +245,8 @@ public enum SourceCause: String, CauseKind {
     case imageMissing = "image-missing"
     /// The deployment ended without an outcome, as when its manager stopped.
     case interrupted
+    /// The commit would lose something by accident, and waits for `stack approve`. Nothing has changed.
+    case held
 
     case pausedByUser = "paused-by-user"
     case rolledBack = "rolled-back"

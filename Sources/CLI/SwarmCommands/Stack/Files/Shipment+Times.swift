@@ -1,8 +1,10 @@
+import AsyncHTTPClient
 import ClusterModel
 import Compose
 import DockerSchema
 import Foundation
 import Primitives
+import SwarmClient
 
 /// Compares the packed files with those that the services mount now.
 extension Shipment {

@@ -28,7 +28,7 @@ package struct FieldChange: Hashable, Encodable {
 
 /// A service's spec flattened to named strings, so that two specs can be compared field by field.
 struct SpecFields {
-    private var texts: [String: String] = [:]
+    private(set) var texts: [String: String] = [:]
     /// The value of ``StackLabels/encrypted``.
     private let encrypted: String
 

@@ -1,0 +1,133 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import Foundation
+import SourceSchema
+import SwarmClient
+
+/// A commit's plan, and the stack that it meets.
+struct CommitReview {
+    var plan: StackPlan
+    var tree: CommitTree
+    var checkout: Checkout
+    var running: [Docker.ServiceSpec]
+    /// The services as the deployed commit has left them; nil if they are not known.
+    var committed: [Docker.ServiceSpec]?
+
+    /// Git's entries for the source of a bind; nil if it is missing.
+    func entries(of bind: RelativeBind) -> [CommitTree.Entry]? {
+        guard let real = try? checkout.resolve(bind.path) else { return nil }
+        guard real != checkout.root else { return tree.entries }
+        return tree.entries.first { $0.path == checkout.shown(real) }.map { [$0] }
+    }
+
+    /// False for a file of text: configuration is usually mounted without `:ro`, and so it only gets a warning.
+    func holdsData(_ bind: RelativeBind) -> Bool {
+        guard let path = try? checkout.resolve(bind.path), let file = FileHandle(forReadingAtPath: path),
+            let sample = try? file.read(upToCount: CommitLimits.sampleBytes)
+        else { return true }
+        return sample.isEmpty || sample.contains(0)
+    }
+}
+
+/// Decides whether a commit is deployed at all, before it builds anything or takes the stack's turn.
+extension CommitDeployment {
+    /// The commit would lose something by accident.
+    struct Hold: Error {
+        var message: String
+    }
+
+    /// - Returns: nil if no commit has been deployed, or its revision is gone.
+    func committedServices() async throws -> [Docker.ServiceSpec]? {
+        guard let number = job.Baseline?.Revision else { return nil }
+        return try await engine.rememberedRevisions(ofStack: job.Stack).first { $0.Number == number }?.Services
+    }
+
+    /// Warns of what the commit takes away.
+    ///
+    /// - Throws: ``Hold`` for a loss that is not approved.
+    func checkLosses(_ review: CommitReview) throws {
+        for service in review.plan.services {
+            guard let old = review.running.first(where: { $0.Name == service.spec.name }) else { continue }
+            for bind in CommitLosses.replacedBinds(of: service, old) where !review.holdsData(bind) {
+                Console.warning(
+                    "\(bind.place.lineDescription): the repository's file replaces the node's at \(bind.target) of "
+                        + "service \(service.spec.name), and is read-only: add :ro, or mount a named volume for data")
+            }
+        }
+        let losses = CommitLosses(
+            plan: review.plan, running: review.running, committed: review.committed,
+            baseline: job.Baseline ?? CommitBaseline()
+        ).all(holdsData: review.holdsData)
+        guard let baseline = job.Baseline, baseline.Approved != commit.id, !losses.isEmpty else {
+            for loss in losses { Console.warning("deployed although \(loss.summary)") }
+            return
+        }
+        let approval =
+            job.URL.isEmpty
+            ? "git push -o \(PushRequest.approveOption)" : "swarmctl stack approve \(job.Stack) \(commit.shortID)"
+        throw Hold(message: CommitLosses.message(of: losses, advice: "`\(approval)` deploys the commit all the same."))
+    }
+
+    /// Whether a commit that asks for the same as the deployed one has nothing to do: the stack exists, the cluster has
+    /// its built images and shipped files, and no tag has moved.
+    func isCurrent(_ review: CommitReview) async -> Bool {
+        guard review.running.contains(where: { $0.Labels?[PreDeploy.label] == nil }) || review.plan.services.isEmpty,
+            await engine.withoutLostImages(review.running).count == review.running.count
+        else { return false }
+        let repository = Shipment.repository(ofStack: job.Stack)
+        let mounts = review.running.flatMap { $0.TaskTemplate?.ContainerSpec?.Mounts ?? [] }
+        for digest in Set(mounts.compactMap { Shipment.digest(of: $0, in: repository) }) {
+            guard (try? await engine.send("GET", ["v2", repository, "manifests", digest])) != nil else { return false }
+        }
+        let tagged = review.plan.services.filter { $0.build == nil && !$0.spec.task.container.image.contains("@") }
+        let answers = await ImageLookup(engine: engine).answers(
+            to: Set(tagged.map(\.spec.task.container.image)).sorted().map {
+                ImageLookup.Question(image: $0, headers: [], service: serviceName(running: $0, in: review))
+            })
+        if let warning = ImageLookup.warning(of: answers) { Console.warning(warning) }
+        return tagged.allSatisfy { service in
+            guard case .found(let pinned)? = answers[service.spec.task.container.image] else { return true }
+            let former = (review.committed ?? review.running).first { $0.Name == service.spec.name }
+            return StackImage(former?.TaskTemplate?.ContainerSpec?.Image ?? "").digest == StackImage(pinned.name).digest
+        }
+    }
+
+    /// A running service whose account at the registry can look the image up.
+    private func serviceName(running image: String, in review: CommitReview) -> String? {
+        review.plan.services.filter { $0.spec.task.container.image == image }.map(\.spec.name)
+            .first { name in review.running.contains { $0.Name == name } }
+    }
+
+    /// Warns of the settings that were changed by hand, and that this commit changes back.
+    func warnOfChangesByHand(_ review: CommitReview) {
+        func texts(_ spec: Docker.ServiceSpec) -> [String: String] { SpecFields(spec) { $0 }.texts }
+        for service in review.plan.services {
+            guard let running = review.running.first(where: { $0.Name == service.spec.name }),
+                let committed = review.committed?.first(where: { $0.Name == running.Name }), running != committed
+            else { continue }
+            let (before, now, next) = (texts(committed), texts(running), texts(Docker.ServiceSpec(service.spec)))
+            let mounted =
+                service.secrets.map { "secrets.\($0.target)" } + service.configs.map { "configs.\($0.target)" }
+            let fields = Set(before.keys).union(now.keys).filter { field in
+                before[field] != now[field] && next[field] != now[field] && !mounted.contains(field)
+                    && !(field == "deploy.replicas" && service.spec.isAutoscaled)
+            }
+            guard !fields.isEmpty else { continue }
+            Console.warning(
+                "the commit replaces changes by hand to service \(service.spec.name): "
+                    + fields.sorted().joined(separator: ", "))
+        }
+    }
+}
+
+extension EngineClient {
+    /// Empty for a stack that has been removed.
+    fileprivate func rememberedRevisions(ofStack name: String) async throws -> [Docker.Revision] {
+        do { return try await revisions(ofStack: name) } catch let failure as CommandFailure
+            where failure.httpStatus == 404
+        {
+            return []
+        }
+    }
+}

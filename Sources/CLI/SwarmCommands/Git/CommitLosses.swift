@@ -1,0 +1,184 @@
+import ClusterModel
+import Compose
+import DockerSchema
+import Primitives
+import SourceSchema
+
+/// Finds what a commit would take from a running stack without asking for it. Pure. No text has a variable's value.
+struct CommitLosses {
+    struct Loss: Hashable {
+        /// Names only the service and its setting, because viewers see it.
+        var summary: String
+        /// The cause and the remedy.
+        var detail: String
+    }
+
+    var plan: StackPlan
+    var running: [Docker.ServiceSpec]
+    /// The services as the deployed commit has left them; nil if they are not known.
+    var committed: [Docker.ServiceSpec]?
+    var baseline: CommitBaseline
+
+    /// - Parameter holdsData: whether the commit's file or folder for a bind is of a kind that programs write to.
+    func all(holdsData: (RelativeBind) -> Bool) -> [Loss] {
+        var seen: Set<String> = []
+        let losses = plan.services.flatMap { service -> [Loss] in
+            guard let old = running.first(where: { $0.Name == service.spec.name }) else { return [] }
+            return cutSettings(of: service, old) + reinterpretedLines(of: service, old)
+                + Self.replacedBinds(of: service, old).filter(holdsData).map { Self.loss(of: $0, in: service) }
+        }
+        return (losses + cutPayloads).filter { seen.insert($0.summary).inserted }
+    }
+
+    static func message(of losses: [Loss], advice: String) -> String {
+        let shown = losses.prefix(CommitLimits.shownPaths)
+        let rest = losses.count > shown.count ? "; and \(losses.count - shown.count) more" : ""
+        let first = "held, because " + shown.map(\.summary).joined(separator: "; ") + rest
+        return ([first, advice] + losses.map(\.detail)).joined(separator: "\n")
+    }
+
+    // MARK: Variables
+
+    /// Whether no commit has been deployed yet, so that the running values come from somebody's own environment.
+    private var isTakeover: Bool { baseline.Revision == nil }
+
+    private func isKnown(_ missing: MissingValue) -> Bool {
+        missing.id.map { baseline.UnsetVariables?.contains($0) == true } ?? false
+    }
+
+    /// Whether the deployed commit is known not to have lacked this value.
+    private func isNew(_ missing: MissingValue) -> Bool {
+        (isTakeover || baseline.UnsetVariables != nil) && !isKnown(missing)
+    }
+
+    private func isRemovedOnPurpose(_ missing: MissingValue) -> Bool {
+        guard case .unset(let name) = missing.cause else { return false }
+        return baseline.UnsetVariables?.contains(name) == true
+    }
+
+    private func cutSettings(of service: ServicePlan, _ spec: Docker.ServiceSpec) -> [Loss] {
+        let prefix = "services.\(service.key)."
+        let missingValues = plan.missingValues.filter { $0.path.hasPrefix(prefix) && !isRemovedOnPurpose($0) }
+        guard !missingValues.isEmpty else { return [] }
+        func texts(_ spec: Docker.ServiceSpec) -> [String: String] { SpecFields(spec) { $0 }.texts }
+        let (old, new) = (texts(spec), texts(Docker.ServiceSpec(service.spec)))
+        let deployed = committed?.first { $0.Name == spec.Name }.map(texts)
+        return missingValues.flatMap { missing -> [Loss] in
+            let setting = String(missing.path.dropFirst(prefix.count))
+            // The plan has these by name, without ids and digests.
+            if ["image", "networks", "secrets", "configs"].contains(setting.prefix { $0 != "." }) { return [] }
+            let fields = old.keys.filter { field in
+                field == setting
+                    || field.hasPrefix(setting + ".") && (new[field] == nil) == (missing.cause == .missingFile)
+            }
+            return fields.sorted().compactMap { field in
+                let (before, after) = (old[field] ?? "", new[field] ?? "")
+                let isByHand = deployed.map { $0[field] != before }
+                guard loses(before, to: after, of: field, by: missing, isByHand: isByHand) else { return nil }
+                let effect = after.isEmpty ? "become empty" : missing.id == nil ? "get its default" : "be cut"
+                return Loss(summary: "\(field) of service \(service.spec.name) would \(effect)", detail: missing.detail)
+            }
+        }
+    }
+
+    /// - Parameter isByHand: whether the running value differs from the deployed commit's; nil if that is not known.
+    private func loses(_ old: String, to new: String, of field: String, by missing: MissingValue, isByHand: Bool?)
+        -> Bool
+    {
+        guard !old.isEmpty, old != new else { return false }
+        switch missing.cause {
+        case .optional, .missingFile:
+            return isTakeover || isByHand == true && new.isEmpty && missing.cause != .missingFile
+        case .unset, .unsetInLine:
+            if isKnown(missing), isByHand == false { return false }
+            return old.includesInOrder(new)
+                || field.hasPrefix("environment.") && isNew(missing) && !new.includesInOrder(old)
+        }
+    }
+
+    /// `docker stack deploy` passes the lines of an env file on as they are written.
+    private func reinterpretedLines(of service: ServicePlan, _ old: Docker.ServiceSpec) -> [Loss] {
+        let environment = Set(old.TaskTemplate?.ContainerSpec?.Env ?? [])
+        let lines = plan.interpretedLines[service.spec.name] ?? []
+        return lines.filter { isTakeover && environment.contains("\($0.variable)=\($0.literal)") }.map {
+            Loss(
+                summary: "environment.\($0.variable) of service \(service.spec.name) would be cut",
+                detail:
+                    "\($0.place.lineDescription): quotes, $ and # comments in \($0.variable) are interpreted: single "
+                    + "quotes, or format: raw for the file, keep a value as it is written")
+        }
+    }
+
+    /// The content of a secret cannot be read back, so only its new name shows that it changes.
+    private var cutPayloads: [Loss] {
+        let containers = running.compactMap { $0.TaskTemplate?.ContainerSpec }
+        let secrets = containers.flatMap { $0.Secrets ?? [] }.compactMap(\.SecretName)
+        let configs = containers.flatMap { $0.Configs ?? [] }.compactMap(\.ConfigName)
+        return plan.missingValues.compactMap { missing in
+            guard missing.id != nil, missing.path.hasSuffix(".content"), isNew(missing), !isRemovedOnPurpose(missing),
+                let dot = missing.path.firstIndex(of: ".")
+            else { return nil }
+            let (section, key) = (missing.path[..<dot], missing.path[dot...].dropFirst().dropLast(".content".count))
+            func isVersion(_ name: String) -> Bool {
+                name.lastIndex(of: "-").map { name[..<$0] == "\(plan.name)_\(key)" } ?? false
+            }
+            let (used, planned) = section == "secrets" ? (secrets, plan.secrets) : (configs, plan.configs)
+            guard used.contains(where: isVersion),
+                planned.contains(where: { isVersion($0.name) && !used.contains($0.name) })
+            else { return nil }
+            return Loss(summary: "\(section.dropLast()) \(key) would be cut", detail: missing.detail)
+        }
+    }
+
+    // MARK: Binds
+
+    /// The relative binds without `:ro` that the running service has as writable paths of its node.
+    static func replacedBinds(of service: ServicePlan, _ old: Docker.ServiceSpec) -> [RelativeBind] {
+        let written = (old.TaskTemplate?.ContainerSpec?.Mounts ?? []).filter {
+            $0.mountType == "bind" && $0.ReadOnly != true
+        }
+        return service.relativeBinds.filter { bind in
+            written.contains { $0.Target?.pathNames == bind.target.pathNames }
+                && service.spec.task.container.mounts.contains { $0.target == bind.target && !$0.readOnly }
+        }
+    }
+
+    private static func loss(of bind: RelativeBind, in service: ServicePlan) -> Loss {
+        Loss(
+            summary: "the written bind at \(bind.target) of service \(service.spec.name) would be replaced by the "
+                + "repository's files, read-only",
+            detail: "\(bind.place.lineDescription): add :ro if the service only reads it. Otherwise copy the data to a "
+                + "named volume, and mount that, as in `data:\(bind.target)`")
+    }
+}
+
+extension MissingValue {
+    /// Its entry in ``CommitReport/UnsetVariables``; nil if the files allow for the lack.
+    var id: String? {
+        switch cause {
+        case .unset(let name), .unsetInLine(let name): "\(path) \(name)"
+        case .optional, .missingFile: nil
+        }
+    }
+
+    fileprivate var detail: String {
+        let remedy = "give it with `swarmctl git follow STACK --env-file FILE`, or in an encrypted .env"
+        let text =
+            switch cause {
+            case .unset(let name), .optional(let name): "the variable \(name) has no value: \(remedy)"
+            case .unsetInLine(let name):
+                "the line of \(name) uses a variable that is not set; single quotes keep a $ as it is"
+            case .missingFile: "the commit lacks this env file: commit it, encrypted if it has secrets"
+            }
+        return "\(place.lineDescription): \(text)"
+    }
+}
+
+extension String {
+    /// Whether leaving out parts of this text gives the other one.
+    fileprivate func includesInOrder(_ other: String) -> Bool {
+        var rest = other.utf8[...]
+        for byte in utf8 where byte == rest.first { rest.removeFirst() }
+        return rest.isEmpty
+    }
+}

@@ -1,0 +1,164 @@
+import Archives
+import ClusterModel
+import Compose
+import DockerSchema
+import NIOCore
+import SourceSchema
+import Testing
+
+@testable import SwarmCommands
+
+/// The decisions before a commit is deployed: whether it is held, whether it changes anything, and what it keeps.
+@Suite struct CommitReviewTests {
+    /// - Parameter files: by name; `.env` also has the variables of the compose file.
+    private func plan(_ settings: String, _ files: [String: String] = [:], top: String = "") throws -> StackPlan {
+        var loader = ComposeLoader(stack: "shop", environment: [:], folder: "/checkout") { path in
+            guard let text = files[String(path.dropFirst("/checkout/".count))] else { throw UnreadableFile.isMissing }
+            return Array(text.utf8)
+        }
+        loader.checkout = "/checkout"
+        try loader.addEnvironment(beside: "compose.yml")
+        let text = "services: {web: {image: a, \(settings)}}\n\(top)"
+        return try loader.load([ComposeFile(name: "compose.yml", bytes: Array(text.utf8))])
+    }
+
+    private func specs(_ plan: StackPlan) -> [Docker.ServiceSpec] { plan.services.map { Docker.ServiceSpec($0.spec) } }
+
+    private func baseline(after plan: StackPlan) -> CommitBaseline {
+        var baseline = CommitBaseline()
+        (baseline.Revision, baseline.UnsetVariables) = (1, plan.missingValues.compactMap(\.id))
+        return baseline
+    }
+
+    /// - Parameter isTakeover: whether `old` was deployed by hand, and not by a commit.
+    private func losses(_ old: StackPlan, _ new: StackPlan, isTakeover: Bool) -> [CommitLosses.Loss] {
+        CommitLosses(
+            plan: new, running: specs(old), committed: isTakeover ? nil : specs(old),
+            baseline: isTakeover ? CommitBaseline() : baseline(after: old)
+        ).all { _ in true }
+    }
+
+    // MARK: Holding
+
+    @Test(arguments: [
+        ("environment: {A: '${PW}'}", true), ("environment: ['A=$PW']", true), ("environment: [PW]", true),
+        ("environment: {A: 'db://u:${PW}@h'}", true), ("command: 'serve --password ${PW}'", true),
+        ("healthcheck: {test: 'ping -a ${PW}'}", true), ("labels: ['key=${PW}']", true), ("user: '${PW}'", true),
+        ("volumes: ['/srv/${PW}/db:/db']", true), ("environment: {A: '${PW:-}'}", false),
+        ("environment: {A: '${PW:-changeme}'}", false), ("env_file: [{path: .env, required: false}]", false),
+    ])
+    func aMissingVariableHoldsATakeoverAndUnlessOptionalALaterCommit(settings: String, isRequired: Bool) throws {
+        let (old, new) = (try plan(settings, [".env": "PW=hunter2"]), try plan(settings))
+        let found = losses(old, new, isTakeover: true)
+        #expect(found.count == 1 && !CommitLosses.message(of: found, advice: "").contains("hunter2"))
+        #expect(losses(old, new, isTakeover: false).isEmpty != isRequired)
+        #expect(losses(new, new, isTakeover: true).isEmpty && losses(new, old, isTakeover: false).isEmpty)
+    }
+
+    @Test(arguments: ["env_file: .env", "environment: {A: '${PW}'}", "environment: [PW]"])
+    func aDollarInAPasswordHoldsWithoutShowingItsEnd(settings: String) throws {
+        let found = losses(
+            try plan(settings, [".env": "PW=former"]), try plan(settings, [".env": "PW=new$tail"]), isTakeover: false)
+        #expect(found.count == 1 && !CommitLosses.message(of: found, advice: "").contains("tail"))
+    }
+
+    @Test(arguments: [
+        ("environment: {A: a}", "environment: {A: ''}"), ("environment: {A: a}", "environment: {}"),
+        ("environment: {A: a}", "environment: {A: a, B: '${NEVER}'}"), ("command: a", "command: 'a ${NEVER}'"),
+        ("environment: {A: a}", "environment: {A: 'a ${NEVER}'}"),
+        ("environment: {A: '-x 1 ${NEVER}'}", "environment: {A: '-x 2 ${NEVER}'}"),
+        ("command: 'a ${NEVER} --verbose'", "command: 'a ${NEVER}'"),
+        ("volumes: ['./data:/data']", "volumes: ['./data:/data:ro']"),
+        ("volumes: ['./data:/data:ro']", "volumes: ['./data:/data']"),
+    ])
+    func aChangeThatTheCommitSpellsOutIsNotHeld(old: String, new: String) throws {
+        #expect(losses(try plan(old), try plan(new), isTakeover: false) == [])
+    }
+
+    @Test func aValueGivenByHandHoldsUnlessItsVariableWasRemovedOnPurpose() throws {
+        let (commit, byHand) = (try plan("environment: {A: '${PW}'}"), try plan("environment: {A: mended}"))
+        var losses = CommitLosses(
+            plan: commit, running: specs(byHand), committed: specs(commit), baseline: baseline(after: commit))
+        #expect(losses.all { _ in true }.map(\.summary) == ["environment.A of service shop_web would become empty"])
+        losses.baseline.UnsetVariables = ["PW"]
+        #expect(losses.all { _ in true } == [])
+    }
+
+    @Test func aWrittenBindAndACutSecretHold() throws {
+        let bind = try plan("volumes: ['./data:/data']")
+        #expect(losses(bind, bind, isTakeover: true).count == 1)
+        let top = "secrets: {key: {content: 'pw=${PW}'}}"
+        let old = try plan("secrets: [key]", [".env": "PW=1"], top: top)
+        var running = specs(old)
+        running[0].TaskTemplate?.ContainerSpec?.Secrets = [Docker.SecretReference(SecretName: old.secrets[0].name)]
+        let cut = CommitLosses(
+            plan: try plan("secrets: [key]", top: top), running: running, baseline: baseline(after: old))
+        #expect(cut.all { _ in true }.map(\.summary) == ["secret key would be cut"])
+    }
+
+    // MARK: Commits that change nothing
+
+    @Test func eachInputOfTheStackChangesTheDigest() throws {
+        func digest(_ plan: StackPlan, object: String = "1") -> String? {
+            let entry = CommitTree.Entry(mode: "040000", object: object, sizeBytes: 0, path: "www")
+            return CommitDigest.of(plan, builds: ["a": object]) { _ in [entry] }
+        }
+        let (bind, build) = (try plan("volumes: ['./www:/w:ro']"), try plan("build: ."))
+        let plans = [
+            try plan("init: true"), try plan("environment: [A=1]"), try plan("x-pre-deploy: [migrate]"), bind, build,
+            try plan("networks: {default: {aliases: [b]}}"), try plan("volumes: ['./www:/v:ro']"),
+            try plan("configs: [c]", top: "configs: {c: {content: a, name: c}}"),
+            try plan("configs: [c]", top: "configs: {c: {content: b, name: c}}"),
+        ]
+        let all = plans.map { digest($0) } + [digest(bind, object: "2"), digest(build, object: "2")]
+        #expect(Set(all.compactMap { $0 }).count == all.count)
+        #expect(digest(try plan("\n\n  init:   true", top: "# A comment")) == all[0])
+        #expect(CommitDigest.of(build, builds: [:]) { _ in [] } == nil)
+    }
+
+    // MARK: Only a Dockerfile
+
+    @Test func settingsGivenByHandLastAndThoseOfACommitEndWithIt() throws {
+        var first = try plan("environment: [GONE=1, MOVED=1, OWN=1]")
+        DockerfileService.add(["FOLLOW": "1", CommitFiles.timeoutVariable: "9m"], to: &first)
+        var running = specs(first)[0]
+        running.Mode?.Replicated?.Replicas = 3
+        running.TaskTemplate?.ContainerSpec?.Env = ["FOLLOW=1", "GONE=1", "HAND=1", "MOVED=2", "OWN=1"]
+        running.TaskTemplate?.ContainerSpec?.Secrets = [
+            Docker.SecretReference(File: Docker.FileTarget(Name: "key", Mode: 0o400), SecretName: "shop_key")
+        ]
+        var next = try plan("environment: [OWN=2]")
+        DockerfileService.add(["FOLLOW": "2"], to: &next)
+        DockerfileService.keepSettings(of: running, committed: specs(first)[0], in: &next)
+        #expect(next.services[0].spec.task.container.environment == ["FOLLOW=2", "HAND=1", "MOVED=2", "OWN=2"])
+        #expect(next.services[0].secrets == [FileUse(name: "shop_key", target: "key", mode: 0o400)])
+        #expect(next.secrets.map(\.source) == [.external] && next.services[0].spec.mode == .replicated(3))
+    }
+
+    // MARK: Shipped files
+
+    @Test func onlyChangedFilesGetANewTimeAndNeverAnEarlierOne() throws {
+        func shipped(_ files: [String: String], after former: ShippedImage?, now: Int64) throws -> ShippedImage {
+            var bytes: [UInt8] = []
+            for (name, text) in files.sorted(by: { $0.key < $1.key }) {
+                let size = Int64(text.utf8.count)
+                bytes += TarEntry(path: name, kind: .file, sizeBytes: size).header + Array(text.utf8)
+                bytes += [UInt8](repeating: 0, count: TarEntry.padding(size))
+            }
+            var times = ShippedTimes()
+            if let former { try times.add(ByteBuffer(bytes: former.layer.bytes)) }
+            return try times.applied(to: ShippedImage(layer: bytes + TarEntry.end, content: nil), now: now)
+        }
+        func times(_ image: ShippedImage) throws -> [Int64] {
+            var reader = TarReader()
+            return try reader.add(ByteBuffer(bytes: image.layer.bytes)).compactMap { part in
+                if case .entry(let entry) = part { entry.modified } else { nil }
+            }
+        }
+        let long = String(repeating: "b", count: 200)
+        let first = try shipped(["a": "1", long: "1"], after: nil, now: 100)
+        let second = try shipped(["a": "2", long: "1", "c": ""], after: first, now: 200)
+        #expect(try times(second) == [200, 100, 200])
+        #expect(try times(shipped(["a": "1", long: "1"], after: second, now: 150)) == [201, 100])
+    }
+}
