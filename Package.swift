@@ -166,7 +166,9 @@ let core: [Target] = [
     tests("DurableLog", ["Primitives", "Consensus", "Sealing"]),
     module("ClusterState", ["Primitives", "ClusterModel", hashTrees]),
     tests("ClusterState", ["Primitives", "ClusterModel"]),
-    module("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", heaps]),
+    module("Access", ["Primitives", "ClusterModel", "ClusterState"], for: .size),
+    tests("Access", ["Primitives", "ClusterModel", "ClusterState", "TestSupport"]),
+    module("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState", "Access", heaps]),
     tests("Orchestration", ["Primitives", "ClusterModel", "Consensus", "ClusterState"]),
     module(
         "ManagerCore",
@@ -175,8 +177,6 @@ let core: [Target] = [
             deques,
         ]),
     tests("ManagerCore", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "ClusterMessages"]),
-    module("Access", ["Primitives", "ClusterModel", "ClusterState"], for: .size),
-    tests("Access", ["Primitives", "ClusterModel", "ClusterState", "TestSupport"]),
     module("AgentCore", ["Primitives", "ClusterModel"]),
     tests("AgentCore", ["Primitives", "ClusterModel"]),
     module(

@@ -101,13 +101,17 @@ import Testing
         Checked("FollowedRepository", FollowedRepository.self), Checked("SourceFault", SourceFault.self),
         Checked("SourceDeployment", SourceDeployment.self), Checked("DeployedInputs", DeployedInputs.self),
         Checked("AuditRecord", AuditRecord.self),
+        Checked("Deployment", StoredDeployment.self), Checked("DeploymentStep", StoredDeployment.Step.self),
+        Checked("ServiceProcedure", ServiceProcedure.self), Checked("ServiceHook", ServiceProcedure.Hook.self),
+        Checked("ServiceDependency", ServiceProcedure.Dependency.self),
+        Checked("DeploymentChange", StoredDeployment.ServiceChange.self),
         Checked("StoredVolume", StoredVolume.self), Checked("StoredVolume.Policy", StoredVolume.Policy.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
         for checked in ProtocolFileTests.all {
             // These rounds cover every case of every `oneof`.
-            for kind in 0..<13 {
+            for kind in 0..<14 {
                 let bytes = try bytes(of: checked.message, kind: kind)
                 #expect(try checked.copy(bytes) == bytes, "\(checked.message), kind \(kind)")
             }
@@ -188,6 +192,12 @@ import Testing
         try check("BlockLimit.Kind", BlockLimit.Kind.self)
         try check("VolumeTransfer.Phase", VolumeTransfer.Phase.self)
         try check("VolumeCopy.Stage", VolumeCopy.Stage.self)
+        try check("ServiceDependency.Condition", ServiceProcedure.Dependency.Condition.self)
+        try check("Deployment.Phase", StoredDeployment.Phase.self)
+        try check("Deployment.Turn", StoredDeployment.Turn.self)
+        try check("Deployment.Client", StoredDeployment.Client.self)
+        try check("DeploymentStep.Kind", StoredDeployment.Step.Kind.self)
+        try check("DeploymentStep.State", StoredDeployment.Step.State.self)
     }
 
     /// Converts a name to the style of protocol files: `startFirst` becomes `START_FIRST`.

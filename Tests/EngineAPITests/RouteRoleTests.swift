@@ -32,6 +32,7 @@ import Testing
         "GET /configs", "GET /networks", "GET /volumes", "GET /containers/json", "GET /images/json", "GET /v2/",
     ]
     static let forViewers = [
+        "GET /stacks/shop/deployments",
         "GET /stacks/shop/source", "GET /stacks/shop/policy", "GET /services/shop_web",
         "GET /services/shop_web/revisions", "GET /stacks/shop/revisions", "GET /tasks/TASK",
         "GET /secrets/shop_key", "GET /configs/shop_conf", "GET /networks/shop_net", "GET /volumes/shop_data",
@@ -45,6 +46,7 @@ import Testing
         "GET /distribution/postgres:16/json", "GET /v2/_catalog",
     ]
     static let forDeployer = [
+        "POST /stacks/shop/deployments", "POST /stacks/shop/deployments/1/cancel",
         "POST /stacks/shop/source/pause", "POST /stacks/shop/source/resume", "POST /stacks/shop/source/sync",
         "POST /stacks/shop/source/approve", "POST /stacks/shop/source/push", "POST /stacks/shop/key",
         "POST /stacks/shop/key/unwrap",

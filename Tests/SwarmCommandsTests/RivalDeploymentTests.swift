@@ -7,7 +7,7 @@ import Testing
 @testable import SwarmClient
 @testable import SwarmCommands
 
-/// Two concurrent first deployments of one stack.
+/// Concurrent deployments of one stack.
 @Suite struct RivalDeploymentTests {
     private static let file = """
         services: {web: {image: "web:1", secrets: [key], configs: [settings]}}
@@ -20,8 +20,16 @@ import Testing
         try await engine.cluster.tables().service(named: "app_web")?.spec.task.container.image.prefix { $0 != "@" }
     }
 
+    /// With an older node, deployments take no turns, so one can run in the middle of another's request.
+    private func addOlderNode(to engine: FakeEngine) async throws {
+        let description = NodeDescription(hostname: "n2", resources: Resources(), engineVersion: "0.5.0")
+        let node = Node(id: NodeID(value: 78), spec: NodeSpec(role: .worker), description: description)
+        try await engine.cluster.apply([.create(.node(node))])
+    }
+
     @Test func `Concurrent deployments of the same files both succeed`() async throws {
         try await FakeEngine.serve { engine in
+            try await addOlderNode(to: engine)
             let (own, other) = (try ComposeFolder(), try ComposeFolder())
             await engine.cluster.before(creating: "app_default") {
                 let deployed = try await other.stack("deploy", Self.file, "-d", on: engine)
@@ -38,6 +46,7 @@ import Testing
 
     @Test func `A deployment fails without rollback if a concurrent one created a different service`() async throws {
         try await FakeEngine.serve { engine in
+            try await addOlderNode(to: engine)
             let (own, other) = (try ComposeFolder(), try ComposeFolder())
             await engine.cluster.before(creating: "app_web") {
                 let text = Self.file.replacing("web:1", with: "web:2")
@@ -114,6 +123,7 @@ import Testing
 
     @Test func `A deployment superseded before its update returns also fails`() async throws {
         try await FakeEngine.serve { engine in
+            try await addOlderNode(to: engine)
             let (own, other) = (try ComposeFolder(), try ComposeFolder())
             #expect(try await own.stack("deploy", Self.file, on: engine).status == 0)
             await engine.cluster.after(updating: "app_web") {

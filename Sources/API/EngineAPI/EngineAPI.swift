@@ -58,6 +58,8 @@ public struct EngineAPI: Sendable {
     public private(set) var caller = Caller.root
     /// Set if the caller is a stored user.
     var grant: Grant?
+    /// The deployment that the request says it belongs to.
+    var deploymentID: String?
     /// Admits nobody until the daemon has called `admitUsers`.
     var users = UserGate(applied: { nil }, now: { .zero })
 
@@ -122,8 +124,9 @@ public struct EngineAPI: Sendable {
         var attempt = 1
         while true {
             let tables = try await managerTables()
-            let changes = try admitted(try await change(tables), in: tables)
+            var changes = try admitted(try await change(tables), in: tables)
             guard !changes.isEmpty else { return nil }
+            changes += try fence(changes, in: tables)
             do {
                 return Docker.ObjectVersion(Index: try await propose(changes, in: tables))
             } catch let failure as Failure

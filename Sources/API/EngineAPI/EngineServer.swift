@@ -190,6 +190,6 @@ extension EngineAPI {
         try checkFilters(of: exchange.query)
         guard case .subject(let subject) = checked else { throw Failure(.notFound, "page not found") }
         await record(AuditedCall(exchange.request.method, exchange.target))
-        return try await subject.answer(exchange, by: self)
+        return try await subject.answer(exchange, by: serving(exchange.request))
     }
 }

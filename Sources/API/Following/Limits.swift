@@ -58,15 +58,5 @@ public enum FollowLimits {
 }
 
 extension String {
-    /// The longest beginning that has at most `bytes` bytes.
-    func clipped(to bytes: Int) -> String {
-        var room = bytes
-        let scalars = unicodeScalars.prefix { scalar in
-            room -= UTF8.width(scalar)
-            return room >= 0
-        }
-        return String(scalars)
-    }
-
     func includes(_ part: String) -> Bool { utf8.indices.contains { utf8[$0...].starts(with: part.utf8) } }
 }

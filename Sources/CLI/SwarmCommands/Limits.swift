@@ -17,6 +17,13 @@ package enum CommandLimits {
     static let imageSilenceSeconds = 1
     /// Poll interval while a command waits for a service.
     package static let pollMilliseconds = 200
+    /// How often a client asks for the stack's turn, or for the end of a deployment.
+    static let queuePollMilliseconds = 300
+    /// How long a report of a deployment may take, and its last one after a signal.
+    static let reportSeconds: Int64 = 30
+    static let farewellSeconds = 5
+    /// Shorter lines of secrets are not masked in a deployment's record: they would match ordinary words.
+    static let maskedSecretBytes = 6
     /// How long commands wait for a task whose data is missing, since a node may be about to report it.
     static let missingDataSeconds = 5
     /// How long `volume use` waits for the report of a restored volume.

@@ -91,6 +91,8 @@ private struct ChangeReview {
         case (.config(let config), .config(let stored)?) where config.name == stored.name: break
         // A revision runs nothing: a rollback to it is checked like any update.
         case (.revision, _): break
+        // The leader admits what it does for a deployment with its author's rights.
+        case (.deployment, _): break
         // A rollback stops tasks, and records one-time work as done.
         case (.task(let task), nil) where task.status.state.isTerminal: break
         case (.task(let task), .task(let stored)?) where task.spec == stored.spec && task.desiredState == .shutdown:
@@ -163,6 +165,7 @@ private struct ChangeReview {
         case .config(let config): config.labels[ClusterTask.stackLabel]
         case .task(let task): tables.services[task.serviceID]?.spec.stack
         case .stack(let record): record.name
+        case .deployment(let deployment): deployment.stack
         case .revision(let revision):
             switch revision.subject {
             case .stack(let name): name
@@ -188,6 +191,7 @@ private struct ChangeReview {
             case .user: "user"
             case .audit: "audit log"
             case .volume(let volume): "volume \(volume.name)"
+            case .deployment(let deployment): "deployment of stack \(deployment.stack)"
             }
         return Inadmissible(stack: stack(of: object), refusals: [PolicyRefusal(subject: subject, reason: reason)])
     }

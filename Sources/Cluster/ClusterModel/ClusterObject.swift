@@ -16,6 +16,7 @@ public enum ClusterObject: Hashable, Sendable {
     indirect case stack(StackRecord)
     indirect case audit(AuditRecord)
     indirect case volume(StoredVolume)
+    indirect case deployment(StoredDeployment)
 
     public var key: ObjectKey {
         switch self {
@@ -32,6 +33,7 @@ public enum ClusterObject: Hashable, Sendable {
         case .stack(let object): .stack(object.id)
         case .audit(let object): .audit(object.id)
         case .volume(let object): .volume(object.id)
+        case .deployment(let object): .deployment(object.id)
         }
     }
 
@@ -51,6 +53,7 @@ public enum ClusterObject: Hashable, Sendable {
             case .stack(let object): object.meta
             case .audit(let object): object.meta
             case .volume(let object): object.meta
+            case .deployment(let object): object.meta
             }
         }
         set {
@@ -94,6 +97,9 @@ public enum ClusterObject: Hashable, Sendable {
             case .volume(var object):
                 object.meta = newValue
                 self = .volume(object)
+            case .deployment(var object):
+                object.meta = newValue
+                self = .deployment(object)
             }
         }
     }
@@ -115,6 +121,7 @@ extension ClusterObject: ChoiceMessage {
         case .stack(let object): coder.write(83, object)
         case .audit(let object): coder.write(84, object)
         case .volume(let object): coder.write(85, object)
+        case .deployment(let object): coder.write(86, object)
         }
     }
 
@@ -133,6 +140,7 @@ extension ClusterObject: ChoiceMessage {
         case 83: .stack(try coder.next("stack"))
         case 84: .audit(try coder.next("audit"))
         case 85: .volume(try coder.next("volume"))
+        case 86: .deployment(try coder.next("deployment"))
         default: nil
         }
     }
@@ -153,6 +161,7 @@ public enum ObjectKey: Hashable, Sendable {
     case stack(StackID)
     case audit(AuditID)
     case volume(VolumeID)
+    case deployment(DeploymentID)
 }
 
 extension ObjectKey: ChoiceMessage {
@@ -171,6 +180,7 @@ extension ObjectKey: ChoiceMessage {
         case .stack(let id): coder.write(83, id)
         case .audit(let id): coder.write(84, id)
         case .volume(let id): coder.write(85, id)
+        case .deployment(let id): coder.write(86, id)
         }
     }
 
@@ -189,6 +199,7 @@ extension ObjectKey: ChoiceMessage {
         case 83: .stack(try coder.next("stack"))
         case 84: .audit(try coder.next("audit"))
         case 85: .volume(try coder.next("volume"))
+        case 86: .deployment(try coder.next("deployment"))
         default: nil
         }
     }

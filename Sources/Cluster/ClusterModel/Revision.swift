@@ -29,6 +29,8 @@ public struct Revision: Hashable, Sendable {
     public var failed: [String]
     /// Who made this revision; nil if unknown.
     public var author: Author?
+    /// Those of a stack's services that have one, sorted by name.
+    public var procedures: [ServiceProcedure] = []
 
     public init(
         id: RevisionID, meta: Meta = Meta(), subject: Subject, number: UInt64, since: Timestamp,
@@ -59,6 +61,7 @@ extension Revision: StructMessage {
         try coder.list(8, "unchanged", &unchanged)
         try coder.list(9, "failed", &failed)
         try coder.field(10, "author", &author)
+        try coder.list(11, "procedures", &procedures)
         coder.uses(.revision, if: true)
         coder.uses(.failedRevision, if: !failed.isEmpty)
     }
@@ -95,7 +98,7 @@ extension ServiceSpec {
         return result
     }
 
-    private var revised: ServiceSpec {
+    var revised: ServiceSpec {
         var result = withoutFolder
         result.task.forceUpdate = 0
         result.task.namesSlotsAfterNodes = false

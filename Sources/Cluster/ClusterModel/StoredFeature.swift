@@ -72,6 +72,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     /// The counts of a ``VolumeCopy``, ``FreezeCost``, and ``VolumeData/isBeingFilled``.
     case refreshCount
     case storedVolume
+    case deployment
     case nodeRoutes
     case otherAddress
 
@@ -90,7 +91,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .commitReview: EngineVersion(0, 6, 0)
-        case .nodeCondition, .notification, .refreshCount, .storedVolume, .nodeRoutes, .otherAddress:
+        case .nodeCondition, .notification, .refreshCount, .storedVolume, .deployment, .nodeRoutes, .otherAddress:
             EngineVersion(0, 6, 0)
         }
     }
@@ -159,6 +160,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .commitReview: "the approval of a commit, or a variable or secret for previews"
         case .stackSource: "a stack's repository or key"
         case .storedVolume: "the record of a volume"
+        case .deployment: "the record of a deployment"
         case .refreshCount: "the count of a copy's refreshes"
         case .nodeRoutes: "the routes of a node"
         case .otherAddress: "a node with a separate address for the overlay"

@@ -37,7 +37,7 @@ public struct Transaction: Hashable, Sendable {
     public var countsAsRemoval: Bool {
         changes.contains { change in
             switch change {
-            case .delete(.task, _), .delete(.audit, _): false
+            case .delete(.task, _), .delete(.audit, _), .delete(.deployment, _): false
             case .delete: true
             default: false
             }
@@ -107,6 +107,7 @@ extension Change: ChoiceMessage {
             case .certificate: coder.uses(.frontDoor, if: true)
             case .user, .stack, .audit: coder.uses(.access, if: true)
             case .volume: coder.uses(.storedVolume, if: true)
+            case .deployment: coder.uses(.deployment, if: true)
             default: break
             }
         }

@@ -16,6 +16,7 @@ public struct ClusterTables: Sendable {
     public private(set) var stacks = Table<StackTag, StackRecord>()
     public private(set) var audit = Table<AuditTag, AuditRecord>()
     public private(set) var volumes = Table<VolumeTag, StoredVolume>()
+    public private(set) var deployments = Table<DeploymentTag, StoredDeployment>()
     /// The raft index of the last applied transaction, refused ones included.
     public private(set) var index: UInt64 = 0
     /// The raft index at which an object other than a task was last removed.
@@ -33,6 +34,7 @@ public struct ClusterTables: Sendable {
     private var certificateHosts: TreeDictionary<String, CertificateID> = [:]
     private var userNames: TreeDictionary<String, UserID> = [:]
     private var stackNames: TreeDictionary<String, StackID> = [:]
+    private var turnHolders: TreeDictionary<String, DeploymentID> = [:]
     private var routedServiceIDs: TreeSet<ServiceID> = []
     private var templates = TaskTemplates()
 
@@ -56,6 +58,7 @@ public struct ClusterTables: Sendable {
         case .stack(let id): stacks[id].map(ClusterObject.stack)
         case .audit(let id): audit[id].map(ClusterObject.audit)
         case .volume(let id): volumes[id].map(ClusterObject.volume)
+        case .deployment(let id): deployments[id].map(ClusterObject.deployment)
         }
     }
 
@@ -115,6 +118,13 @@ public struct ClusterTables: Sendable {
         (revisionIDs[subject] ?? []).compactMap { revisions[$0] }.sorted { ($0.number, $0.id) < ($1.number, $1.id) }
     }
 
+    /// A stack's deployments, oldest first.
+    public func deployments(ofStack name: String) -> [StoredDeployment] {
+        var found: [StoredDeployment] = []
+        deployments.forEachUnordered { if $0.stack == name { found.append($0) } }
+        return found.sorted { ($0.meta.specVersion, $0.id) < ($1.meta.specVersion, $1.id) }
+    }
+
     /// Every object, the cluster first, then each kind ordered by id: what a raft snapshot holds.
     public var objects: ObjectsInOrder { ObjectsInOrder(self) }
 
@@ -167,6 +177,9 @@ public struct StateChange: Hashable, Sendable {
         switch (before, after) {
         case (nil, .secret), (nil, .config): true
         case (.user, _), (_, .user), (.stack, _), (_, .stack), (.audit, _), (_, .audit): true
+        // A client's renewal. The leader looks at unfinished deployments at an interval.
+        case (.deployment(let old), .deployment(let new)):
+            (old.phase, old.turn, old.client) == (new.phase, new.turn, new.client)
         default: false
         }
     }
@@ -175,7 +188,9 @@ public struct StateChange: Hashable, Sendable {
     public var concernsRoster: Bool {
         switch after ?? before {
         case .cluster, .node, nil: true
-        case .service, .task, .network, .secret, .config, .revision, .certificate, .user, .stack, .audit, .volume: false
+        case .service, .task, .network, .secret, .config, .revision, .certificate, .user, .stack, .audit, .volume,
+            .deployment:
+            false
         }
     }
 }
@@ -344,6 +359,7 @@ extension ClusterTables {
         case .certificate: certificateHosts[name].map(ObjectKey.certificate)
         case .user: userNames[name].map(ObjectKey.user)
         case .stack: stackNames[name].map(ObjectKey.stack)
+        case .deployment: turnHolders[name].map(ObjectKey.deployment)
         case .cluster, .node, .task, .revision, .audit, .volume: nil
         }
     }
@@ -420,6 +436,9 @@ extension ClusterTables {
             stackNames[value.name] = value.id
         case .audit(let value): audit.set(value, for: value.id)
         case .volume(let value): volumes.set(value, for: value.id)
+        case .deployment(let value):
+            deployments.set(value, for: value.id)
+            if value.turn == .held { turnHolders[value.stack] = value.id }
         }
     }
 
@@ -458,6 +477,9 @@ extension ClusterTables {
             stackNames[value.name] = nil
         case .audit(let value): audit.set(nil, for: value.id)
         case .volume(let value): volumes.set(nil, for: value.id)
+        case .deployment(let value):
+            deployments.set(nil, for: value.id)
+            if value.turn == .held { turnHolders[value.stack] = nil }
         }
     }
 }
@@ -496,6 +518,8 @@ extension ClusterObject {
         case .certificate(let object): ("certificate", object.host)
         case .user(let object): ("user", object.name)
         case .stack(let object): ("stack", object.name)
+        // The turn is the stack's name, so no race gives it to two deployments.
+        case .deployment(let object): object.turn == .held ? ("running deployment of stack", object.stack) : nil
         case .cluster, .node, .task, .revision, .audit, .volume: nil
         }
     }

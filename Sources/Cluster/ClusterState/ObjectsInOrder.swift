@@ -41,6 +41,7 @@ public struct ObjectsInOrder: Sequence, Sendable {
                 case 10: current = Iterator.over(tables.stacks, ClusterObject.stack)
                 case 11: current = Iterator.over(tables.audit, ClusterObject.audit)
                 case 12: current = Iterator.over(tables.volumes, ClusterObject.volume)
+                case 13: current = Iterator.over(tables.deployments, ClusterObject.deployment)
                 default: return nil
                 }
             }

@@ -27,6 +27,7 @@ extension User: TableObject {}
 extension StackRecord: TableObject {}
 extension AuditRecord: TableObject {}
 extension StoredVolume: TableObject {}
+extension StoredDeployment: TableObject {}
 
 /// A task is a reference already.
 extension ClusterTask: TableObject {

@@ -27,6 +27,7 @@ public import Primitives
 /// | `status` from new to pending; addresses; `Service.ports`; `Network.allocation` | Allocation |
 /// | the deletion of networks that are marked as removed | Allocation |
 /// | `desiredState` remove of tasks without a service; every task deletion | Reaping |
+/// | a deployment whose client is gone, with the rollback of its services; the deletion of deployments | Deployments |
 ///
 /// A successor is a new task in the same slot. A loop that creates one also writes the predecessor in the same
 /// transaction. The predecessor's version is checked, so two loops can never both fill one slot.
@@ -68,14 +69,14 @@ public struct LoopOutput: Hashable, Sendable {
 public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
     case volumes, bindings, nodes, autoscaling, sleep, replicas, jobs, restarts, updates, rebalance, allocation,
         scheduling,
-        reaping
+        reaping, deployments
 
     /// Whether a rescan is too costly to follow each refusal. These loops check all that they have proposed in their next
     /// run anyway.
     var readsAllTasksInRescan: Bool {
         switch self {
         case .nodes, .replicas, .restarts, .updates, .allocation, .scheduling, .reaping: true
-        case .volumes, .bindings, .autoscaling, .sleep, .jobs, .rebalance: false
+        case .volumes, .bindings, .autoscaling, .sleep, .jobs, .rebalance, .deployments: false
         }
     }
 
@@ -99,6 +100,7 @@ public enum ControlLoopKind: String, Hashable, Sendable, CaseIterable {
         case .allocation: AllocationLoop(hostRoutes: hostRoutes, mtu: mtu)
         case .scheduling: SchedulingLoop()
         case .reaping: ReapingLoop()
+        case .deployments: DeploymentLoop()
         }
     }
 }

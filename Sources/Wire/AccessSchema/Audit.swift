@@ -46,6 +46,8 @@ extension AccessJSON {
         public var RollbackTarget: Bool?
         public var Author: String?
         public var Commit: String?
+        /// Only for the stack's deployers.
+        public var Procedures: [ProcedureView]?
 
         public init(Number: UInt64, Since: String, Services: [Docker.ServiceSpec]) {
             self.Number = Number

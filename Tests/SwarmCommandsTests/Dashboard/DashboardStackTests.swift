@@ -186,8 +186,9 @@ import Testing
             func preview(_ text: String) async throws -> String {
                 try await client.preview(StackDraft(name: "app", compose: text)).text
             }
-            let edited = try await preview(
-                try await client.stackSource("app").compose.replacing("web:1", with: "web:2"))
+            let source = try await client.stackSource("app").compose.replacing("web:1", with: "web:2")
+            #expect(try await !preview(source).contains("waits only"))
+            let edited = try await preview(source.replacing("service_completed_successfully", with: "service_started"))
             #expect(edited.contains("app_web waits only for the start of app_migrate: "), "\(edited)")
             #expect(
                 edited.contains("No x-pre-deploy runs before the new image of: app_migrate, app_web\n"), "\(edited)")

@@ -87,6 +87,15 @@ extension StackRoute {
     }
 }
 
+extension DeploymentRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list(let name): .view(.stack(name))
+        case .report(let name), .cancel(let name, _): .deploy(.stack(name))
+        }
+    }
+}
+
 extension SourceRoute {
     /// A source makes the managers connect to its addresses, and creates stacks for previews, so administrators set it.
     var access: RouteAccess {

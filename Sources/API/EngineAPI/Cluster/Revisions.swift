@@ -1,10 +1,11 @@
 import Access
 import AccessSchema
-import ClusterModel
+public import ClusterModel
 import ClusterState
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import NIOCore
 import Orchestration
 import Primitives
 
@@ -25,7 +26,7 @@ enum StackRoute: SubjectRoute {
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         switch self {
         case .revisions(let name): try await api.stackRevisions(name)
-        case .remember(let name): try await api.stackRemember(name)
+        case .remember(let name): try await api.stackRemember(name, exchange)
         case .forget(let name): try await api.stackForget(name)
         case .rollback(let name): try await api.stackRollback(name, exchange)
         }
@@ -68,19 +69,31 @@ extension EngineAPI {
         return try Reply.json(revisions)
     }
 
-    fileprivate func stackRemember(_ name: String) async throws -> Response {
-        try Reply.json(Docker.RevisionNumber(Number: try await rememberRevision(ofStack: name)))
+    fileprivate func stackRemember(_ name: String, _ exchange: Exchange) async throws -> Response {
+        let body = try await exchange.wholeBody().readableBytesView
+        let request = body.isEmpty ? nil : try DockerJSON.decode(RevisionRequest?.self, from: Array(body))
+        let procedures = try (request?.Procedures ?? []).map { try $0.procedure() }
+        return try Reply.json(
+            Docker.RevisionNumber(Number: try await rememberRevision(ofStack: name, procedures: procedures)))
     }
 
     /// Records the stack's current state as a revision.
     ///
     /// - Returns: its number; 0 if the stack has never had a service.
-    public func rememberRevision(ofStack name: String) async throws -> UInt64 {
+    public func rememberRevision(ofStack name: String, procedures: [ServiceProcedure] = []) async throws -> UInt64 {
         let now = cluster.now()
         var number: UInt64 = 0
         try await writeInSteps { tables, _ in
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
-            let history = RevisionHistory(ofStack: name, in: tables, now: now)
+            var history = RevisionHistory(ofStack: name, in: tables, now: now)
+            history.keep(procedures)
+            let bytes = (history.entries.last?.procedures ?? []).reduce(0) { $0 + $1.estimatedBytes }
+            guard bytes <= DeploymentLimits.procedureBytes else {
+                throw Failure(
+                    .invalidArgument,
+                    "the hooks and conditions of a stack take more than \(DeploymentLimits.procedureBytes) bytes")
+            }
+            if bytes > 0, let refusal = StoredFeature.refusal(of: [.deployment], in: tables) { throw refusal }
             number = history.entries.last?.number ?? 0
             return StackRollback.steps(
                 services: [], history: history.changes(in: tables, id: freshRevisionID), in: tables)
@@ -98,7 +111,8 @@ extension EngineAPI {
     }
 
     /// Rolls back to revision `to`, by default `RevisionHistory.rollbackTarget`. With `forget`, later
-    /// revisions are deleted, so that a failed deployment cannot become a rollback target.
+    /// revisions are deleted, so that a failed deployment cannot become a rollback target. With `own`, only the
+    /// changes of the request's deployment are undone.
     fileprivate func stackRollback(_ name: String, _ exchange: Exchange) async throws -> Response {
         let asked = try exchange.query["to"].map { text throws(Failure) in
             guard let number = UInt64(text) else {
@@ -109,6 +123,7 @@ extension EngineAPI {
         let forgets = exchange.query.flag("forget")
         let now = cluster.now()
         let before = try await managerTables()
+        let deployment = try exchange.query.flag("own") ? deploymentToUndo(ofStack: name, in: before) : nil
         for service in before.services(ofStack: name) { await recordOutcome(of: service, in: before, isReplaced: true) }
         var plan: (target: RevisionHistory.Entry, history: RevisionHistory)?
         try await writeInSteps { tables, hasBegun in
@@ -119,17 +134,19 @@ extension EngineAPI {
             let target =
                 try begun?.target ?? asked.map { try history.target($0, of: "stack \(name)") }
                 ?? history.rollbackTarget(of: tables.services(ofStack: name), "stack \(name)")
+            let undo = deployment.map { DeploymentUndo($0, before: target.services, in: tables) }
             let services = try StackRollback.changes(
-                of: name, to: target.services, forgets: forgets,
+                of: name, to: undo?.services ?? target.services, forgets: forgets,
                 message: "rolled back to revision \(target.number) of stack \(name)", in: tables, now: now,
                 id: { ServiceID(value: cluster.freshID()) })
             let future = try checked(StackRollback.steps(services: services, history: [], in: tables), tables, now)
             if forgets {
-                history.forget(after: target.number)
+                if undo?.forgets ?? true { history.forget(after: target.number) }
             } else {
                 history.note(
                     future.services(ofStack: name).map(\.spec), since: now,
                     author: tables.storedAuthor(caller, ofStack: name, now: now))
+                history.restoreProcedures(of: target)
             }
             plan = (target, history)
             return StackRollback.steps(
@@ -137,6 +154,13 @@ extension EngineAPI {
         }
         if !forgets { try await pauseFollowing(name, afterRollbackTo: plan?.target.number ?? 0) }
         return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
+    }
+
+    private func deploymentToUndo(ofStack name: String, in tables: ClusterTables) throws(Failure) -> StoredDeployment {
+        guard let deployment = try ownDeployment(in: tables), deployment.stack == name, deployment.turn == .held else {
+            throw Failure(.failedPrecondition, "own: the request belongs to no deployment that has the turn of \(name)")
+        }
+        return deployment
     }
 
     /// Proposes transactions one after the other, and plans the rest anew after a conflict.
@@ -197,17 +221,6 @@ extension EngineAPI {
 }
 
 extension RevisionHistory {
-    /// Finds the revision to roll back to.
-    ///
-    /// - Throws: ``Failure`` `notFound` for an unknown number.
-    func target(_ number: UInt64, of subject: String) throws(Failure) -> Entry {
-        if let found = entries.first(where: { $0.number == number }) { return found }
-        if number == 0, entries.first.map({ $0.number == 1 }) ?? true { return .beginning }
-        let known = entries.map { String($0.number) }.joined(separator: ", ")
-        throw Failure(
-            .notFound, "\(subject) has no revision \(number); its revisions: \(known.isEmpty ? "none" : known)")
-    }
-
     /// Newest first.
     func json(for rights: Rights, in tables: ClusterTables) -> [AccessJSON.Revision] {
         entries.reversed().map { entry in
@@ -220,6 +233,9 @@ extension RevisionHistory {
             revision.Failed = entry.failed.isEmpty ? nil : entry.failed.sorted()
             revision.Author = entry.author?.name
             revision.Commit = entry.author.flatMap { $0.commit.isEmpty ? nil : $0.commit }
+            if case .stack(let name) = subject, rights.mayDeploy(name), !entry.procedures.isEmpty {
+                revision.Procedures = entry.procedures.map(ProcedureView.init)
+            }
             return revision
         }
     }

@@ -6,7 +6,7 @@ import Primitives
 extension StackWriter {
     private typealias Members = [(String, Element?)]
 
-    mutating func service(_ spec: ServiceSpec, key: String) -> Element? {
+    mutating func service(_ spec: ServiceSpec, key: String, _ procedure: ServiceProcedure?) -> Element? {
         let container = spec.task.container
         let dependencies = (spec.labels[StackLabels.dependencies] ?? "").split(separator: ",").map(String.init)
         var members = Self.program(container)
@@ -15,12 +15,42 @@ extension StackWriter {
         members.append(networks(spec.task.networks, of: key))
         members.append(("secrets", files(container.secrets, in: "secrets")))
         members.append(("configs", files(container.configs, in: "configs")))
-        members += [("depends_on", .texts(dependencies)), ("labels", ownLabels(container.labels))]
+        members += [
+            ("depends_on", Self.dependsOn(dependencies, procedure?.dependencies ?? [])),
+            ("x-pre-deploy", procedure?.hook.flatMap(Self.preDeploy)), ("labels", ownLabels(container.labels)),
+        ]
         members += Self.settings(container) + Self.host(container) + Self.hostLimits(spec.task)
         if let driver = spec.task.logDriver {
             members.append(("logging", .map([("driver", .value(driver.name)), ("options", .labels(driver.options))])))
         }
         return .map(members + [("deploy", deploy(spec))])
+    }
+
+    private static func dependsOn(_ keys: [String], _ details: [ServiceProcedure.Dependency]) -> Element? {
+        guard details.contains(where: { keys.contains($0.service) }) else { return .texts(keys) }
+        return .map(
+            keys.map { key -> (String, Element?) in
+                let dependency = details.first { $0.service == key } ?? ServiceProcedure.Dependency(service: key)
+                let condition =
+                    switch dependency.condition {
+                    case .started: "service_started"
+                    case .healthy: "service_healthy"
+                    case .completed: "service_completed_successfully"
+                    }
+                let members: Members = [
+                    ("condition", .value(condition)), ("restart", .value(dependency.restarts, unless: false)),
+                    ("required", .value(!dependency.isOptional, unless: true)),
+                ]
+                return (key, .map(members))
+            })
+    }
+
+    private static func preDeploy(_ hook: ServiceProcedure.Hook) -> Element? {
+        .map([
+            ("image", .value(hook.image, unless: "")), ("entrypoint", .texts(hook.entrypoint)),
+            ("command", .texts(hook.command)), ("environment", .texts(hook.environment)),
+            ("timeout", hook.timeout.flatMap { .duration($0) }),
+        ])
     }
 
     private static func program(_ container: ContainerSpec) -> Members {

@@ -17,10 +17,15 @@ public struct StackWriter {
     /// - Parameters:
     ///   - services: specs by their key in the file.
     ///   - networks: all networks of the cluster.
-    public static func text(of stack: String, services: [String: ServiceSpec], networks: [Docker.Network]) -> String {
+    public static func text(
+        of stack: String, services: [String: ServiceSpec], procedures: [ServiceProcedure] = [],
+        networks: [Docker.Network]
+    ) -> String {
         let addressed = services.values.flatMap(\.task.networks).filter { $0.address != nil }
         var writer = StackWriter(stack: stack, networks: networks, addressed: Set(addressed.map(\.network.description)))
-        let written = services.sorted { $0.key < $1.key }.map { ($0.key, writer.service($0.value, key: $0.key)) }
+        let written = services.sorted { $0.key < $1.key }.map { key, spec in
+            (key, writer.service(spec, key: key, procedures.first { $0.service == spec.name }))
+        }
         var sections: [(String, Element?)] = [("services", .map(written))]
         for section in ["networks", "volumes", "secrets", "configs"] {
             let objects = (writer.declared[section] ?? []).filter {

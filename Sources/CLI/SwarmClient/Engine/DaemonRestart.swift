@@ -62,7 +62,7 @@ package final class DaemonRestart: Sendable {
         Console.error("The daemon is away: trying again for \(ClientLimits.restartSeconds) s")
     }
 
-    func outlast<Value>(isRead: Bool, _ attempt: () async throws -> Value) async throws -> Value {
+    package func outlast<Value>(isRead: Bool, _ attempt: () async throws -> Value) async throws -> Value {
         while true {
             do {
                 let value = try await attempt()

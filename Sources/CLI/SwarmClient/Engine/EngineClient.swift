@@ -139,6 +139,7 @@ package struct EngineClient: Sendable {
         headers: [(String, String)] = []
     ) async throws -> [UInt8] {
         var headers = headers
+        if let header = try await EngineClient.record?.header() { headers.append(header) }
         var content: HTTPClientRequest.Body?
         if let body {
             content = .bytes(ByteBuffer(bytes: try DockerJSON.encode(body)))

@@ -42,6 +42,7 @@ package enum Console {
     package static func error(_ text: String) { write(TerminalText.lines(masked(text)) + "\n", to: .standardError) }
     package static func warning(_ text: String) {
         warnings?.take(text)
+        EngineClient.record?.warn(text)
         error("WARNING: \(text)")
     }
     /// Prints a line unchanged: JSON, or the result of a ``Template``.

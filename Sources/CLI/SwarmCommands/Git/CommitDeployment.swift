@@ -31,7 +31,11 @@ struct CommitDeployment {
         let sink = Console.Sink { text in
             warnings.withLock { if $0.count < CommitLimits.warnings, !$0.contains(text) { $0.append(text) } }
         }
-        var report = await Console.$warnings.withValue(sink) { await deploy(refusal: refusal) }
+        let recorder = DeploymentRecorder(engine, stack: job.Stack, rollsBack: true)
+        recorder.describe(commit: commit.id, author: commit.author, subject: commit.subject)
+        var report = await Console.$warnings.withValue(sink) {
+            await EngineClient.$record.withValue(recorder) { await deploy(refusal: refusal, recorder) }
+        }
         report.Message = Console.masked(report.Message)
         report.Warnings = warnings.withLock { $0 }.map {
             String(Console.masked($0).replacing(folder + "/", with: "").prefix(CommitLimits.warningCharacters))
@@ -39,7 +43,7 @@ struct CommitDeployment {
         return report
     }
 
-    private func deploy(refusal: CommandFailure?) async -> CommitReport {
+    private func deploy(refusal: CommandFailure?, _ recorder: DeploymentRecorder) async -> CommitReport {
         var report = CommitReport(Outcome: .deployed, Commit: commit.id, Author: commit.author, Subject: commit.subject)
         Console.line("Deploying \(commit.shortID) to stack \(job.Stack): \(commit.subject)")
         // The revision to return to if an interrupted deployment has left changes. It is found before the builds,
@@ -57,24 +61,28 @@ struct CommitDeployment {
             try await deployment.runAndWait(prunes: true)
             report.Revision = try await engine.rememberStack(job.Stack)
             report.Addresses = await addresses(of: deployment.plan)
+            await recorder.end(nil)
         } catch let missing as MissingImage {
             (report.Outcome, report.Message) = (.waiting, missing.message)
         } catch {
             let hold = error as? Hold
-            var failure =
-                error as? CommandFailure ?? CommandFailure(ofConnection: error)
-                ?? CommandFailure(hold?.message ?? "\(error)")
+            var failure = hold.map { CommandFailure($0.message) } ?? CommandFailure(ofDeployment: error)
             var isInterrupted = failure.isInterruption
             do {
                 // A stream, such as a build's, may end with any error when the daemon goes away.
-                _ = try await engine.get(["nodes"], as: [Docker.Node].self)
+                _ = try await EngineClient.$record.withValue(nil) {
+                    try await engine.get(["nodes"], as: [Docker.Node].self)
+                }
                 if unfinished != nil, !hasBegun, !isInterrupted {
                     failure = try await deployment(of: StackPlan(withoutObjects: job.Stack), returningTo: unfinished)
                         .undone(after: failure)
                 }
             } catch { isInterrupted = true }
             report.Outcome = isInterrupted || failure.isRollbackDue ? .interrupted : hold == nil ? .failed : .held
-            report.Message = failure.message.replacing(folder + "/", with: "")
+            failure.message = failure.message.replacing(folder + "/", with: "")
+            report.Message = failure.message
+            // A held commit has a record only if it has undone an interrupted one.
+            if hold == nil || recorder.view != nil { await recorder.end(failure) }
         }
         return report
     }
@@ -133,7 +141,8 @@ struct CommitDeployment {
         deployment.countsAllFailures = true
         deployment.rollbackWait = wait
         deployment.rollbackWait?.timeout = CommitFiles.rollbackTimeout(after: timeout)
-        if let revision { deployment.memory = .revision(revision) }
+        deployment.scope.isOfCommit = true
+        if let revision { (deployment.memory, deployment.isContinuation) = (.revision(revision), true) }
         return deployment
     }
 

@@ -13,6 +13,8 @@ final class DeploymentNotes: Sendable {
         var job: String?
         var memory = StackDeployment.Memory.nothing
         var isUndoing = false
+        /// The daemon is out of reach, and the deployment has asked for a rollback on failure.
+        var isLeftToLeader = false
         /// The converged services, and the state of the others: `app_web: 2 running, 1 of 2 updated`. Nil before the
         /// first poll.
         var progress: (complete: [String], open: [String])?
@@ -43,6 +45,7 @@ final class DeploymentNotes: Sendable {
     func run(_ job: String?) { state.withLock { $0.job = job } }
     func remember(_ memory: StackDeployment.Memory) { state.withLock { $0.memory = memory } }
     func show(complete: [String], open: [String]) { state.withLock { $0.progress = (complete, open) } }
+    func leaveToLeader() { state.withLock { $0.isLeftToLeader = true } }
     func undo() { state.withLock { $0.isUndoing = true } }
 }
 
@@ -66,6 +69,11 @@ extension DeploymentNotes.State {
             if let underWay { lines.append("  in progress, and perhaps done: " + underWay) }
             if !left.isEmpty { lines.append("  not done: " + left.joined(separator: ", ")) }
             if let job { lines.append("  the job \(job) runs to its end; the next deployment waits for it") }
+        }
+        if isLeftToLeader {
+            lines.append(
+                "The managers roll it back unless it is complete and works: see `swarmctl stack status \(stack)`")
+            return lines.joined(separator: "\n")
         }
         let ways = ["deploy again to continue", wayBack].compactMap { $0 }
         return lines.joined(separator: "\n") + "\nNothing is undone automatically: " + ways.joined(separator: ", or ")

@@ -42,7 +42,7 @@ extension StackDeployment {
             running[service.Spec.Name ?? ""] = service.Spec.TaskTemplate?.ContainerSpec?.Env
         }
         for text in EnvFileNotice.warnings(plan.interpretedLines, running: running) {
-            Console.error("WARNING: \(text)")
+            Console.warning("\(text)")
         }
     }
 }

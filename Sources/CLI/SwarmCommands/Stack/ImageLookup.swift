@@ -135,7 +135,7 @@ extension StackDeployment {
         let answers = await withNotice(notice, after: CommandLimits.imageSilenceSeconds) {
             await ImageLookup(engine: engine).answers(to: asked)
         }
-        if let warning = ImageLookup.warning(of: answers) { Console.error("WARNING: \(warning)") }
+        if let warning = ImageLookup.warning(of: answers) { Console.warning(warning) }
         for case (let image, .found(let pinned)) in answers { pinnedImages[image] = pinned }
         for index in plan.services.indices where isDue(plan.services[index]) {
             guard let image = pinnedImages[plan.services[index].spec.task.container.image] else { continue }

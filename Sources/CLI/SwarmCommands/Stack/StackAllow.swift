@@ -57,7 +57,7 @@ package struct StackAllow: EngineCommand {
             return try await engine.post(
                 path, [], remove ? PolicyChange(Remove: given) : PolicyChange(Add: given, AsItRuns: asItRuns))
         }
-        for warning in Self.warnings(of: view) { Console.error("WARNING: \(warning)") }
+        for warning in Self.warnings(of: view) { Console.warning(warning) }
         if json { return Console.line(try DockerJSON.text(view, pretty: true)) }
         for line in Self.lines(of: view) { Console.line(line) }
     }

@@ -17,8 +17,8 @@ extension StackDeployment {
             let image = service.spec.task.container.image
             guard let build = service.build else { continue }
             if let first = builders[image], first.build?.makesSameImage(as: build) == false {
-                Console.error(
-                    "WARNING: services \(first.key) and \(service.key) have different builds of \(image), and both run "
+                Console.warning(
+                    "services \(first.key) and \(service.key) have different builds of \(image), and both run "
                         + "the same image: give each build its own image name")
             }
             builders[image] = builders[image] ?? service
@@ -26,9 +26,13 @@ extension StackDeployment {
                 let isOfCluster = !StackDeployment.namesRegistry(image)
                 if try await isDue(build, image) {
                     say("Building \(image)")
+                    recorder.mark(.build, image, .running)
+                    recorder.releaseTurn()
+                    try await recorder.report()
                     var job = try BuildJob(build, image: image)
                     job.checkout = try plan.checkout.map { try Checkout($0) }
                     _ = try await job.run(engine, BuildView(wait.quiet ? .quiet : .auto))
+                    recorder.mark(.build, image, .done)
                 } else {
                     // No build is due, but push a local image that names no registry: other nodes may lack it.
                     guard isOfCluster, await has("images", image, []) else { continue }

@@ -8,7 +8,8 @@ struct StackCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
         subcommands: [
-            StackDeploy.self, StackDiff.self, StackHistory.self, StackRollbackCommand.self, StackList.self,
+            StackDeploy.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
+            StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,
             StackKey.self, StackAllow.self, StackApprove.self,
         ])
@@ -34,6 +35,8 @@ struct StackDeploy: EngineCommand {
             Warnings name the volumes, host names and ports that services lose, and the services that are not in the files.
 
             A renamed service that writes to a volume needs --prune, which stops the old service before the new one starts.
+
+            Deployments of one stack take turns. `stack status` shows the running or last one.
 
             If you interrupt a deployment with Ctrl-C, nothing is undone, and the command shows how to continue or go back.
 
@@ -99,8 +102,8 @@ struct StackDeploy: EngineCommand {
             if preview.isRefused { throw ExitCode(1) }
             return
         }
-        let notes = deployment.notes
-        let interruption = await CommandInterruption { notes.text }
+        let (notes, recorder) = (deployment.notes, deployment.recorder)
+        let interruption = await CommandInterruption(farewell: { await recorder.interrupt() }, { notes.text })
         defer { interruption.end() }
         try await deployment.runAndWait(prunes: target.prune)
     }

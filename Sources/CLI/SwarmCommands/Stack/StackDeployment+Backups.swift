@@ -21,7 +21,7 @@ extension StackDeployment {
             let list = try? await engine.clusterVolumes(.stored, EngineClient.filters(parsing: ["problems=true"]))
         else { return }
         for volume in list.sortedVolumes where volume.Services.contains(spec.name) {
-            for problem in volume.Problems { Console.error("WARNING: volume \(volume.Name): \(problem)") }
+            for problem in volume.Problems { Console.warning("volume \(volume.Name): \(problem)") }
         }
     }
 

@@ -10,8 +10,8 @@ extension StackDeployment {
         let daemon = try await engine.get(["version"], as: Docker.VersionInfo.self).Version
         guard let version = EngineVersion(daemon), version < EngineVersion(0, 3, 0) else { return }
         for name in plan.fillEntrypoints() {
-            Console.error(
-                "WARNING: service \(name) keeps its image's entrypoint, because the daemon is of version \(version)")
+            Console.warning(
+                "service \(name) keeps its image's entrypoint, because the daemon is of version \(version)")
         }
     }
 }

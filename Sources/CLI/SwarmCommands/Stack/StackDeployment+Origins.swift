@@ -38,8 +38,8 @@ extension StackDeployment {
                 "POST", [kind.rawValue, id, "update"], [("version", String(stored.Version.Index))], spec)
             if let index = objects[kind].firstIndex(where: { $0.ID == id }) { objects[kind][index].Spec = spec }
         } catch let failure as CommandFailure where failure.httpStatus != nil {
-            Console.error(
-                "WARNING: \(kind.singular) \(id) was not labelled, so pruning may keep it: \(failure.message)")
+            Console.warning(
+                "\(kind.singular) \(id) was not labelled, so pruning may keep it: \(failure.message)")
         }
     }
 

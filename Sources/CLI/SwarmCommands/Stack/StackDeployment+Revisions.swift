@@ -1,5 +1,8 @@
+import AccessSchema
+import ClusterModel
 import Compose
 package import DockerSchema
+import SourceSchema
 package import SwarmClient
 
 /// Saves a stack's state before a deployment, and rolls back to it.
@@ -25,8 +28,8 @@ extension StackDeployment {
                     "nothing was deployed, because a rollback would not be possible: \(failure.message)")
             }
             memory = .refused
-            Console.error(
-                "WARNING: it will not be possible to roll back stack \(plan.name) to its previous state: \(failure.message)"
+            Console.warning(
+                "it will not be possible to roll back stack \(plan.name) to its previous state: \(failure.message)"
             )
         }
     }
@@ -34,6 +37,21 @@ extension StackDeployment {
     /// Saves the deployed state as a revision, so that the history shows the time of this deployment. If that fails,
     /// the next deployment saves it.
     func rememberOutcome() async {
+        // A cluster that records deployments also keeps hooks and conditions, which may change while no spec does.
+        let deployed = Set(requested.values.compactMap(\.spec.Name))
+        if recorder.view != nil, !deployed.isEmpty {
+            let procedures = plan.services.filter { deployed.contains($0.spec.name) }.map(\.procedure)
+            do {
+                let request = RevisionRequest(Procedures: procedures.map(ProcedureView.init))
+                try await engine.send("POST", ["stacks", plan.name, "revisions"], [], request)
+                return
+            } catch  where procedures.contains(where: { !$0.isEmpty }) {
+                Console.warning(
+                    "the history and `stack export` lack x-pre-deploy and depends_on of these files: \(error)")
+            } catch {
+                // Nothing is lost that the next deployment would not save.
+            }
+        }
         if case .revision = memory { _ = try? await engine.rememberStack(plan.name) }
     }
 
@@ -50,13 +68,16 @@ extension StackDeployment {
         var failure = failure
         // The deployment failed before it changed anything.
         guard case .revision(let number) = memory else { return failure }
+        let isOwn = scope.undoesOnlyOwn
         do {
-            let isKnown = hasRival || failure.isOvertaken
-            if try await isKnown ? true : isOvertaken() {
+            guard !failure.isOvertaken, try await takeTurnForRollback(after: failure) else {
                 failure.message +=
                     "\nNothing was rolled back, as that would undo the other deployment too. `swarmctl stack diff` shows what is left to do."
                 return failure
             }
+        } catch let ended as DeploymentEnded {
+            failure.message += "\n\(ended.failure.message)"
+            return failure
         } catch {
             failure.message +=
                 "\nNothing was rolled back, as that might undo another deployment, which cannot be looked for: \(error)"
@@ -69,14 +90,17 @@ extension StackDeployment {
         failure.isRollbackDue = true
         do {
             try await removeWriters(beforeReturningTo: number)
-            _ = try await engine.rollBackStack(plan.name, to: number, forgets: true)
+            _ = try await engine.rollBackStack(plan.name, to: number, forgets: true, isOwn: isOwn)
+            recorder.noteRolledBack()
+            recorder.releaseTurn()
             failure.isRollbackDue = false
             say("Rolling back stack \(plan.name)")
             let services = try await StackSnapshot(at: plan.name, engine).requested
-            if !services.isEmpty {
+            let awaited = services.filter { !scope.neighbours.contains($0.value.spec.Name ?? "") }
+            if !awaited.isEmpty {
                 do {
                     try await StackWait(
-                        engine: engine, stack: plan.name, options: rollbackWait ?? wait, requested: services
+                        engine: engine, stack: plan.name, options: rollbackWait ?? wait, requested: awaited
                     ).run()
                 } catch let late as CommandFailure where late.status == .timedOut {
                     failure.message +=
@@ -84,12 +108,15 @@ extension StackDeployment {
                     return failure
                 }
             }
-            for object in made.reversed() where object.kind != "services" {
+            // A service that another command has changed meanwhile may use them.
+            let used = Set(services.values.flatMap { objects.used(by: $0.spec) })
+            for object in made.reversed() where object.kind != "services" && !used.contains(object.id) {
                 try await engine.send("DELETE", [object.kind, object.id])
             }
             failure.message += "\nThe stack was rolled back: "
             failure.message +=
                 services.isEmpty ? "it did not exist before and was removed." : "it is at revision \(number) again."
+            if scope.hasMetOthers { failure.message += " What other commands have changed meanwhile stays." }
         } catch {
             // The managers would refuse it again.
             if let status = (error as? CommandFailure)?.httpStatus, status < 500 { failure.isRollbackDue = false }
@@ -104,9 +131,26 @@ extension StackDeployment {
 }
 
 extension StackDeployment {
-    /// Whether another command has changed a service since we deployed it.
-    private func isOvertaken() async throws -> Bool {
-        !ReplacedSpecs(among: try await StackSnapshot(at: plan.name, engine).services, requested).isEmpty
+    /// - Returns: false if the rollback would undo another deployment.
+    private func takeTurnForRollback(after failure: CommandFailure) async throws -> Bool {
+        recorder.beginRollback(after: failure)
+        try await recorder.report()
+        try await recorder.takeTurn(wait)
+        guard scope.undoesOnlyOwn, let view = recorder.view else {
+            return !hasOtherChanges(in: try await StackSnapshot(at: plan.name, engine))
+        }
+        return Set(view.Changed).isDisjoint(with: view.Overtaken)
+    }
+
+    /// Whether another command has changed the stack since the deployment began, so that a rollback of the whole stack
+    /// would undo that too.
+    func hasOtherChanges(in look: StackSnapshot) -> Bool {
+        guard ReplacedSpecs(among: look.services, requested).isEmpty else { return true }
+        guard let baseline else { return false }
+        return look.services.contains { service in
+            !service.isPreDeploy && !attempted.contains(service.Spec.Name ?? "") && !service.hasRolledBackByItself
+                && baseline.first { $0.ID == service.ID }?.Spec.TaskTemplate != service.Spec.TaskTemplate
+        }
     }
 }
 
@@ -119,12 +163,29 @@ extension EngineClient {
     /// - Parameters:
     ///   - number: nil for the latest revision that differs from the current state.
     ///   - forgets: whether to delete the later revisions.
+    ///   - isOwn: whether only the changes of the current deployment are undone.
     /// - Returns: the number of the restored revision.
-    package func rollBackStack(_ name: String, to number: UInt64?, forgets: Bool = false) async throws -> UInt64 {
-        let query = (number.map { [("to", String($0))] } ?? []) + (forgets ? [("forget", "1")] : [])
+    package func rollBackStack(_ name: String, to number: UInt64?, forgets: Bool = false, isOwn: Bool = false)
+        async throws
+        -> UInt64
+    {
+        var query = number.map { [("to", String($0))] } ?? []
+        if forgets { query.append(("forget", "1")) }
+        if isOwn { query.append(("own", "1")) }
         return try await newer {
             try await post(["stacks", name, "rollback"], query, as: Docker.RevisionNumber.self)
         }.Number
+    }
+
+    /// The hooks and conditions of the stack's services; empty if the cluster keeps no revisions.
+    func procedures(ofStack name: String) async throws -> [ServiceProcedure] {
+        do {
+            let revisions: [AccessJSON.Revision] = try await get(["stacks", name, "revisions"])
+            return try (revisions.first?.Procedures ?? []).map { try $0.procedure() }
+        } catch let failure as CommandFailure where [400, 404].contains(failure.httpStatus) || failure.isBlockedByProxy
+        {
+            return []
+        }
     }
 
     /// The service specs of all revisions of the stack.

@@ -4,7 +4,7 @@ import DockerSchema
 import SwarmClient
 
 /// Handles concurrent deployments of one stack, such as two pipelines: each continues with the objects that the other
-/// created.
+/// created. They meet here if one of them takes no turn, or has released it for a wait.
 extension StackDeployment {
     /// Whether a creation failed because another deployment created the object since we fetched the state. Refreshes
     /// the known objects.
@@ -25,7 +25,6 @@ extension StackDeployment {
     }
 
     private mutating func noteConcurrentCreation(_ object: String) {
-        hasRival = true
         notes.finish(object)
         say("Another deployment of stack \(plan.name) has created \(object)")
     }
@@ -50,9 +49,11 @@ extension StackDeployment {
         case .update(_, let spec):
             let changes = SpecFields(made.Spec, network: objects.networkName).changes(
                 to: SpecFields(Docker.ServiceSpec(spec), network: objects.networkName))
-            throw CommandFailure(
+            var conflict = CommandFailure(
                 "another deployment of stack \(plan.name) created service \(name) at \(made.CreatedAt), different from these files: "
                     + changes.map(\.text).joined(separator: ", ") + ". Deploy again to apply these files")
+            conflict.isOvertaken = true
+            throw conflict
         }
     }
 }

@@ -26,7 +26,7 @@ extension StackDeployment {
             dependencies: DependencyWait(limit: try wait.limit()), printer: ProgressPrinter(isQuiet: wait.quiet))
         defer {
             progress.printer.end()
-            for warning in serviceWarnings.grouped { Console.error("WARNING: \(warning)") }
+            for warning in serviceWarnings.grouped { Console.warning(warning) }
         }
         var open = plan.services
         var data = DataWait()
@@ -40,13 +40,20 @@ extension StackDeployment {
                     continue
                 }
                 progress.printer.end()
+                try await retakeTurn()
                 let restarts = restarts(service, changed: progress.changed)
+                try checkIsNotOvertaken(service)
                 notes.begin("service \(service.spec.name)")
+                recorder.mark(.service, service.spec.name, .running)
                 let hasChanged = try await deploy(service, restarts: restarts)
                 try await startEmpty(service.spec.name)
                 notes.finish("service \(service.spec.name)")
                 progress.deployed.insert(service.key)
-                if hasChanged { progress.changed.insert(service.key) }
+                recorder.mark(.service, service.spec.name, hasChanged ? .done : .unchanged)
+                if hasChanged {
+                    progress.changed.insert(service.key)
+                    scope.changed.insert(service.spec.name)
+                }
                 // The last poll is now stale.
                 progress.look = nil
             }
@@ -62,6 +69,7 @@ extension StackDeployment {
                         throw failure
                     }
                 }
+                recorder.releaseTurn()
                 try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
             }
             open = left
@@ -69,6 +77,18 @@ extension StackDeployment {
         if !progress.unawaited.isEmpty {
             say("Not waiting because of --detach: \(progress.unawaited.joined(separator: "; "))")
         }
+    }
+
+    /// - Throws: ``CommandFailure`` if a newer deployment has made the service differ from the files.
+    private func checkIsNotOvertaken(_ service: ServicePlan) throws {
+        let name = service.spec.name
+        guard isOvertaken(name) else { return }
+        if case .keep = try objects.step(for: service, resolution: resolution(for: service), restarts: false) { return }
+        var failure = CommandFailure(
+            "\(name) was changed by another command meanwhile: a newer deployment of stack \(plan.name)\n"
+                + "To ask for it again, repeat the command", status: .notReached)
+        failure.isOvertaken = true
+        throw failure
     }
 
     /// Whether an existing service's tasks are replaced even if its spec is unchanged.
@@ -84,7 +104,7 @@ extension StackDeployment {
     /// awaited for an unchanged service, or with `--detach`.
     ///
     /// - Throws: ``CommandFailure`` where another command has changed a service that was deployed before.
-    private func isReady(_ service: ServicePlan, _ progress: inout Progress) async throws -> Bool {
+    private mutating func isReady(_ service: ServicePlan, _ progress: inout Progress) async throws -> Bool {
         guard service.dependencies.allSatisfy({ progress.deployed.contains($0.service) }) else { return false }
         if service.dependencies.isEmpty { return true }
         let step = try objects.step(
@@ -100,9 +120,12 @@ extension StackDeployment {
         let seen: StackSnapshot
         if let look = progress.look { seen = look } else { seen = try await StackSnapshot(at: plan.name, engine) }
         progress.look = seen
-        let replaced = ReplacedSpecs(among: seen.services, requested)
-        guard replaced.isEmpty else { throw replaced.failure(networks: try await engine.networkNames()) }
-        let requested = requested
+        if !ReplacedSpecs(among: seen.services, self.requested).isEmpty {
+            let networks = try await engine.networkNames()
+            try scope.absorb(seen.services, into: &self.requested, networks: networks)
+            if scope.isReplaced, let failure = scope.overtaken { throw failure }
+        }
+        let requested = self.requested
         let decision = progress.dependencies.decide(on: service, at: .now, stack: plan.name) { dependency, name in
             guard let other = seen.services.first(where: { $0.Spec.Name == name }) else {
                 return .failed("it was removed")
@@ -114,7 +137,7 @@ extension StackDeployment {
         }
         let warnings = progress.dependencies.takeWarnings()
         if !warnings.isEmpty { progress.printer.end() }
-        for warning in warnings { Console.error("WARNING: \(warning)") }
+        for warning in warnings { Console.warning(warning) }
         switch decision {
         case .deploy: return true
         case .wait(let text):
@@ -180,7 +203,7 @@ extension StackDeployment {
             let done = try? await createOrUpdate(plain, restarts: restarts)
         else { return nil }
         for place in service.networks.compactMap(\.addressPlace) {
-            Console.error("WARNING: \(place.lineDescription): ipv4_address is ignored: \(why)")
+            Console.warning("\(place.lineDescription): ipv4_address is ignored: \(why)")
         }
         return done
     }
@@ -197,6 +220,7 @@ extension StackDeployment {
             await warnOfVolumes(of: spec, nil)
             try await remember()
             let givers = portGivers(for: spec)
+            attempted.insert(name)
             let created = try await engine.post(
                 ["services", "create"],
                 predecessorQuery(for: name) + asksRegistry + givers.query + volumeGivers(for: spec),
@@ -225,6 +249,7 @@ extension StackDeployment {
             await warnOfVolumes(of: spec, existing)
             try await remember()
             let givers = portGivers(for: spec)
+            attempted.insert(name)
             let hasNewImage = spec.task.container.image != existing.Spec.TaskTemplate?.ContainerSpec?.Image
             let updated = try await engine.updateService(
                 existing, to: Docker.ServiceSpec(spec), resolvesImage: hasNewImage && !asksRegistry.isEmpty,
@@ -251,7 +276,7 @@ extension StackDeployment {
     }
 
     private mutating func warn(_ warnings: [DaemonWarning], of service: String) {
-        for warning in serviceWarnings.add(warnings, of: service) { Console.error("WARNING: \(warning)") }
+        for warning in serviceWarnings.add(warnings, of: service) { Console.warning(warning) }
     }
 
     /// Records the spec just written, as the managers have stored it.
@@ -294,11 +319,12 @@ extension StackDeployment {
     }
 
     mutating func prune(_ services: [Docker.Service]) async throws {
-        for service in services {
+        for service in services where !isOvertaken(service.Spec.Name ?? "") {
             try await remember()
             // Keep the stack's history, even if this was its last service.
             try await engine.send("DELETE", ["services", service.ID], [("history", "keep")])
             say("Removing service \(service.Spec.Name ?? service.ID)")
+            recorder.mark(.removal, service.Spec.Name ?? service.ID, .done)
             notes.finish("removal of service \(service.Spec.Name ?? service.ID)")
             objects.services.removeAll { $0.ID == service.ID }
         }
@@ -311,8 +337,8 @@ extension StackDeployment {
         do {
             unused = try await prunable(among: objects, remembered: try await rememberedSpecs())
         } catch {
-            Console.error(
-                "WARNING: unused networks, secrets and configs were not removed, as earlier revisions may need them: \(error)"
+            Console.warning(
+                "unused networks, secrets and configs were not removed, as earlier revisions may need them: \(error)"
             )
             return
         }
@@ -321,7 +347,7 @@ extension StackDeployment {
                 try await engine.send("DELETE", [object.kind, object.id])
                 say("Removing \(object.singular) \(object.name)")
             } catch let failure as CommandFailure where failure.status == .refused {
-                Console.error("WARNING: \(object.name) was not removed: \(failure.message)")
+                Console.warning("\(object.name) was not removed: \(failure.message)")
             }
         }
     }

@@ -34,12 +34,20 @@ struct StackDeployment {
     var objects = StackObjects()
     /// The specs of the services deployed so far, by ID.
     var requested: [String: RequestedSpec] = [:]
+    /// The names of the services that it has sent a spec for. A request may be carried out although it fails.
+    var attempted: Set<String> = []
     /// The objects that this deployment created.
     private(set) var made: [StackObjects.Unused] = []
     var memory = Memory.nothing { didSet { notes.remember(memory) } }
+    /// Whether ``memory`` is the return point of an earlier attempt, whose changes no record has.
+    var isContinuation = false
     let notes: DeploymentNotes
-    /// Whether another deployment of the stack is running concurrently.
-    var hasRival = false
+    let recorder: DeploymentRecorder
+    var scope = DeploymentScope()
+    /// The stack's services when the deployment began; nil before that.
+    private(set) var baseline: [Docker.Service]?
+    /// Called with the turn, before the first change.
+    var confirm: (@Sendable () async throws -> Void)?
     /// The pinned images of the services whose x-pre-deploy has finished, by service name.
     var preparedImages: [String: PinnedImage] = [:]
     /// The resolved tags, by image name as written in the files.
@@ -63,36 +71,19 @@ struct StackDeployment {
         plan.labelGroups()
         self.plan = plan
         notes = DeploymentNotes(stack: plan.name, services: plan.services.map(\.spec.name))
+        recorder = DeploymentRecorder.current ?? DeploymentRecorder(engine, stack: plan.name, rollsBack: undoes)
         self.resolution = resolution
         self.registry = registry
         self.wait = wait
         self.undoes = undoes
     }
 
-    /// Deploys, and waits for the services and their routes unless `--detach` is given.
-    mutating func runAndWait(prunes: Bool) async throws {
-        let beginning = ContinuousClock.now
-        do {
-            try await run(prunes: prunes)
-            guard !wait.detach else { return }
-            try await StackWait(
-                engine: engine, stack: plan.name, options: wait, requested: requested, notes: notes,
-                beginning: beginning, watches: try watches(), crashes: try crashWatch(),
-                listenerTimeouts: listenerTimeouts, binds: binds
-            ).run()
-            if undoes { try await finish(prunes: prunes) }
-        } catch let failure as CommandFailure where undoes {
-            throw await undone(after: failure)
-        } catch let failure as CommandFailure {
-            throw await withWayBack(failure)
-        }
-        await engine.reportRoutes(of: plan.services.map(\.spec), isQuiet: wait.quiet)
-    }
-
     mutating func run(prunes: Bool) async throws {
         prunesServices = prunes
+        try await takeFirstTurn()
         binds = try await missingBindWatch()
         try await fetchAfterConcurrentJobs()
+        try await confirm?()
         if let verdict, !verdict.findings.isEmpty { throw verdict.failure }
         if prunes { try checkPruning() }
         let review = try await passedReview(prunes: prunes)
@@ -102,12 +93,19 @@ struct StackDeployment {
         renamings = review.renamings
         // Fail before any change if a rollback would be impossible.
         if undoes { try await remember() }
+        baseline = objects.services(of: plan.name)
         try await buildImages()
         try await shipFiles()
         try await resolveImages()
         try await addRepositories()
+        try await retakeTurn()
+        if undoes { try await noteFailingServices() }
+        let removals = prunes ? surplusServices : []
+        recorder.plan(removals.map { DeploymentRecorder.Step(.removal, $0.Spec.Name ?? $0.ID) })
+        scope.changed.formUnion(removals.compactMap(\.Spec.Name))
+        recorder.enter(.applying)
         let isNew = objects.services(of: plan.name).isEmpty
-        if prunes { try await prune(undoes ? surplusServices.filter(isInTheWay) : surplusServices) }
+        try await prune(undoes ? removals.filter(isInTheWay) : removals)
         try await succession.awaitFormerWriters(engine, wait, except: review.sharers)
         do {
             for network in plan.networks { try await deploy(network) }
@@ -121,18 +119,20 @@ struct StackDeployment {
             let names = made.map { "\($0.singular) \($0.name)" }.joined(separator: ", ")
             failure.message += "\nAlready created, and kept: \(names). Deploy again to continue"
             failure.message +=
-                isNew && !hasRival ? ", or run `swarmctl stack rm \(plan.name)` to remove the stack." : "."
+                isNew && !failure.isOvertaken ? ", or run `swarmctl stack rm \(plan.name)` to remove the stack." : "."
             throw failure
         }
-        if !undoes { try await finish(prunes: prunes) }
+        if !undoes { try await finish(pruning: prunes ? surplusServices : nil) }
     }
 
     /// Prunes, and saves the new revision. A deployment that may be rolled back does this only after its services have
     /// converged.
-    mutating func finish(prunes: Bool) async throws {
-        if prunes { try await prune(surplusServices) }
+    ///
+    /// - Parameter surplus: the services to remove; nil without `--prune`.
+    mutating func finish(pruning surplus: [Docker.Service]?) async throws {
+        try await prune(surplus ?? [])
         await rememberOutcome()
-        if prunes { try await pruneObjects() }
+        if surplus != nil { try await pruneObjects() }
     }
 
     /// Fetches the cluster's objects, and checks the plan against them before anything is created.
@@ -159,6 +159,7 @@ struct StackDeployment {
     }
 
     func say(_ text: String) {
+        recorder.log(text)
         if !wait.quiet { Console.line(text) }
     }
 
@@ -174,15 +175,20 @@ struct StackDeployment {
         guard case .created(let spec) = network else { return }
         if objects.networks.contains(where: { $0.Name == spec.name }) { return keep(spec) }
         notes.begin("network \(spec.name)")
+        recorder.mark(.network, spec.name, .running)
         let created: Docker.NetworkCreated
         do {
             created = try await engine.post(["networks", "create"], [], Docker.NetworkCreate(stack: spec))
         } catch var failure as CommandFailure where failure.httpStatus != nil {
-            if try await isCreatedConcurrently("network", spec.name, failure) { return keep(spec) }
+            if try await isCreatedConcurrently("network", spec.name, failure) {
+                recorder.mark(.network, spec.name, .unchanged)
+                return keep(spec)
+            }
             if !failure.message.contains(spec.name) { failure.message = "network \(spec.name): \(failure.message)" }
             throw failure
         }
-        if !created.Warning.isEmpty { Console.error("WARNING: \(created.Warning)") }
+        if !created.Warning.isEmpty { Console.warning(created.Warning) }
+        recorder.mark(.network, spec.name, .done)
         noteCreated(StackObjects.Unused(kind: "networks", id: created.Id, name: spec.name))
         objects.networks.append(try await engine.get(["networks", created.Id]))
     }
@@ -192,8 +198,8 @@ struct StackDeployment {
         guard let existing = objects.networks.first(where: { $0.Name == spec.name }),
             let difference = StackObjects.difference(existing, spec)
         else { return }
-        Console.error(
-            "WARNING: network \(spec.name) exists with another \(difference) and is not changed; remove the "
+        Console.warning(
+            "network \(spec.name) exists with another \(difference) and is not changed; remove the "
                 + "stack to create it again")
     }
 
@@ -205,13 +211,17 @@ struct StackDeployment {
         else { return }
         guard let existing = objects[kind].first(where: { $0.Spec.Name == payload.name }) else {
             notes.begin("\(kind.singular) \(payload.name)")
+            let step: DeploymentRecorder.Step.Kind = kind == .secrets ? .secret : .config
+            recorder.mark(step, payload.name, .running)
             let created: Docker.Created
             do {
                 created = try await engine.post([kind.rawValue, "create"], [], spec)
             } catch let failure as CommandFailure {
                 guard try await isCreatedConcurrently(kind.singular, payload.name, failure) else { throw failure }
+                recorder.mark(step, payload.name, .unchanged)
                 return try await deploy(payload, kind: kind)
             }
+            recorder.mark(step, payload.name, .done)
             noteCreated(StackObjects.Unused(kind: kind.rawValue, id: created.ID, name: payload.name))
             objects[kind].append(try await engine.get([kind.rawValue, created.ID]))
             return
@@ -278,6 +288,6 @@ extension StackDeployment {
         }
         guard let outcome = await trial([spec], [])[spec.name], !outcome.Obstacles.isEmpty else { return }
         let reasons = outcome.Obstacles.map(\.Explanation).joined(separator: "; ")
-        Console.error("WARNING: service \(spec.name) will wait for a node: \(reasons)")
+        Console.warning("service \(spec.name) will wait for a node: \(reasons)")
     }
 }

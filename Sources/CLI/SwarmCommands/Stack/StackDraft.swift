@@ -57,11 +57,11 @@ package struct StackText: Codable, Hashable {
     /// Notes on the parts that are missing from the text.
     var notes: [String]
 
-    init(_ stack: String, _ objects: StackObjects) throws {
+    init(_ stack: String, _ objects: StackObjects, procedures: [ServiceProcedure]) throws {
         notes = [
-            "This text is written from the running services. The cluster does not keep comments, build, "
-                + "pull_policy, x-pre-deploy, and condition, restart and required of depends_on: if the stack needs "
-                + "them, add them again."
+            "This text is written from the running services. The cluster does not keep comments, build and "
+                + "pull_policy. It keeps x-pre-deploy and the conditions of depends_on only from deployments by swarmctl "
+                + "0.6.0 or later. If the stack needs what is missing, add it again."
         ]
         var specs: [String: ServiceSpec] = [:]
         for service in objects.services(of: stack) where !service.isPreDeploy {
@@ -86,7 +86,7 @@ package struct StackText: Codable, Hashable {
             }
             specs[String(spec.name.dropFirst(stack.count + 1))] = spec
         }
-        compose = StackWriter.text(of: stack, services: specs, networks: objects.networks)
+        compose = StackWriter.text(of: stack, services: specs, procedures: procedures, networks: objects.networks)
     }
 
     /// Notes what a deployment of the unchanged text would change.
@@ -118,7 +118,7 @@ extension EngineClient {
             failure.httpStatus = 404
             throw failure
         }
-        var source = try StackText(name, objects)
+        var source = try StackText(name, objects, procedures: try await procedures(ofStack: name))
         do {
             var deployment = try deployment(of: try StackDraft(name: name, compose: source.compose).plan())
             // The preview that precedes a deployment shows the warnings.
@@ -161,9 +161,8 @@ extension EngineClient {
 
     package func run(_ draft: StackDraft, _ plan: StackPlan) async throws {
         var deployment = try deployment(of: plan)
-        // Another deployment may change the stack while this one waits for its job.
-        try await deployment.fetchAfterConcurrentJobs()
-        try await checkSeen(draft, plan)
+        // Another deployment may change the stack while this one waits for its turn.
+        deployment.confirm = { try await checkSeen(draft, plan) }
         try await deployment.refuseNewRepositories()
         try await deployment.runAndWait(prunes: draft.prunes)
     }

@@ -1,5 +1,5 @@
 import ArgumentParser
-import ClusterModel
+package import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
@@ -34,7 +34,8 @@ struct StackExport: EngineCommand {
         let specs = try services.map { try ServiceSpec($0.Spec, resolving: objects.references) }
         let exported: ExportedStack
         switch format {
-        case .compose: exported = try ExportedStack(composeFileOf: name, objects)
+        case .compose:
+            exported = try ExportedStack(composeFileOf: name, objects, try await engine.procedures(ofStack: name))
         case .kubernetes:
             let ports = try await Self.exposedPorts(of: specs, engine)
             exported = ExportedStack(manifestsOf: name, specs, objects, exposedPorts: ports)
@@ -84,8 +85,8 @@ package struct ExportedStack {
     package var text: String
     package var notes: [String]
 
-    package init(composeFileOf stack: String, _ objects: StackObjects) throws {
-        let source = try StackText(stack, objects)
+    package init(composeFileOf stack: String, _ objects: StackObjects, _ procedures: [ServiceProcedure] = []) throws {
+        let source = try StackText(stack, objects, procedures: procedures)
         (text, notes) = (source.compose, source.notes)
         do {
             let file = ComposeFile(name: "compose.yml", bytes: Array(text.utf8))

@@ -20,9 +20,15 @@ struct StackWait {
     /// deployment is to be rolled back if it fails, so they accept a command that listens nowhere.
     var listenerTimeouts: [String: Duration] = [:]
     var binds = MissingBindWatch()
+    var scope = DeploymentScope()
+
+    func run() async throws {
+        var own = self
+        try await own.watch()
+    }
 
     /// - Throws: ``CommandFailure`` naming every service that failed, that was not done in time, or that another command has changed.
-    func run() async throws {
+    mutating func watch() async throws {
         let clock = ContinuousClock()
         let start = clock.now
         let limit = try options.limit()
@@ -33,11 +39,12 @@ struct StackWait {
         var (watches, crashes, binds) = (watches, crashes, binds)
         var data = DataWait()
         while true {
-            let look = try await look()
-            let replaced = ReplacedSpecs(among: look.services, requested)
-            if !replaced.isEmpty {
+            let look = try await StackSnapshot(at: stack, engine)
+            let present = Set(look.services.map(\.ID))
+            if !present.isSuperset(of: requested.keys) || !ReplacedSpecs(among: look.services, requested).isEmpty {
                 printer.end()
-                throw replaced.failure(networks: try await engine.networkNames())
+                let networks = try await engine.networkNames()
+                try scope.absorb(look.services, into: &requested, networks: networks)
             }
             var progress = StackProgress(look, requested)
             progress.apply(&watches, to: look, at: clock.now, date: LocalTime.now)
@@ -48,7 +55,11 @@ struct StackWait {
                 printer.show(
                     progress.line(progress.incomplete), problems: progress.problems, activity: progress.activity)
             }
-            failedSince = progress.failures.isEmpty ? nil : failedSince ?? clock.now
+            let (open, neighbours) = (progress.services.filter { !$0.isDone }, scope.neighbours)
+            // A service that was failing before does not cut short the time of those that the deployment changed.
+            let own = open.filter { !neighbours.contains($0.name) }
+            let hasFailed = (own.isEmpty ? open : own).contains { $0.progress.verdict != .working }
+            failedSince = hasFailed ? failedSince ?? clock.now : nil
             // The other services may wait for the failed one, and never converge.
             if let failedSince,
                 !progress.isWorking || clock.now - failedSince >= .seconds(CommandLimits.othersAfterFailureSeconds)
@@ -56,27 +67,28 @@ struct StackWait {
                 printer.end()
                 let working = progress.services.filter { $0.progress.verdict == .working }.map(\.name)
                 let rest = working.isEmpty ? [] : ["not complete yet: " + working.joined(separator: ", ")]
-                throw await engine.explained(
+                let failure = await engine.explained(
                     CommandFailure((progress.failures + rest).joined(separator: "; "), status: .notReached),
                     by: look.culprits(among: progress.open, requested))
+                throw scope.error(for: failure, open: open.map(\.name))
             }
-            if let failure = binds.failure(in: look, among: progress.open) {
-                printer.end()
-                throw failure
+            let judged = (own.isEmpty ? open : own).map(\.id)
+            var lack = binds.failure(in: look, among: judged)
+            if lack == nil {
+                lack = await data.failure(among: look.tasks.filter { judged.contains($0.ServiceID ?? "") }, engine)
             }
-            let open = Set(progress.open)
-            if let failure = await data.failure(among: look.tasks.filter { open.contains($0.ServiceID ?? "") }, engine)
-            {
+            if let lack {
                 printer.end()
-                throw failure
+                throw scope.error(for: lack, open: open.map(\.name))
             }
             if progress.isConverged {
                 let first = since ?? clock.now
                 since = first
                 if clock.now - first >= .milliseconds(CommandLimits.settleMilliseconds) {
                     printer.end()
+                    if let failure = scope.overtaken { throw failure }
                     for service in progress.services {
-                        if let warning = service.progress.maintenanceWarning { Console.error("WARNING: \(warning)") }
+                        if let warning = service.progress.maintenanceWarning { Console.warning(warning) }
                     }
                     if !options.quiet { try await report(progress, after: clock.now - (beginning ?? start)) }
                     return
@@ -95,22 +107,11 @@ struct StackWait {
                 let failure = CommandFailure(
                     "stack \(stack): not complete after \(Humanize.seconds(limit)): \(text.joined(separator: "; "))",
                     status: .timedOut)
-                throw await engine.explained(failure, by: look.culprits(among: progress.open, requested))
+                let explained = await engine.explained(failure, by: look.culprits(among: progress.open, requested))
+                throw scope.error(for: explained, open: open.map(\.name))
             }
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
         }
-    }
-
-    private func look() async throws -> StackSnapshot {
-        let look = try await StackSnapshot(at: stack, engine)
-        let missing = requested.filter { id, _ in !look.services.contains { $0.ID == id } }
-        guard missing.isEmpty else {
-            let names = missing.map { $1.spec.Name ?? $0 }.sorted().joined(separator: ", ")
-            var failure = CommandFailure("removed by another command meanwhile: \(names)", status: .notReached)
-            failure.isOvertaken = true
-            throw failure
-        }
-        return look
     }
 
     /// Prints where the tasks run, and which have completed.
@@ -121,7 +122,9 @@ struct StackWait {
         var counts: [String] = []
         if running > 0 || completed == 0 { counts.append("\(running) \(running == 1 ? "task" : "tasks") running") }
         if completed > 0 { counts.append("\(completed) complete") }
-        Console.line("\(stack): \(counts.joined(separator: ", ")) after \(Humanize.seconds(time))")
+        let summary = "\(stack): \(counts.joined(separator: ", ")) after \(Humanize.seconds(time))"
+        DeploymentRecorder.current?.log(summary)
+        Console.line(summary)
         let rows = progress.services.flatMap { service in
             service.progress.places(of: service.name, on: names)
                 + (service.progress.end.map { [["  " + service.name, $0]] } ?? [])

@@ -91,7 +91,7 @@ struct VolumeSuccession {
             let text = "task \(TaskListing.place(task)), which writes to volume \(volumes),"
             if down.contains(task.NodeID ?? "") {
                 printer.end()
-                return Console.error("WARNING: \(text) may still run: its node is down")
+                return Console.warning("\(text) may still run: its node is down")
             }
             printer.show("Waiting for \(text) to stop", problems: [])
             let grace = Duration.nanoseconds(addsGracePeriod ? task.Spec.ContainerSpec?.StopGracePeriod ?? 0 : 0)

@@ -2,7 +2,7 @@ import Foundation
 import SwarmClient
 import Synchronization
 
-/// On SIGINT or SIGTERM, prints the command's progress and exits without doing anything else.
+/// On SIGINT or SIGTERM, prints the command's progress and exits without undoing anything.
 package final class CommandInterruption: Sendable {
     private let task: Task<Void, Never>
     private static let describe = Mutex<(@Sendable () -> String)?>(nil)
@@ -12,14 +12,25 @@ package final class CommandInterruption: Sendable {
 
     /// Returns once the signal handlers are installed.
     ///
-    /// - Parameter text: describes the progress.
-    package init(_ text: @escaping @Sendable () -> String) async {
+    /// - Parameters:
+    ///   - farewell: tells the cluster of the interruption. The process exits without it after a short time.
+    ///   - text: describes the progress.
+    package init(farewell: (@Sendable () async -> Void)? = nil, _ text: @escaping @Sendable () -> String) async {
         CommandInterruption.describe.withLock { $0 = text }
         let signals = await ProcessSignals([SIGINT, SIGTERM])
         task = Task {
             for await number in signals.numbers {
                 // The cursor may be at the end of a progress line.
                 if Console.isTerminal { Console.line("") }
+                if let farewell {
+                    let deadline = Task {
+                        try await Task.sleep(for: .seconds(CommandLimits.farewellSeconds))
+                        Console.error("swarmctl: \(text())\nThe daemon does not answer, so it does not know of this")
+                        exit(128 + number)
+                    }
+                    await farewell()
+                    deadline.cancel()
+                }
                 Console.error("swarmctl: \(text())")
                 exit(128 + number)
             }

@@ -44,7 +44,7 @@ extension StackDeployment {
     func withWayBack(_ failure: CommandFailure) async -> CommandFailure {
         let hasWaited = failure.status == .notReached || failure.status == .timedOut
         // A rollback would also undo another deployment.
-        guard !failure.isOvertaken, !hasRival, failure.disconnection == nil, failure.httpStatus != 503,
+        guard !failure.isOvertaken, failure.disconnection == nil, failure.httpStatus != 503,
             hasWaited || memory != .nothing, memory != .refused
         else { return failure }
         // The revision of a deployment that ended halfway is not stored yet.
@@ -52,7 +52,7 @@ extension StackDeployment {
         var before = UInt64.max
         if case .revision(let number) = memory { before = number }
         guard let history = try? await engine.revisions(ofStack: plan.name),
-            let look = try? await StackSnapshot(at: plan.name, engine)
+            let look = try? await StackSnapshot(at: plan.name, engine), !hasOtherChanges(in: look)
         else { return failure }
         var failure = failure
         if let line = WayBack.line(history, before: before, services: look.services, kind: "stack", name: plan.name) {

@@ -237,7 +237,7 @@ extension ClusterTables {
         case (.config(let config), _): return .holders(.config(config.id))
         case (.volume, _), (_, .volume): return .nobody
         // ``DoorOrders`` follows certificates.
-        case (.certificate, _), (_, .certificate): return .nobody
+        case (.certificate, _), (_, .certificate), (.deployment, _), (_, .deployment): return .nobody
         case (.revision(let revision), _), (_, .revision(let revision)):
             // Tasks get nothing from revisions but their service's earlier registry accounts.
             guard case .service(let id) = revision.subject,

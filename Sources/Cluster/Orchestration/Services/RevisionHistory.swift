@@ -15,6 +15,8 @@ public struct RevisionHistory: Sendable {
         /// Names of the services whose version has failed; see ``VersionOutcome``.
         public var failed: Set<String> = []
         public var author: Author?
+        /// Ordered by name.
+        public var procedures: [ServiceProcedure] = []
 
         /// A stack's initial state, without services.
         public static let beginning = Entry(number: 0, since: .zero, services: [])
@@ -39,7 +41,7 @@ public struct RevisionHistory: Sendable {
             entries.append(
                 Entry(
                     number: revision.number, since: revision.since, services: services.sorted { $0.name < $1.name },
-                    failed: Set(revision.failed), author: revision.author))
+                    failed: Set(revision.failed), author: revision.author, procedures: revision.procedures))
         }
         entries.reverse()
     }
@@ -50,8 +52,36 @@ public struct RevisionHistory: Sendable {
     public mutating func note(_ services: [ServiceSpec], since: Timestamp, author: Author? = nil) {
         // An empty history needs no revision for an empty stack.
         if entries.last?.isSame(as: services) ?? services.isEmpty { return }
-        entries.append(Entry(number: (entries.last?.number ?? 0) + 1, since: since, services: services, author: author))
+        var entry = Entry(number: (entries.last?.number ?? 0) + 1, since: since, services: services, author: author)
+        entry.procedures = (entries.last?.procedures ?? []).filter { own in services.contains { $0.name == own.service }
+        }
+        entries.append(entry)
         entries.removeFirst(max(0, entries.count - OrchestrationLimits.revisions))
+    }
+
+    /// Replaces the procedures of the named services in the newest revision. They make no revision of their own, because
+    /// a rollback runs no hook.
+    public mutating func keep(_ procedures: [ServiceProcedure]) {
+        guard let last = entries.last else { return }
+        entries[entries.count - 1].procedures = last.services.compactMap { spec in
+            (procedures + last.procedures).first { $0.service == spec.name }
+        }.filter { !$0.isEmpty }
+    }
+
+    /// Gives the newest revision the procedures of the one that a rollback has restored.
+    public mutating func restoreProcedures(of target: Entry) {
+        keep(target.procedures + target.services.map { ServiceProcedure(service: $0.name) })
+    }
+
+    /// Finds the revision to roll back to.
+    ///
+    /// - Throws: ``Failure`` `notFound` for an unknown number.
+    public func target(_ number: UInt64, of subject: String) throws(Failure) -> Entry {
+        if let found = entries.first(where: { $0.number == number }) { return found }
+        if number == 0, entries.first.map({ $0.number == 1 }) ?? true { return .beginning }
+        let known = entries.map { String($0.number) }.joined(separator: ", ")
+        throw Failure(
+            .notFound, "\(subject) has no revision \(number); its revisions: \(known.isEmpty ? "none" : known)")
     }
 
     /// Drops the revisions after `number`.
@@ -79,7 +109,7 @@ public struct RevisionHistory: Sendable {
             revision.services = entry.services.filter { !isUnchanged($0) }
             revision.unchanged = entry.services.filter(isUnchanged).map(\.name)
             revision.failed = storesFailures ? entry.failed.sorted() : []
-            revision.author = entry.author
+            (revision.author, revision.procedures) = (entry.author, entry.procedures)
             if known == nil {
                 changes.append(.create(.revision(revision)))
             } else if known != revision {

@@ -38,7 +38,7 @@ struct DeploymentReview {
     var renamings: [VolumeRenaming] = []
 
     func printNotices() {
-        for notice in notices { Console.error("WARNING: \(notice)") }
+        for notice in notices { Console.warning(notice) }
     }
 
     /// Adds one line for each service and cause.

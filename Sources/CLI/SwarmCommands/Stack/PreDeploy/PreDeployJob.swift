@@ -3,7 +3,7 @@ import Compose
 
 extension PreDeploy {
     /// The label of the job's service. Its value is the name of the service that the job runs for.
-    static let label = "swarm.pre-deploy"
+    static let label = ServiceSpec.hookLabel
 
     static func jobName(for service: String) -> String {
         let suffix = "_pre-deploy"

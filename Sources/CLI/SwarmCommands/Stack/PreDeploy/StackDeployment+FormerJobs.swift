@@ -8,7 +8,24 @@ struct ConcurrentJobFinished: Error {
     var failure: CommandFailure
 }
 
-/// Waits for the x-pre-deploy jobs of another deployment of the stack, such as a second pipeline. They always run to
+/// The texts for a deployment that waits for another one's x-pre-deploy.
+enum ConcurrentHook {
+    static func progress(of service: String) -> String {
+        "Waiting for x-pre-deploy of service \(service), which another deployment began (service "
+            + "\(PreDeploy.jobName(for: service)))"
+    }
+
+    static func failure(of service: String, inStack stack: String, after limit: Duration) -> CommandFailure {
+        let name = PreDeploy.jobName(for: service)
+        return CommandFailure(
+            "x-pre-deploy of service \(service), which another deployment of stack \(stack) began, is not done after "
+                + "\(Humanize.seconds(limit)): deploy again once it is. `swarmctl service logs \(name)` says what it does; "
+                + "`swarmctl service rm \(name)` stops it if it is no longer needed",
+            status: .timedOut)
+    }
+}
+
+/// Waits for the x-pre-deploy jobs of a deployment that has lost its client, or takes no turn. They always run to
 /// completion.
 extension StackDeployment {
     /// Fetches the cluster's state once no job of another deployment is left.
@@ -43,16 +60,10 @@ extension StackDeployment {
                 guard clock.now - end >= .seconds(CommandLimits.jobRemovalSeconds) else { continue }
                 await removeJob(job.ID, job.Spec.Name ?? job.ID)
             }
-            hasRival = hasRival || jobs.contains { ends[$0.ID] == nil }
-            let name = job.Spec.Name ?? job.ID
-            let text = "x-pre-deploy of service \(job.Spec.Labels?[PreDeploy.label] ?? "")"
-            printer.show("Waiting for \(text), which another deployment began (service \(name))", problems: [])
+            let service = job.Spec.Labels?[PreDeploy.label] ?? ""
+            printer.show(ConcurrentHook.progress(of: service), problems: [])
             if let limit, clock.now - start >= limit {
-                throw CommandFailure(
-                    "\(text), which another deployment of stack \(plan.name) began, is not done after "
-                        + "\(Humanize.seconds(limit)): deploy again once it is. `swarmctl service logs \(name)` says what it does; "
-                        + "`swarmctl service rm \(name)` stops it if it is no longer needed",
-                    status: .timedOut)
+                throw ConcurrentHook.failure(of: service, inStack: plan.name, after: limit)
             }
             try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
         }

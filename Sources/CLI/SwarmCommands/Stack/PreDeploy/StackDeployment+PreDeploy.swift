@@ -66,6 +66,7 @@ extension StackDeployment {
         }
         notes.run(job.name)
         defer { notes.run(nil) }
+        recorder.mark(.hook, spec.name, .running)
         say("Running x-pre-deploy of service \(spec.name): \(hook.title)")
         do {
             var options = wait
@@ -80,6 +81,7 @@ extension StackDeployment {
             await removeJob(created.ID, job.name)
             throw failure
         }
+        recorder.mark(.hook, spec.name, .done)
         let found = hook.image == nil ? await image(of: created.ID) : nil
         await removeJob(created.ID, job.name)
         let image = found ?? PinnedImage(name: spec.task.container.image, platforms: spec.task.placement.platforms)
@@ -103,12 +105,12 @@ extension StackDeployment {
             try await engine.send("DELETE", ["services", id], [("history", "keep")])
         } catch let failure as CommandFailure where failure.httpStatus == 404 {
             // Already removed.
-        } catch { Console.error("WARNING: the temporary service \(name) could not be removed: \(error)") }
+        } catch { Console.warning("the temporary service \(name) could not be removed: \(error)") }
     }
 
     private func lastLines(of service: String) async -> [String] {
         do { return try await engine.lastLines(["services", service], CommandLimits.hookLines) } catch {
-            Console.error("WARNING: the log of x-pre-deploy cannot be read: \(error)")
+            Console.warning("the log of x-pre-deploy cannot be read: \(error)")
             return []
         }
     }

@@ -202,7 +202,7 @@ extension StackDeployment {
             }
             return Dictionary(outcomes.map { ($0.Name, $0) }) { first, _ in first }
         } catch {
-            Console.error("WARNING: cannot check whether there are nodes for the tasks: \(error)")
+            Console.warning("cannot check whether there are nodes for the tasks: \(error)")
             return [:]
         }
     }

@@ -1,0 +1,210 @@
+import ArgumentParser
+import ClusterModel
+import DockerSchema
+import Primitives
+import SourceSchema
+import SwarmClient
+
+/// Names a stack, and perhaps one of its deployments.
+struct DeploymentChoice: ParsableArguments {
+    @OptionGroup var stack: StackArgument
+    @Option(help: ArgumentHelp("ID of the deployment, or its beginning", valueName: "id")) var deployment: String?
+
+    /// Newest first, and not empty.
+    func deployments(_ engine: EngineClient) async throws -> [DeploymentView] {
+        let name = try await stack.resolved(engine)
+        let found = try await engine.deployments(ofStack: name, id: deployment)
+        if found.isEmpty { throw CommandFailure("stack \(name) has no deployment \(deployment ?? "on record")") }
+        if let deployment, found.count > 1 {
+            throw CommandFailure("the IDs of \(found.count) deployments begin with \(deployment): give more of it")
+        }
+        return found
+    }
+}
+
+extension EngineClient {
+    /// Newest first.
+    func deployments(ofStack name: String, id: String? = nil) async throws -> [DeploymentView] {
+        try await newer { try await get(["stacks", name, "deployments"], id.map { [("id", $0)] } ?? []) }
+    }
+}
+
+extension [DeploymentView] {
+    /// The deployment that has the turn, else the newest unfinished one, else the newest. The array is not empty.
+    fileprivate var present: DeploymentView { first(where: \.hasTurn) ?? first { !$0.isFinished } ?? self[0] }
+}
+
+struct StackStatus: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status", abstract: "Show the running or last deployment of a stack",
+        discussion: """
+            Shows its author, commit, steps, warnings, log and outcome. The last ten deployments are kept. Docker's client \
+            leaves no record.
+
+            EXAMPLES
+              swarmctl stack status shop
+              swarmctl stack status --all shop
+              swarmctl stack status --json shop
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var choice: DeploymentChoice
+    @Flag(name: .shortAndLong, help: "List all deployments, newest first") var all = false
+    @Flag(help: "Print JSON") var json = false
+
+    func run(_ engine: EngineClient) async throws {
+        let found = try await choice.deployments(engine)
+        if json {
+            return Console.data(
+                all ? try DockerJSON.text(found, pretty: true) : try DockerJSON.text(found.present, pretty: true))
+        }
+        let (now, shown) = (LocalTime.now, found.present)
+        guard !all else { return DeploymentText.table(of: found, now: now).forEach(Console.row) }
+        DeploymentText.lines(of: shown, now: now).forEach(Console.row)
+        let others = found.filter { !$0.isFinished && $0.ID != shown.ID }
+        if !others.isEmpty {
+            (["", "Also under way:"] + DeploymentText.table(of: others, now: now)).forEach(Console.row)
+        }
+    }
+}
+
+struct StackWaitCommand: WaitingCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "wait", abstract: "Wait for the newest deployment of a stack to end",
+        discussion: """
+            Exits with 0 if it has succeeded, with 1 if it was refused, with 3 after a timeout, and otherwise with 2.
+
+            EXAMPLES
+              swarmctl stack deploy --detach -c compose.yml shop && swarmctl stack wait shop
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var choice: DeploymentChoice
+    @Option(
+        help: ArgumentHelp("Stop waiting after this time, and exit with 3 (default: no limit)", valueName: "duration"))
+    var timeout = "0"
+    @Flag(name: .shortAndLong, help: "Suppress progress output") var quiet = false
+
+    func validate() throws { _ = try FlagValue.duration(timeout) }
+
+    func run(_ engine: EngineClient) async throws {
+        let (limit, start) = (Duration.nanoseconds(try FlagValue.duration(timeout)), ContinuousClock.now)
+        var deployment = try await choice.deployments(engine)[0]
+        let title = "deployment \(deployment.ID) of stack \(deployment.Stack)"
+        var printer = ProgressPrinter(isQuiet: quiet)
+        defer { printer.end() }
+        while !deployment.isFinished {
+            let state = DeploymentText.state(of: deployment)
+            printer.show("\(deployment.Stack): \(state)", problems: [])
+            if limit > .zero, ContinuousClock.now - start >= limit {
+                throw CommandFailure(
+                    "\(title) has not ended after \(Humanize.seconds(limit)): \(state)", status: .timedOut)
+            }
+            try await Task.sleep(for: .milliseconds(CommandLimits.queuePollMilliseconds))
+            guard let next = try await engine.deployments(ofStack: deployment.Stack, id: deployment.ID).first else {
+                throw CommandFailure("\(title) was removed meanwhile", status: .notReached)
+            }
+            deployment = next
+        }
+        printer.end()
+        guard let cause = deployment.cause else {
+            if !quiet { Console.line("\(deployment.Stack): deployment \(deployment.ID) succeeded") }
+            return
+        }
+        throw CommandFailure(
+            "\(title) \(DeploymentText.state(of: deployment))" + (deployment.Message.map { ": \($0)" } ?? ""),
+            status: cause == .refused ? .refused : cause == .timedOut ? .timedOut : .notReached)
+    }
+}
+
+struct StackCancel: EngineCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "cancel", abstract: "Stop the running deployment of a stack",
+        discussion: """
+            Like Ctrl-C in its client: no further step begins, and nothing is undone. Services that it has changed go on with \
+            their updates, and a running x-pre-deploy runs to its end.
+
+            EXAMPLES
+              swarmctl stack cancel shop
+              swarmctl stack cancel --deployment 3kq0 shop     # see `stack status --all`
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var choice: DeploymentChoice
+
+    func run(_ engine: EngineClient) async throws {
+        let deployment = try await choice.deployments(engine).present
+        let (id, stack) = (deployment.ID, deployment.Stack)
+        guard !deployment.isFinished else {
+            throw CommandFailure("nothing was cancelled: deployment \(id) of stack \(stack) has already ended")
+        }
+        try await engine.send("POST", ["stacks", stack, "deployments", id, "cancel"])
+        Console.line("Cancelled deployment \(id) of stack \(stack), by \(deployment.Author)")
+        // It may have changed its first service since it was listed.
+        guard let number = try await engine.deployments(ofStack: stack, id: id).first?.ReturnTo else { return }
+        let command = number == 0 ? "rm \(stack)` removes the stack" : "rollback --to \(number) \(stack)` goes back"
+        Console.line("Nothing is undone automatically: `swarmctl stack \(command)")
+    }
+}
+
+/// The text of `stack status`. Pure.
+enum DeploymentText {
+    /// `applying: hook shop_web`, or `failed (timed-out), rolled back`
+    static func state(of deployment: DeploymentView) -> String {
+        if deployment.isFinished {
+            return deployment.Phase + (deployment.Cause.map { " (\($0))" } ?? "")
+                + (deployment.RolledBack ? ", rolled back" : "")
+        }
+        if deployment.isQueued { return "queued" + (deployment.Ahead.map { " behind \($0.ID)" } ?? "") }
+        let phase = deployment.Phase == "\(StoredDeployment.Phase.rollingBack)" ? "rolling back" : deployment.Phase
+        let step = deployment.Steps.first {
+            $0.State == "\(StoredDeployment.Step.State.running)" && !$0.Subject.isEmpty
+        }
+        return phase + (step.map { ": \($0.Kind) \($0.Subject)" } ?? "")
+            + (deployment.client == .silent ? "; its client is silent" : "")
+    }
+
+    static func table(of deployments: [DeploymentView], now: Timestamp) -> [String] {
+        let rows = deployments.map {
+            [$0.ID, Humanize.ago($0.CreatedAt, now: now), $0.Author, state(of: $0), commit(of: $0) ?? ""]
+        }
+        return TextTable(rows: [["ID", "STARTED", "AUTHOR", "STATE", "COMMIT"]] + rows).lines(width: nil)
+    }
+
+    static func lines(of deployment: DeploymentView, now: Timestamp) -> [String] {
+        var started = Humanize.ago(deployment.CreatedAt, now: now)
+        if let end = deployment.EndedAt.flatMap({ Timestamp(rfc3339: $0) }),
+            let start = Timestamp(rfc3339: deployment.CreatedAt)
+        {
+            started += ", took \(Humanize.seconds(max(.zero, end - start)))"
+        }
+        let facts = [
+            ("Deployment:", deployment.ID), ("State:", state(of: deployment)), ("Author:", deployment.Author),
+            ("Commit:", commit(of: deployment).map { "\($0) (\(deployment.CommitAuthor ?? ""))" }),
+            ("Started:", started),
+        ]
+        func time(_ milliseconds: Int64) -> String { Humanize.seconds(.milliseconds(milliseconds)) }
+        let steps = deployment.Steps.enumerated()
+            .sorted { ($0.element.Began ?? .max, $0.offset) < ($1.element.Began ?? .max, $1.offset) }
+            .map { _, step in
+                let took = step.Ended.map { time($0 - (step.Began ?? $0)) }
+                let title = step.Subject.isEmpty ? step.Kind : "\(step.Kind) \(step.Subject)"
+                return [title, step.State, step.Began.map(time) ?? "", took ?? ""]
+            }
+        var lines = TextTable(rows: facts.compactMap { name, value in value.map { [name, $0] } }).lines(width: nil)
+        if !steps.isEmpty {
+            lines += [""] + TextTable(rows: [["STEP", "STATE", "AT", "TOOK"]] + steps).lines(width: nil)
+        }
+        let sections = [
+            ("Warnings:", deployment.Warnings), ("Log:", deployment.Log), ("Error:", deployment.Message.map { [$0] }),
+        ]
+        for case (let title, let texts?) in sections where !texts.isEmpty {
+            lines += ["", title] + texts.flatMap { $0.split(separator: "\n") }.map { "  " + $0 }
+        }
+        return lines
+    }
+
+    private static func commit(of deployment: DeploymentView) -> String? {
+        deployment.Commit.map { "\(RevisionListing.short($0)) \(deployment.CommitSubject ?? "")" }
+    }
+}

@@ -1,0 +1,210 @@
+public import ClusterModel
+public import ClusterState
+public import Primitives
+
+/// Decides which deployment of a stack may write its services. Pure; the API proposes the changes.
+///
+/// A deployment holds the turn while it writes or runs a hook, and releases it while it builds or waits for tasks. So
+/// one that mends another never waits for the other's timeout.
+public struct DeploymentQueue: Sendable {
+    /// Oldest first.
+    public let all: [StoredDeployment]
+    private let tables: ClusterTables
+
+    public init(ofStack name: String, in tables: ClusterTables) {
+        all = tables.deployments(ofStack: name)
+        self.tables = tables
+    }
+
+    /// The deployment that holds the turn, or else the oldest one that is queued before this one.
+    public func ahead(of deployment: StoredDeployment) -> StoredDeployment? {
+        all.first { $0.turn == .held && $0.id != deployment.id } ?? older(than: deployment).first { $0.turn == .queued }
+    }
+
+    /// The sorted names of the services that newer deployments have changed.
+    public func overtaken(_ deployment: StoredDeployment) -> [String] {
+        Set(newer(than: deployment).flatMap(\.changes).map(\.name)).sorted()
+    }
+
+    func newer(than deployment: StoredDeployment) -> ArraySlice<StoredDeployment> {
+        all.drop { $0.id != deployment.id }.dropFirst()
+    }
+
+    private func older(than deployment: StoredDeployment) -> ArraySlice<StoredDeployment> {
+        all.prefix { $0.id != deployment.id }
+    }
+
+    // MARK: Reports
+
+    /// The changes that store a client's report; empty for one that comes too late.
+    ///
+    /// - Parameter report: the deployment as its client sees it. Any turn but `released` asks for the turn.
+    /// - Throws: ``Failure`` if the deployment is another author's, or the author has too many.
+    public func accept(_ report: StoredDeployment, now: Timestamp) throws(Failure) -> [Change] {
+        guard var deployment = tables.deployments[report.id] else {
+            var new = report
+            (new.meta.createdAt, new.since, new.turn) = (now, now, .released)
+            let others = take(report, into: &new, now: now)
+            return try room(for: new, now: now) + others + [.create(.deployment(new))]
+        }
+        try deployment.checkOwner(stack: report.stack, author: report.author)
+        guard deployment.hearsClient, report.renewals > deployment.renewals else { return [] }
+        return take(report, into: &deployment, now: now) + [.update(deployment)]
+    }
+
+    /// - Returns: the changes of other deployments.
+    private func take(_ report: StoredDeployment, into deployment: inout StoredDeployment, now: Timestamp) -> [Change] {
+        (deployment.renewals, deployment.client, deployment.timeout) = (report.renewals, report.client, report.timeout)
+        (deployment.steps, deployment.warnings, deployment.log) = (report.steps, report.warnings, report.log)
+        (deployment.cause, deployment.message, deployment.isRolledBack) = (nil, "", report.isRolledBack)
+        if report.isFinished {
+            let cause = report.phase == .failed ? report.cause?.kind(DeploymentCause.self) ?? .other : nil
+            deployment.finish(cause, report.message, now: now)
+            return []
+        }
+        deployment.enter(report.phase, now: now)
+        // The reason for a rollback, in case the leader has to finish it.
+        if report.phase == .rollingBack { (deployment.cause, deployment.message) = (report.cause, report.message) }
+        guard report.turn != .released, report.client == .attached else {
+            deployment.turn = .released
+            return []
+        }
+        return grantTurn(to: &deployment, now: now)
+    }
+
+    /// Gives the deployment the turn, or queues it.
+    private func grantTurn(to deployment: inout StoredDeployment, now: Timestamp) -> [Change] {
+        if deployment.turn == .held { return [] }
+        deployment.turn = ahead(of: deployment) == nil ? .held : .queued
+        guard deployment.turn == .held, deployment.returnTo == nil else { return [] }
+        var changes: [Change] = []
+        for var former in older(than: deployment) where deployment.supersedes(former) {
+            if deployment.rollsBack, former.rollsBack {
+                deployment.returnTo = deployment.returnTo ?? former.returnTo
+                for change in former.changes { deployment.note(change) }
+            }
+            former.finish(.superseded, "deployment \(deployment.id) of \(deployment.author.name) took over", now: now)
+            changes.append(.update(former))
+        }
+        return changes
+    }
+
+    /// Ends the watch of a detached deployment if the author is at the limit.
+    private func room(for new: StoredDeployment, now: Timestamp) throws(Failure) -> [Change] {
+        var own: [StoredDeployment] = []
+        tables.deployments.forEachUnordered { if !$0.isFinished, $0.author.name == new.author.name { own.append($0) } }
+        guard own.count >= DeploymentLimits.unfinishedPerAuthor else { return [] }
+        let text = "\(new.author.name) has \(DeploymentLimits.unfinishedPerAuthor) unfinished deployments, the limit"
+        let detached = own.filter { $0.client == .detached && !$0.rollsBack }
+        guard var oldest = detached.min(by: { ($0.meta.specVersion, $0.id) < ($1.meta.specVersion, $1.id) }) else {
+            throw Failure(.resourceExhausted, "\(text): wait for one, or end it with `swarmctl stack cancel`")
+        }
+        oldest.finish(.other, "its services are no longer watched: \(text)", now: now)
+        return [.update(oldest)]
+    }
+
+    // MARK: Writes
+
+    /// The changes to propose together with a deployment's changes of services. They record what it wrote, and make the
+    /// transaction fail if it has lost the turn meanwhile.
+    ///
+    /// - Throws: ``Failure`` `failedPrecondition` if it has ended, or another deployment has the turn.
+    public func fence(_ changes: [Change], of stored: StoredDeployment, now: Timestamp) throws(Failure) -> [Change] {
+        guard stored.hearsClient else {
+            let why = stored.message.isEmpty ? "" : ": \(stored.message)"
+            throw Failure(.failedPrecondition, "deployment \(stored.id) of stack \(stored.stack) has ended\(why)")
+        }
+        var deployment = stored
+        deployment.client = .attached
+        if stored.isFinished {
+            deployment.enter(.applying, now: now)
+            (deployment.cause, deployment.message) = (nil, "")
+        }
+        let others = grantTurn(to: &deployment, now: now)
+        guard deployment.turn == .held else {
+            throw Failure(
+                .failedPrecondition,
+                "this deployment was silent for too long, and another deployment of stack \(stored.stack) has the turn "
+                    + "now: deploy again")
+        }
+        for change in changes {
+            guard let written = record(of: change, in: stored.stack) else { continue }
+            deployment.returnTo = deployment.returnTo ?? tables.revisions(of: .stack(stored.stack)).last?.number ?? 0
+            deployment.note(written)
+        }
+        guard deployment.changes.count <= DeploymentLimits.changedServices else {
+            throw Failure(
+                .resourceExhausted,
+                "a deployment changes at most \(DeploymentLimits.changedServices) services: deploy again for the others"
+            )
+        }
+        return others + [.update(deployment)]
+    }
+
+    /// Nil for a hook's job, and for a change that neither makes a revision nor replaces tasks.
+    private func record(of change: Change, in stack: String) -> StoredDeployment.ServiceChange? {
+        switch change {
+        case .create(.service(let service)), .update(.service(let service), _):
+            guard service.spec.stack == stack, !service.spec.isHook else { return nil }
+            if let former = tables.services[service.id], former.taskVersion == service.taskVersion,
+                former.spec.isSameRevision(as: service.spec)
+            {
+                return nil
+            }
+            return StoredDeployment.ServiceChange(service.spec.name, to: service.spec)
+        case .delete(.service(let id), _):
+            guard let spec = tables.services[id]?.spec, spec.stack == stack, !spec.isHook else { return nil }
+            return StoredDeployment.ServiceChange(spec.name, to: nil)
+        default: return nil
+        }
+    }
+}
+
+extension StoredDeployment {
+    /// - Throws: ``Failure`` `permissionDenied` unless the deployment is this author's, and of this stack.
+    public func checkOwner(stack: String, author: Author) throws(Failure) {
+        guard self.stack == stack, self.author.name == author.name else {
+            throw Failure(.permissionDenied, "deployment \(id) belongs to another user or stack")
+        }
+    }
+
+    /// Whether the client's reports count. One that returns after the leader has given it up goes on, as after a
+    /// laptop's sleep, unless its changes were undone or taken over.
+    public var hearsClient: Bool {
+        switch client {
+        case .attached: !isFinished
+        case .silent: cause?.kind(DeploymentCause.self) != .superseded
+        case .detached: false
+        }
+    }
+
+    /// Ends the deployment at a user's request. Nothing is undone.
+    public mutating func cancel(by user: String, now: Timestamp) {
+        finish(.cancelled, "\(user) cancelled the deployment", now: now)
+        client = .detached
+    }
+
+    /// The names of the services that it has changed, or means to.
+    var services: Set<String> {
+        Set(changes.map(\.name) + steps.filter { [.service, .removal].contains($0.kind) }.map(\.subject))
+    }
+
+    /// A commit replaces older ones. Otherwise only a deployment that its client left half done is taken over, and only
+    /// by one of the same services: pipelines may deploy different parts of a stack.
+    fileprivate func supersedes(_ former: StoredDeployment) -> Bool {
+        if former.isFinished { return false }
+        if isOfCommit, former.isOfCommit { return true }
+        return former.client != .attached && former.phase != .watching && !services.isDisjoint(with: former.services)
+    }
+
+    fileprivate mutating func note(_ change: ServiceChange) {
+        changes.removeAll { $0.name == change.name }
+        changes.insert(change, at: changes.firstIndex { $0.name > change.name } ?? changes.count)
+    }
+}
+
+extension Change {
+    public static func update(_ deployment: StoredDeployment) -> Change {
+        .update(.deployment(deployment), bySpec: false)
+    }
+}

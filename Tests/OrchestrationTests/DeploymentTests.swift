@@ -1,0 +1,288 @@
+import ClusterModel
+import ClusterState
+import Primitives
+import Testing
+
+@testable import Orchestration
+
+/// A stack of `api` and `web`, with the API's and the leader's part in its deployments.
+private struct Shop {
+    var world: World
+    var loop = DeploymentLoop()
+    private var count: UInt128 = 0
+
+    init() throws {
+        world = try World()
+        for name in ["api", "web"] { try write(name, image: "v1", by: nil) }
+    }
+
+    subscript(id: DeploymentID) -> StoredDeployment? { world.tables.deployments[id] }
+    var images: [String] {
+        world.tables.services(ofStack: "shop").map { "\($0.spec.name) \($0.spec.task.container.image)" }
+    }
+    private var queue: DeploymentQueue { DeploymentQueue(ofStack: "shop", in: world.tables) }
+
+    /// Submits a deployment that asks for the turn.
+    mutating func submit(
+        _ services: [String] = ["api", "web"], _ change: (inout StoredDeployment) -> Void = { _ in }
+    ) throws -> DeploymentID {
+        count += 1
+        var new = StoredDeployment(id: DeploymentID(value: 900 - count), stack: "shop", author: Author(name: "ann"))
+        (new.turn, new.renewals, new.rollsBack, new.isOfAdministrator) = (.queued, 1, true, true)
+        (new.phase, new.timeout, new.steps) = (.applying, .seconds(60), services.map { .init(.service, $0) })
+        change(&new)
+        try world.apply(try queue.accept(new, now: world.now))
+        return new.id
+    }
+
+    mutating func report(_ id: DeploymentID, _ change: (inout StoredDeployment) -> Void = { _ in }) throws {
+        var report = try #require(self[id])
+        (report.renewals, report.client) = (report.renewals + 1, .attached)
+        change(&report)
+        try world.apply(try queue.accept(report, now: world.now))
+    }
+
+    mutating func watch(_ id: DeploymentID) throws { try report(id) { ($0.phase, $0.turn) = (.watching, .released) } }
+
+    /// - Parameter id: nil for a user's command.
+    mutating func write(_ name: String, image: String, by id: DeploymentID?, volume: String? = nil) throws {
+        var container = ContainerSpec(image: image)
+        if let volume {
+            let source = Mount.Source.volume(name: volume, copiesImageContent: true, definition: VolumeDefinition())
+            container.mounts = [Mount(source: source, target: "/data")]
+        }
+        let spec = ServiceSpec(
+            name: name, labels: [ClusterTask.stackLabel: "shop"], task: TaskSpec(container: container))
+        let former = world.tables.service(named: name)
+        var service = former ?? Service(id: ServiceID(using: &world.random), spec: spec)
+        (service.spec, service.previousSpec, service.taskVersion) = (spec, former?.spec, service.taskVersion + 1)
+        try propose(former == nil ? .create(.service(service)) : .update(.service(service), bySpec: true), by: id)
+    }
+
+    mutating func propose(_ change: Change, by id: DeploymentID?) throws {
+        guard let id else {
+            try world.apply([change])
+            return
+        }
+        let deployment = try #require(self[id])
+        if deployment.returnTo == nil {
+            let history = RevisionHistory(ofStack: "shop", in: world.tables, now: world.now)
+            try world.apply(history.changes(in: world.tables) { RevisionID(value: UInt128(world.index)) })
+        }
+        try world.apply([change] + (try queue.fence([change], of: deployment, now: world.now)))
+    }
+
+    func service(_ name: String) throws -> Service { try #require(world.tables.service(named: name)) }
+
+    /// Runs the leader's loop each second.
+    mutating func pass(seconds: Int, renewing id: DeploymentID? = nil) throws {
+        for _ in 0...seconds {
+            if let id { try report(id) }
+            let output = loop.run(world.tables, changes: nil, now: world.now, random: &world.random)
+            for transaction in output.transactions { try world.apply(transaction.changes) }
+            world.wait(.seconds(1))
+        }
+    }
+}
+
+@Suite struct DeploymentTests {
+    private var shop: Shop
+
+    init() throws { shop = try Shop() }
+
+    private func cause(_ id: DeploymentID) -> DeploymentCause? { shop[id]?.cause?.kind(DeploymentCause.self) }
+
+    // MARK: Turns
+
+    @Test mutating func `Deployments get the turn in the order of their submission`() throws {
+        let (first, second, third) = (try shop.submit(), try shop.submit(), try shop.submit())
+        #expect([first, second, third].map { shop[$0]?.turn } == [.held, .queued, .queued])
+        #expect(throws: Failure.self) { try shop.write("web", image: "v2", by: second) }
+        try shop.watch(first)
+        try shop.report(third)
+        try shop.report(second)
+        #expect([first, second, third].map { shop[$0]?.turn } == [.released, .held, .queued])
+        #expect(shop[first]?.onlyWaitsForTasks == true && shop[second]?.onlyWaitsForTasks == false)
+    }
+
+    @Test mutating func `The state refuses a second holder of the turn`() throws {
+        _ = try shop.submit()
+        var second = try #require(shop[try shop.submit()])
+        second.turn = .held
+        #expect(throws: TransactionRefusal.self) { try shop.world.apply([.update(second)]) }
+    }
+
+    @Test mutating func `A cancelled deployment writes nothing, and is not undone`() throws {
+        let id = try shop.submit()
+        try shop.write("api", image: "v2", by: id)
+        var cancelled = try #require(shop[id])
+        cancelled.cancel(by: "bob", now: shop.world.now)
+        try shop.world.apply([.update(cancelled)])
+        #expect(throws: Failure.self) { try shop.write("web", image: "v2", by: id) }
+        try shop.report(id) { ($0.phase, $0.turn) = (.applying, .queued) }
+        try shop.pass(seconds: 60)
+        #expect(cause(id) == .cancelled && shop.images == ["api v2", "web v1"])
+    }
+
+    @Test mutating func `Late reports and those of other users change nothing`() throws {
+        let id = try shop.submit()
+        try shop.watch(id)
+        try shop.report(id) { ($0.renewals, $0.phase, $0.turn) = (1, .applying, .queued) }
+        #expect(shop[id]?.phase == .watching && shop[id]?.turn == .released)
+        #expect(throws: Failure.self) { try shop.report(id) { $0.author.name = "bob" } }
+    }
+
+    // MARK: Clients that vanish
+
+    @Test mutating func `A half deployment is rolled back once its client stays silent`() throws {
+        let id = try shop.submit()
+        try shop.write("api", image: "v2", by: id)
+        try shop.write("new", image: "v2", by: id)
+        try shop.pass(seconds: 100, renewing: id)
+        try shop.pass(seconds: 25)
+        #expect(shop[id]?.turn == .released && shop.images == ["api v2", "new v2", "web v1"])
+        try shop.pass(seconds: 10)
+        #expect(shop.images == ["api v1", "web v1"] && cause(id) == .abandoned && shop[id]?.isRolledBack == true)
+        #expect(throws: Failure.self) { try shop.write("web", image: "v2", by: id) }
+    }
+
+    @Test mutating func `A new leader gives the client its whole time again`() throws {
+        let id = try shop.submit()
+        try shop.pass(seconds: 8)
+        shop.loop = DeploymentLoop()
+        shop.world.wait(.seconds(3600))
+        try shop.pass(seconds: 8)
+        #expect(shop[id]?.turn == .held)
+    }
+
+    @Test mutating func `Without a rollback, a client that wakes up goes on`() throws {
+        let id = try shop.submit { $0.rollsBack = false }
+        try shop.write("api", image: "v2", by: id)
+        try shop.pass(seconds: 40)
+        #expect(cause(id) == .abandoned)
+        try shop.write("web", image: "v2", by: id)
+        #expect(shop[id]?.phase == .applying && cause(id) == nil && shop.images == ["api v2", "web v2"])
+    }
+
+    @Test mutating func `The next deployment takes over a half one, and answers for both`() throws {
+        let first = try shop.submit()
+        try shop.write("api", image: "v2", by: first)
+        let second = try shop.submit()
+        try shop.pass(seconds: 12, renewing: second)
+        #expect(shop[second]?.turn == .held && cause(first) == .superseded && shop.images == ["api v2", "web v1"])
+        try shop.write("web", image: "v3", by: second)
+        try shop.pass(seconds: 40)
+        #expect(shop.images == ["api v1", "web v1"])
+    }
+
+    @Test mutating func `A deployment of other services leaves a half one to the leader`() throws {
+        let first = try shop.submit()
+        try shop.write("api", image: "v2", by: first)
+        let second = try shop.submit(["other"])
+        try shop.pass(seconds: 12, renewing: second)
+        try shop.write("other", image: "v1", by: second)
+        try shop.report(second) { $0.phase = .succeeded }
+        try shop.pass(seconds: 25)
+        #expect(shop.images == ["api v1", "other v1", "web v1"] && cause(first) == .abandoned)
+    }
+
+    @Test mutating func `Nothing is undone after another client has completed the deployment`() throws {
+        let id = try shop.submit()
+        try shop.write("api", image: "v2", by: id)
+        try shop.write("web", image: "v2", by: nil)
+        try shop.pass(seconds: 40)
+        #expect(shop.images == ["api v2", "web v2"] && shop[id]?.isFinished == true)
+    }
+
+    @Test mutating func `The rollback needs the author's present rights`() throws {
+        let id = try shop.submit { $0.user = UserID(value: 5) }
+        try shop.write("api", image: "v2", by: id)
+        try shop.pass(seconds: 40)
+        #expect(shop.images == ["api v2", "web v1"] && shop[id]?.message.contains("was removed") == true)
+    }
+
+    @Test mutating func `A renamed service stops before its former self gets the volume back`() throws {
+        try shop.write("db", image: "db", by: nil, volume: "data")
+        let id = try shop.submit(["postgres"])
+        try shop.propose(.delete(.service(try shop.service("db").id), version: nil), by: id)
+        try shop.write("postgres", image: "db", by: id, volume: "data")
+        let node = try shop.world.node("n1")
+        let task = try shop.world.task(of: try shop.service("postgres"), on: node.id, .running)
+        try shop.pass(seconds: 50)
+        #expect(shop.images == ["api v1", "web v1"])
+        try shop.world.observe(task, .shutdown)
+        try shop.pass(seconds: 5)
+        #expect(shop.images == ["api v1", "db db", "web v1"] && shop[id]?.isRolledBack == true)
+    }
+
+    // MARK: The leader's watch
+
+    @Test mutating func `A whole deployment succeeds without its client, and prunes`() throws {
+        let id = try shop.submit(["api"]) { $0.steps.append(.init(.removal, "web")) }
+        try shop.write("api", image: "v2", by: id)
+        try shop.watch(id)
+        try shop.pass(seconds: 40)
+        #expect(shop[id]?.phase == .watching && shop.images == ["api v2", "web v1"])
+        try shop.world.task(of: try shop.service("api"), .running)
+        try shop.pass(seconds: 15)
+        #expect(shop[id]?.phase == .succeeded && shop.images == ["api v2"])
+    }
+
+    @Test mutating func `A rollback keeps what users have changed meanwhile`() throws {
+        let id = try shop.submit()
+        try shop.write("api", image: "v2", by: id)
+        try shop.write("web", image: "v2", by: id)
+        try shop.watch(id)
+        try shop.write("web", image: "v3", by: nil)
+        try shop.write("extra", image: "v1", by: nil)
+        var api = try shop.service("api")
+        api.spec.mode = .replicated(4)
+        try shop.propose(.update(.service(api), bySpec: true), by: nil)
+        try shop.pass(seconds: 90)
+        #expect(shop.images == ["api v1", "extra v1", "web v3"] && cause(id) == .timedOut)
+        #expect(try shop.service("api").spec.mode == .replicated(4))
+    }
+
+    @Test mutating func `A commit supersedes an older one that waits, and a command does not`() throws {
+        let first = try shop.submit { $0.author.commit = "a" }
+        try shop.write("web", image: "v2", by: first)
+        try shop.watch(first)
+        try shop.watch(try shop.submit())
+        #expect(shop[first]?.phase == .watching)
+        let second = try shop.submit { $0.author.commit = "b" }
+        #expect(cause(first) == .superseded && shop[second]?.changes.map(\.name) == ["web"])
+    }
+
+    // MARK: History
+
+    @Test mutating func `The history is bounded, and goes with the stack`() throws {
+        let ids = try (0..<15).map { _ in try shop.submit { $0.phase = .succeeded } }
+        let failed = try shop.submit { $0.phase = .failed }
+        try shop.pass(seconds: 1)
+        #expect(shop.world.tables.deployments(ofStack: "shop").map(\.id) == ids.suffix(9) + [failed])
+        try shop.world.apply(shop.world.tables.services.sorted.map { .delete(.service($0.id), version: nil) })
+        try shop.pass(seconds: 1)
+        #expect(shop.world.tables.deployments.sorted.map(\.id) == [failed])
+        shop.world.wait(DeploymentLimits.orphanRetention)
+        try shop.pass(seconds: 1)
+        #expect(shop.world.tables.deployments.count == 0)
+    }
+
+    @Test mutating func `An author's unfinished deployments are limited`() throws {
+        let detached = try shop.submit { ($0.client, $0.phase, $0.rollsBack) = (.detached, .watching, false) }
+        for _ in 0..<DeploymentLimits.unfinishedPerAuthor { _ = try shop.submit() }
+        #expect(shop[detached]?.isFinished == true)
+        #expect(throws: Failure.self) { try shop.submit() }
+    }
+
+    @Test func `Texts are cut, and the log keeps its end`() {
+        var deployment = StoredDeployment.blank
+        deployment.log = (0..<5000).map { "line \($0)" }
+        deployment.warnings = deployment.log
+        deployment.message = String(repeating: "ä", count: 100_000)
+        deployment.clip()
+        #expect(deployment.log.last == "line 4999" && deployment.warnings.first == "line 0")
+        let limit = DeploymentLimits.logBytes + DeploymentLimits.warningBytes + DeploymentLimits.messageBytes
+        #expect(deployment.estimatedBytes < limit)
+    }
+}

@@ -1,0 +1,191 @@
+"""Deployments take turns, leave a record, and end whole whatever becomes of their client."""
+
+import json
+import signal
+import subprocess
+
+from harness import IMAGE, LabCase, slow
+from harness.forge import Repository
+from harness.lab import UnixConnection
+
+ROLLBACK = ("--on-failure", "rollback")
+NEVER_READY = {"healthcheck": {"test": ["CMD", "false"], "interval": "1s", "start_period": "10m"}}
+
+
+def service(version: object, **more: object) -> dict:
+    quick = {"stop_signal": "KILL", "deploy": {"update_config": {"monitor": "1s"}}}
+    return {"image": IMAGE, "command": "sleep 999", "environment": [f"V={version}"]} | quick | more
+
+
+class DeploymentCase(LabCase):
+    def begin(self, services: dict, *words: object, node: str = "n1") -> subprocess.Popen:
+        path = self.write("running.yml", {"services": services})
+        words = ("stack", "deploy", "--resolve-image=never", "-c", path, *words, self.name)
+        return self.spawn(self.command("swarmctl", *words, node=node), text=True)
+
+    def records(self, node: str = "n1") -> list[dict]:
+        return self.bed.get(f"/stacks/{self.name}/deployments", node)
+
+    def outcome(self, node: str = "n1") -> tuple:
+        newest = self.records(node)[0]
+        return newest["Phase"], newest.get("Cause"), newest["RolledBack"]
+
+    def versions(self, node: str = "n1") -> dict[str, str]:
+        services = self.bed.get("/services", node, filters={"label": [f"com.docker.stack.namespace={self.name}"]})
+        specs = {each["Spec"]["Name"].removeprefix(f"{self.name}_"): each["Spec"] for each in services}
+        return {name: spec["TaskTemplate"]["ContainerSpec"]["Env"][0][2:] for name, spec in specs.items()}
+
+    def half_deployed(self, *words: object, node: str = "n1") -> subprocess.Popen:
+        """Returns a client that has changed `api`, and runs the hook of `web` until `end_hook`."""
+        self.deploy({"services": {"api": service(1), "web": service(1)}})
+        hook = ["sh", "-c", "until [ -e /test/go ]; do sleep 0.2; done"]
+        web = service(2, volumes=[f"{self.folder}:/test"]) | {"x-pre-deploy": hook}
+        self.second = {"api": service(2), "web": web}
+        client = self.begin(self.second, *words, node=node)
+        self.becomes(self.versions, {"api": "2", "web": "1", "web_pre-deploy": "2"})
+        return client
+
+    def end_hook(self) -> None:
+        self.write("go", "")
+
+
+class Turns(DeploymentCase):
+    at_once, budget_seconds = 4, 150
+
+    def test_killed_client_is_rolled_back(self) -> None:
+        self.half_deployed(*ROLLBACK).kill()
+        self.end_hook()
+        waited = self.swarmctl("stack", "wait", self.name, must_succeed=False)
+        self.assertEqual((waited.status, self.outcome()), (2, ("failed", "abandoned", True)))
+        self.assertEqual(self.versions(), {"api": "1", "web": "1"})
+
+    def test_whole_deployment_outlives_its_client(self) -> None:
+        self.deploy({"services": {"api": service(1), "old": service(1)}})
+        check = {"test": ["CMD", "test", "-e", "/test/go"], "interval": "1s", "start_period": "10m"}
+        api = service(2, healthcheck=check, volumes=[f"{self.folder}:/test"])
+        client = self.begin({"api": api}, "--prune", *ROLLBACK)
+        self.becomes(self.outcome, ("watching", None, False))
+        client.kill()
+        self.end_hook()
+        self.swarmctl("stack", "wait", self.name)
+        self.assertEqual(self.versions(), {"api": "2"})
+
+    def test_new_client_continues_a_killed_one(self) -> None:
+        self.half_deployed(*ROLLBACK).kill()
+        self.end_hook()
+        self.deploy({"services": self.second})
+        self.assertEqual([record.get("Cause") for record in self.records()], [None, "superseded", None])
+        self.assertEqual(self.versions(), {"api": "2", "web": "2"})
+
+    def test_interrupted_deployment_frees_the_stack_and_is_not_undone(self) -> None:
+        client = self.half_deployed(*ROLLBACK)
+        client.send_signal(signal.SIGINT)
+        self.assertEqual(client.wait(60), 130)
+        self.assertEqual((self.outcome(), self.records()[0]["Turn"]), (("failed", "cancelled", False), "released"))
+        self.end_hook()
+
+    def test_second_deployment_waits_for_a_hook_and_then_runs(self) -> None:
+        first = self.half_deployed()
+        second = self.begin({"api": service(3)})
+        self.becomes(lambda: self.records()[0]["Turn"], "queued")
+        self.assertEqual(self.versions()["api"], "2")
+        self.end_hook()
+        self.assertEqual(second.wait(120), 0)
+        first.wait(120)
+        self.assertEqual(self.versions(), {"api": "3", "web": "2"})
+
+    def test_mend_does_not_wait_for_a_deployment_that_waits_for_tasks(self) -> None:
+        web = service(1, depends_on={"db": {"condition": "service_healthy"}})
+        first = self.begin({"db": service(1, **NEVER_READY), "web": web}, "--timeout=0", *ROLLBACK)
+        self.becomes(self.versions, {"db": "1"})
+        self.deploy({"services": {"db": service(2), "web": service(2)}})
+        self.assertEqual(first.wait(60), 2)
+        self.assertEqual(self.versions(), {"db": "2", "web": "2"})
+
+    def test_leader_watches_a_detached_deployment(self) -> None:
+        self.deploy({"services": {"api": service(1)}}, "--detach")
+        self.swarmctl("stack", "wait", self.name)
+        self.assertEqual(len(self.tasks(f"{self.name}_api")), 1)
+        self.deploy({"services": {"api": service(2, **NEVER_READY)}}, "--detach", "--timeout=2s")
+        self.assertEqual(self.swarmctl("stack", "wait", self.name, must_succeed=False).status, 3)
+
+    def test_record_has_no_secret_and_viewers_get_no_text(self) -> None:
+        hook = {"x-pre-deploy": ["sh", "-c", "cat /run/secrets/key; echo; echo $$V; false"]}
+        file = {"services": {"api": service("private", secrets=["key"]) | hook}}
+        failed = self.deploy(file | {"secrets": {"key": {"content": "correct-horse"}}}, must_succeed=False)
+        self.assertIn("correct-horse", failed.stderr)
+        shown = self.swarmctl("stack", "status", self.name).stdout
+        self.assertRegex(shown, r"(?s)State: +failed \(tasks-failed\).*hook \w+ +failed.*private")
+        self.assertNotIn("correct-horse", shown)
+        connection = UnixConnection(f"/proc/{self.lab.daemon('n1')}/root/run/swarm/view/swarm.sock")
+        self.addCleanup(connection.close)
+        connection.request("GET", f"/stacks/{self.name}/deployments")
+        seen = connection.getresponse().read().decode()
+        self.assertEqual(json.loads(seen)[0]["Cause"], "tasks-failed")
+        self.assertNotIn("private", seen)
+        self.assertNotIn("_key", seen)
+
+
+class Commits(DeploymentCase):
+    at_once, budget_seconds = 2, 120
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        cls.forge = cls.start_forge()
+        cls.bed.on("n1", "swarmctl", "image", "push", IMAGE)
+
+    def follow(self, services: dict) -> None:
+        self.repository = Repository(self.forge.folder / self.name)
+        self.commit(services)
+        self.swarmctl("git", "follow", self.name, self.forge.url(self.name), "--interval=2s")
+        self.becomes(lambda: [record["Phase"] for record in self.records()], ["succeeded"])
+
+    def commit(self, services: dict) -> str:
+        files = {"compose.yml": json.dumps({"services": services, "volumes": {"v": {}}}), ".env": "SWARM_DEPLOY_TIMEOUT=20s"}
+        return self.repository.commit(files)
+
+    def test_broken_commit_is_undone_although_services_are_scaled(self) -> None:
+        self.follow({"web": service(1), "worker": service(1)})
+        commit = self.commit({"web": service(2, **NEVER_READY), "worker": service(1)})
+        self.becomes(self.outcome, ("watching", None, False))
+        self.swarmctl("service", "scale", "-d", f"{self.name}_worker=2", f"{self.name}_web=2")
+        self.becomes(self.outcome, ("failed", "timed-out", True))
+        self.assertEqual((self.versions(), self.records()[0]["Commit"]), ({"web": "1", "worker": "1"}, commit))
+        for name in ("web", "worker"):
+            self.becomes(lambda name=name: len(self.tasks(f"{self.name}_{name}")), 2)
+
+    def test_failing_neighbour_does_not_undo_a_commit(self) -> None:
+        mailer = service(1, command="sh -c 'until [ -e /v/away ]; do sleep 0.5; done; exit 1'", volumes=["v:/v"])
+        self.follow({"web": service(1), "mailer": mailer})
+        self.swarmctl("exec", f"{self.name}_mailer.1", "touch", "/v/away", must_succeed=False)
+        filters = {"service": [f"{self.name}_mailer"]}
+        self.becomes(lambda: "failed" in {task["Status"]["State"] for task in self.bed.get("/tasks", filters=filters)}, True)
+        self.commit({"web": service(2), "mailer": mailer})
+        self.becomes(lambda: [record["Phase"] for record in self.records()], ["succeeded"] * 2)
+        self.assertEqual(self.versions()["web"], "2")
+        self.assertIn("mailer did not work before this commit", "".join(self.records()[0]["Warnings"]))
+
+
+@slow
+class LostManagers(DeploymentCase):
+    managers, budget_seconds = 3, 200
+
+    def test_deployment_outlasts_the_leader(self) -> None:
+        client = self.half_deployed(*ROLLBACK, node="n2")
+        self.kill("n1")
+        self.becomes(lambda: self.swarmctl("secret", "create", self.name, "-", input="x", node="n2").status, 0)
+        self.end_hook()
+        self.assertEqual(client.wait(120), 0, client.stderr.read())
+        self.start("n1")
+        self.becomes(self.outcome, ("succeeded", None, False))
+
+    def test_rollback_outlasts_client_and_all_managers(self) -> None:
+        self.half_deployed(*ROLLBACK).kill()
+        self.end_hook()
+        for node in self.nodes:
+            self.kill(node)
+        for node in self.nodes:
+            self.start(node)
+        self.becomes(self.outcome, ("failed", "abandoned", True))
+        self.assertEqual(self.versions(), {"api": "1", "web": "1"})
