@@ -242,3 +242,18 @@ class Commits(GitCase):
         self.becomes(given, (["A=1", "B="], [secret]))
         self.follow("--unset=preview-env", "--unset=preview-secret")
         self.becomes(given, (["A=", "B="], []))
+
+    def test_mend_takes_over_from_a_commit_whose_task_never_gets_healthy(self) -> None:
+        def file(version: str, check: str) -> dict[str, str]:
+            content = json.loads(compose({"V": version}))
+            content["services"]["web"]["healthcheck"] = {"test": check, "interval": "1s", "start_period": "1h"}
+            return {"compose.yml": json.dumps(content)}
+
+        repository = Repository(self.forge.folder / self.name)
+        commit = repository.commit(file("1", "true"))
+        self.follow(self.forge.url(self.name), "--interval=1s", "-e", "SWARM_DEPLOY_TIMEOUT=25m")
+        self.await_commit(commit)
+        repository.commit(file("2", "false"))
+        self.becomes(lambda: self.environment(self.name), ["V=2"])
+        self.await_commit(repository.commit(file("3", "true")))
+        self.assertEqual(self.environment(self.name), ["V=3"])

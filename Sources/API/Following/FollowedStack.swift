@@ -60,6 +60,15 @@ struct FollowedStack {
         return next
     }
 
+    /// Whether the deployment under way ends for a newer commit: it only waits for tasks, which may never come up.
+    /// The newer one continues as after an interruption, and returns to the same revision if it fails.
+    func givesWay(to head: String, in tables: ClusterTables) -> Bool {
+        guard source.pause == nil,
+            let running = tables.deployments(ofStack: name).last(where: { $0.isOfCommit && !$0.isFinished })
+        else { return false }
+        return running.onlyWaitsForTasks && running.author.commit != head
+    }
+
     func job(commit: String, in tables: ClusterTables) -> CommitJob {
         var job = CommitJob(Stack: name, URL: repository?.url ?? "", Branch: source.branch, Commit: commit)
         job.Files = repository?.files.isEmpty == false ? repository?.files : nil

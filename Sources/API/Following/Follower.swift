@@ -41,6 +41,8 @@ public struct Follower: Sendable {
         var wasWhole = false
         var isStarted = false
         var isCancelled = false
+        /// Whether it is being ended for a newer commit. Its outcome is stored, unlike that of a cancelled run.
+        var isSuperseded = false
         var outcome: RunOutcome?
     }
 
@@ -226,6 +228,12 @@ public struct Follower: Sendable {
             }
             if !run.isStarted { pass.directives.append(.deploy(stack.job(commit: run.commit, in: tables), remote)) }
             runs[stack.name]?.isStarted = true
+            if run.isStarted, !run.isSuperseded, let head = answer?.heads?[stack.source.branch], head != run.commit,
+                stack.givesWay(to: head, in: tables)
+            {
+                runs[stack.name]?.isSuperseded = true
+                pass.directives.append(.cancel(stack: stack.name))
+            }
             return nil
         }
         if stack.source.isDeploying {
