@@ -228,6 +228,18 @@ private struct Shop {
         #expect(shop[id]?.phase == .succeeded && shop.images == ["api v2"])
     }
 
+    @Test mutating func `The time without a leader does not count toward the timeout`() throws {
+        let id = try shop.submit()
+        try shop.write("api", image: "v2", by: id)
+        try shop.watch(id)
+        shop.world.wait(.seconds(3600))
+        shop.loop.steadySince = shop.world.now
+        try shop.pass(seconds: 50)
+        #expect(shop[id]?.phase == .watching)
+        try shop.pass(seconds: 30)
+        #expect(cause(id) == .timedOut && shop.images == ["api v1", "web v1"])
+    }
+
     @Test mutating func `A rollback keeps what users have changed meanwhile`() throws {
         let id = try shop.submit()
         try shop.write("api", image: "v2", by: id)

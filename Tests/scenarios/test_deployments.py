@@ -142,8 +142,8 @@ class Commits(DeploymentCase):
         self.becomes(lambda: [record["Phase"] for record in self.records()], ["succeeded"])
 
     def commit(self, services: dict) -> str:
-        files = {"compose.yml": json.dumps({"services": services, "volumes": {"v": {}}}), ".env": "SWARM_DEPLOY_TIMEOUT=20s"}
-        return self.repository.commit(files)
+        compose = json.dumps({"services": services, "volumes": {"v": {}}})
+        return self.repository.commit({"compose.yml": compose, ".env": "SWARM_DEPLOY_TIMEOUT=20s"})
 
     def test_broken_commit_is_undone_although_services_are_scaled(self) -> None:
         self.follow({"web": service(1), "worker": service(1)})
@@ -160,7 +160,7 @@ class Commits(DeploymentCase):
         self.follow({"web": service(1), "mailer": mailer})
         self.swarmctl("exec", f"{self.name}_mailer.1", "touch", "/v/away", must_succeed=False)
         filters = {"service": [f"{self.name}_mailer"]}
-        self.becomes(lambda: "failed" in {task["Status"]["State"] for task in self.bed.get("/tasks", filters=filters)}, True)
+        self.becomes(lambda: any(it["Status"].get("Err") for it in self.bed.get("/tasks", filters=filters)), True)
         self.commit({"web": service(2), "mailer": mailer})
         self.becomes(lambda: [record["Phase"] for record in self.records()], ["succeeded"] * 2)
         self.assertEqual(self.versions()["web"], "2")

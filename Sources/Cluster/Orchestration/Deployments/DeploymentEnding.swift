@@ -19,13 +19,13 @@ struct DeploymentEnding {
     }
 
     /// Empty while the deployment waits.
-    func step(random: inout SeededRandom) -> [Change] {
+    func step(steadySince: Timestamp, random: inout SeededRandom) -> [Change] {
         switch deployment.phase {
         case .preparing, .applying:
             let text = "its client was not heard for \(DeploymentLimits.clientTimeout.components.seconds) s"
             return failure(.abandoned, text)
         case .watching:
-            switch DeploymentWatch(deployment: deployment, tables: tables, now: now).verdict {
+            switch DeploymentWatch(deployment: deployment, tables: tables, now: now, steadySince: steadySince).verdict {
             case .waiting: return []
             case .succeeded: return success(random: &random)
             case .failed(let cause, let message): return failure(cause, message)

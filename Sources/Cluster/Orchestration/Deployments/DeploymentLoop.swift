@@ -55,7 +55,7 @@ struct DeploymentLoop: FencingLoop {
             (silent.client, silent.turn) = (.silent, .released)
             return [.update(silent)]
         case .silent where silence >= DeploymentLimits.clientTimeout, .detached:
-            return DeploymentEnding(deployment, in: tables, now: now).step(random: &random)
+            return DeploymentEnding(deployment, in: tables, now: now).step(steadySince: steadySince, random: &random)
         case .attached, .silent: return []
         }
     }

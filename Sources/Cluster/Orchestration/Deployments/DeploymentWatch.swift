@@ -18,6 +18,8 @@ struct DeploymentWatch {
     let deployment: StoredDeployment
     let tables: ClusterTables
     let now: Timestamp
+    /// The timeout counts from this leader's start at the earliest: after an outage or a restore, tasks need their time.
+    let steadySince: Timestamp
 
     var verdict: Verdict {
         var (open, replaced) = ([Service](), [String]())
@@ -45,7 +47,7 @@ struct DeploymentWatch {
         let timeout = min(deployment.timeout ?? DeploymentLimits.watchTimeout, DeploymentLimits.watchTimeout)
         // As for a client, the trial of a canary and the watch of a new task do not count.
         let extra = open.map { ($0.spec.canary?.promoteAfter ?? .zero) + monitor(of: $0) }.max() ?? .zero
-        guard deployment.since + timeout + extra <= now else { return .waiting }
+        guard max(deployment.since, steadySince) + timeout + extra <= now else { return .waiting }
         let names = open.map(\.spec.name).joined(separator: ", ")
         return .failed(.timedOut, "not complete after \(timeout.components.seconds) s: \(names)")
     }

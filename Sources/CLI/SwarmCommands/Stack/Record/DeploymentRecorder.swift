@@ -106,7 +106,8 @@ final class DeploymentRecorder: CommandRecord {
         }
     }
 
-    func log(_ line: String) { state.withLock { $0.draft.log.append(Self.masked(line, $0.secrets)) } }
+    /// - Parameter line: the client's own words, which quote no task's output.
+    func log(_ line: String) { state.withLock { $0.draft.log.append(Console.masked(line)) } }
 
     func warn(_ text: String) {
         state.withLock { state in
