@@ -29,6 +29,12 @@ import Testing
     ])
     func errorsLoseCommandsAndTheirOutput(text: String, shown: String) { #expect(text.withoutCommands == shown) }
 
+    @Test func aStatedQuoteIsHiddenWhateverItsWords() {
+        #expect(
+            DecryptedSettings().outline(ofError: "the probe says: hunter2", quotedBytes: 9)
+                == "the probe says: (hidden)")
+    }
+
     @Test(arguments: [
         ("the secret shop_pw-0a1b2c3d did not arrive", "the secret shop_pw-hidden did not arrive"),
         ("DELETE /configs/a_b.conf-0a1b2c3d.", "DELETE /configs/a_b.conf-hidden."),

@@ -374,6 +374,7 @@ import Testing
         let ended = agent.onExited(
             task.id, ContainerExit(code: 143, finishedAt: clock), now: now, wallClock: clock)
         #expect(agent[task.id]?.status.error == "task: unhealthy container (exit 143): refused")
+        #expect(agent[task.id]?.status.quote == ": refused")
         #expect(reported(ended) == [.failed])
     }
 

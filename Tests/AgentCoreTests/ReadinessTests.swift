@@ -50,6 +50,7 @@ import Testing
         let refused = try answer(task, "port 5432: connection refused", at: &now)
         #expect(refused.count == 2, "saved and reported: \(refused)")
         #expect(agent[task.id]?.status.error == "not ready: port 5432: connection refused")
+        #expect(agent[task.id]?.status.unquotedError == "not ready")
         #expect(agent[task.id]?.status.timestamp == clock, "nothing else is new")
         // An unchanged answer is not reported again.
         #expect(try answer(task, "port 5432: connection refused", at: &now) == [])

@@ -59,6 +59,7 @@ import Testing
             let unknown = try await client.get("/nonsense")
             #expect(unknown.status == 404)
             #expect(unknown.message == "page not found")
+            #expect(unknown.headers["Swarm-Cause"] == ["unknown-route"] && tooNew.headers["Swarm-Cause"] == ["other"])
         }
     }
 
@@ -108,6 +109,7 @@ import Testing
             let stale = try await client.send("POST", path, serviceSpec("web", replicas: 3))
             #expect(stale.status == 409)
             #expect(stale.message.contains("update out of sequence"))
+            #expect(stale.headers["Swarm-Cause"] == ["stale-version"])
             let malformed = try await client.send("POST", "/services/web/update?version=x", serviceSpec("web"))
             #expect(malformed.status == 400)
         }

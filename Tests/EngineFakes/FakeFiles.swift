@@ -1,3 +1,4 @@
+import ClusterModel
 public import EngineAPI
 import NIOCore
 import Primitives
@@ -11,7 +12,7 @@ public actor FakeFiles: ContainerFilePort {
     public init() {}
 
     public func status(of path: String, in container: String) throws -> ContainerFileStatus {
-        guard container == "web" else { throw Failure(.notFound, "No such container: \(container)") }
+        guard container == "web" else { throw Failure.noSuchContainer(container) }
         guard path != "/missing" else {
             throw Failure(.notFound, "Could not find the file \(path) in container \(container)")
         }

@@ -1,3 +1,4 @@
+import ClusterModel
 public import DockerSchema
 public import EngineAPI
 public import Primitives
@@ -48,7 +49,7 @@ public actor FakeNetworks: NetworkPort {
     public func remove(_ id: String) throws { all.remove(at: try index(id)) }
 
     public func connect(_ container: String, to id: String, _ settings: Docker.EndpointSettings) throws {
-        guard container == "web" else { throw Failure(.notFound, "No such container: \(container)") }
+        guard container == "web" else { throw Failure.noSuchContainer(container) }
         all[try index(id)].Containers[FakeNetworks.container] = Docker.NetworkMember(
             Name: "web", EndpointID: "e", MacAddress: "02:42:ac:12:00:02",
             IPv4Address: (settings.IPAMConfig?.IPv4Address ?? "172.18.0.2") + "/16")

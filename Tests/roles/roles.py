@@ -152,7 +152,7 @@ def viewers_get_no_secrets(teams: Teams) -> None:
 
 
 def viewers_get_no_secrets_from_errors(teams: Teams) -> None:
-    """Nodes word these errors, and the API recognizes them by their words."""
+    """Nodes word these errors, and say which part of them is a quote."""
     fails = f"echo {PASSWORD}; false"
     box = {"image": "box:1", "init": True, "command": "sleep 1000"}
     once = {"restart_policy": {"condition": "none"}}
@@ -160,6 +160,7 @@ def viewers_get_no_secrets_from_errors(teams: Teams) -> None:
         "health": box | {"healthcheck": {"test": fails, "interval": "1s", "retries": 1}, "deploy": once},
         "hook": box | {"post_start": [{"command": ["sh", "-c", fails]}], "deploy": once},
         "probe": box | {"deploy": {"labels": {"swarm.readiness.exec": fails}}},
+        "program": {"image": "box:1", "command": f"/{PASSWORD}", "deploy": once},
     }
     file = teams.bed.work / "errors.yml"
     file.write_text(json.dumps({"services": services}))
@@ -169,7 +170,7 @@ def viewers_get_no_secrets_from_errors(teams: Teams) -> None:
 
     def check() -> None:
         text = teams.bed.swarmctl(*listing).stdout
-        expect("all three have failed", sum(PASSWORD in line for line in text.splitlines()) == len(services), text)
+        expect("all have failed", sum(PASSWORD in line for line in text.splitlines()) == len(services), text)
         inspect = ("container", "inspect", "errors_probe.1")
         for words in (listing, inspect, ("events", "--since", "1h", "--until", "0s")):
             text = viewer.swarmctl(*words)

@@ -162,7 +162,8 @@ public struct EngineAPI: Sendable {
             throw Failure(
                 .conflict,
                 "update out of sequence: \(what) is at version \(meta.specVersion), the update is based on \(version); "
-                    + "read it again and retry")
+                    + "read it again and retry"
+            ).because(.staleVersion)
         }
     }
 }

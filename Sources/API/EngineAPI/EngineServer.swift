@@ -188,7 +188,7 @@ extension EngineAPI {
             throw RegistryErrorResponse(failure)
         }
         try checkFilters(of: exchange.query)
-        guard case .subject(let subject) = checked else { throw Failure(.notFound, "page not found") }
+        guard case .subject(let subject) = checked else { throw Failure.unknownRoute }
         await record(AuditedCall(exchange.request.method, exchange.target))
         return try await subject.answer(exchange, by: serving(exchange.request))
     }

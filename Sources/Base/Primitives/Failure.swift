@@ -55,6 +55,9 @@ public struct Failure: Error, Sendable, CustomStringConvertible {
     /// One line: what failed, on what, why, and what to do next.
     public var message: String
     public var cause: (any Error)?
+    /// What programs decide by if the code is not enough. Both are empty for most failures. See `RefusalCause`.
+    public var causeName = ""
+    public var causeSubject = ""
 
     public init(_ code: Code, _ message: String, cause: (any Error)? = nil) {
         self.code = code

@@ -122,8 +122,9 @@ struct TaskShell: Sendable {
             }
             // The daemon sends its error in place of the output. 127 also stands for a missing working directory.
             let reason = String(decoding: bytes, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
-            let code = try await engine.get(["exec", id, "json"], as: Docker.Exec.self).ExitCode
-            if code == 127, LegacyText.start(reason).cause?.kind(StartCause.self) != .directoryMissing { return nil }
+            let exec = try await engine.get(["exec", id, "json"], as: Docker.Exec.self)
+            let cause = exec.Cause?.model ?? LegacyText.start(reason).cause
+            if exec.ExitCode == 127, cause?.kind(StartCause.self) != .directoryMissing { return nil }
             throw CommandFailure("cannot start a shell: \(reason.isEmpty ? "it ended without a message" : reason)")
         }
     }

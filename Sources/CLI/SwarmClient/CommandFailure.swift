@@ -21,6 +21,10 @@ package struct CommandFailure: Error, Hashable, CustomStringConvertible {
     package var description: String { message }
     /// The HTTP status, if the daemon rejected the request.
     package var httpStatus: Int?
+    /// Nil if the daemon is too old to state it.
+    package var statedCause: Cause?
+    /// Whether SSH has reached a node whose daemon is stopped or restarting.
+    package var isDaemonSilent = false
     /// Whether a proxy that passes only some of the API's routes has rejected the request.
     package var isBlockedByProxy = false
     /// The requested names of services that the daemon does not know.
@@ -48,7 +52,7 @@ extension CommandFailure {
     /// Why the daemon refused the request.
     package var cause: RefusalCause? { refusalCause?.kind(RefusalCause.self) }
     package var causeSubject: String? { refusalCause?.subject }
-    private var refusalCause: Cause? { LegacyText.refusal(httpStatus: httpStatus ?? 0, message).cause }
+    private var refusalCause: Cause? { statedCause ?? LegacyText.refusal(httpStatus: httpStatus ?? 0, message).cause }
 
     /// The message of any error.
     package static func text(of error: any Error) -> String {

@@ -36,8 +36,11 @@ public struct DecryptedSettings: Hashable, Sendable {
     }
 
     /// A task's error, or a message that may end with one, as a viewer sees it.
-    public func outline(ofError text: String) -> String {
-        !text.isEmpty && list.split(separator: ",").contains(where: Self.isQuoted) ? HiddenLabels.value : text.outline
+    ///
+    /// - Parameter quotedBytes: see `TaskStatus.quotedBytes`.
+    public func outline(ofError text: String, quotedBytes: UInt16 = 0) -> String {
+        if !text.isEmpty, list.split(separator: ",").contains(where: Self.isQuoted) { return HiddenLabels.value }
+        return quotedBytes == 0 ? text.outline : text.hiding(lastBytes: Int(quotedBytes)).withoutVersions
     }
 
     /// Hides the listed settings, except for labels and for those that no viewer sees anyway.

@@ -73,18 +73,14 @@ extension TaskSpec {
 }
 
 extension String {
-    /// Words after which nodes quote a hook, a probe, a health check or a backup's command, and its output.
-    private static let commandMarks = ["post_start", "not ready", "unhealthy container", "command before the backup"]
-
     /// An error or a status message as a viewer sees it.
     public var outline: String { withoutCommands.withoutVersions }
 
-    /// Other messages end with a task's error, so a mark counts anywhere.
-    public var withoutCommands: String {
-        guard let mark = Self.commandMarks.compactMap({ firstRange(of: $0)?.upperBound }).min(),
-            let colon = self[mark...].firstIndex(of: ":")
-        else { return self }
-        return "\(self[..<colon]): \(HiddenLabels.value)"
+    /// For a text that does not state the length of its quote.
+    public var withoutCommands: String { hiding(lastBytes: LegacyText.quotedBytes(of: self)) }
+
+    func hiding(lastBytes count: Int) -> String {
+        count == 0 ? self : "\(dropping(lastBytes: count)): \(HiddenLabels.value)"
     }
 }
 

@@ -10,6 +10,10 @@ public enum CauseText {
     public static let unclearPort = (before: "the image ", after: " exposes ")
     /// In a task's error. These are Docker's words, which `container-init` writes without this module.
     public static let programNotFound = "executable file not found in $PATH"
+    /// The words after which nodes quote a hook, a probe, a health check or a backup's command, and its output.
+    public static let beforeQuotes = [
+        "post_start", "not ready", "unhealthy container", "command before the backup",
+    ]
 
     /// In the message of a node's status.
     public static let certificateExpired = "certificate expired"

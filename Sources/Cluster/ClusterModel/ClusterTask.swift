@@ -249,11 +249,13 @@ public enum TaskState: UInt16, FieldEnum, Hashable, Comparable, Sendable, CaseIt
 /// The last observed status of a task.
 public struct TaskStatus: Hashable, Sendable {
     public var state: TaskState
+    /// The length of the end of ``error`` that quotes a command or its output, which viewers do not get.
+    public var quotedBytes: UInt16 = 0
     public var timestamp: Timestamp
     /// Human-readable description of the current activity.
     public var message: String
-    /// Why the task failed or is waiting; empty if nothing is wrong.
-    public var error: String
+    /// Why the task failed or is waiting; empty if nothing is wrong. Another text resets ``quotedBytes``.
+    public var error: String { didSet { if quotedBytes != 0, error != oldValue { quotedBytes = 0 } } }
     public var statedCause: Cause? {
         get { causeBox?.value }
         set { causeBox = newValue.map(Shared.init) }
@@ -289,6 +291,8 @@ extension TaskStatus: StructMessage {
         try coder.field(5, "container", &container)
         try coder.field(6, "is_serving", &isServing)
         try coder.field(7, "cause", &causeBox)
+        try coder.field(8, "quoted_bytes", &quotedBytes)
+        coder.uses(.quote, if: quotedBytes != 0)
     }
 }
 

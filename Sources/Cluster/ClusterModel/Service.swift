@@ -329,7 +329,10 @@ public struct UpdateStatus: Hashable, Sendable {
     public var state: UpdateState
     public var startedAt: Timestamp
     public var completedAt: Timestamp?
-    public var message: String
+    /// Another text resets ``quotedBytes``.
+    public var message: String { didSet { if quotedBytes != 0, message != oldValue { quotedBytes = 0 } } }
+    /// As ``TaskStatus/quotedBytes``, for a message that repeats a task's error.
+    public var quotedBytes: UInt16 = 0
     public var statedCause: Cause?
     /// Whether the new version has yet to pass its ``CanaryRule``.
     public var isCanary: Bool
@@ -355,6 +358,8 @@ extension UpdateStatus: StructMessage {
         try coder.field(4, "message", &message)
         try coder.field(5, "is_canary", &isCanary)
         try coder.field(6, "cause", &statedCause)
+        try coder.field(7, "quoted_bytes", &quotedBytes)
+        coder.uses(.quote, if: quotedBytes != 0)
     }
 }
 

@@ -68,6 +68,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     /// A commit's warnings, inputs and approval, and the variables and secrets of previews.
     case commitReview
     case notification
+    /// ``TaskStatus/quotedBytes``.
+    case quote
     case nodeCondition
     /// The counts of a ``VolumeCopy``, ``FreezeCost``, and ``VolumeData/isBeingFilled``.
     case refreshCount
@@ -90,7 +92,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
-        case .commitReview: EngineVersion(0, 6, 0)
+        case .commitReview, .quote: EngineVersion(0, 6, 0)
         case .nodeCondition, .notification, .refreshCount, .storedVolume, .deployment, .nodeRoutes, .otherAddress:
             EngineVersion(0, 6, 0)
         }
@@ -164,6 +166,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .refreshCount: "the count of a copy's refreshes"
         case .nodeRoutes: "the routes of a node"
         case .otherAddress: "a node with a separate address for the overlay"
+        case .quote: "an error that quotes a command"
         case .cause: "the cause of a status"
         case .listeningPort: "a start period without a readiness probe"
         }
@@ -213,12 +216,13 @@ extension MessageCoder {
 }
 
 extension Transaction {
-    /// Whether the transaction holds only task status reports without a cause or ports. Any new feature in them
-    /// was already introduced by the tasks.
+    /// Whether the transaction holds only task status reports without a cause, a quote or ports. Any new feature
+    /// in them was already introduced by the tasks.
     private var isOfReports: Bool {
         changes.allSatisfy { change in
             guard case .observeTask(_, let status) = change else { return false }
-            return status.statedCause == nil && status.container?.listeningPorts.isEmpty != false
+            return status.statedCause == nil && status.quotedBytes == 0
+                && status.container?.listeningPorts.isEmpty != false
         }
     }
 

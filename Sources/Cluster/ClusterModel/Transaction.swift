@@ -197,5 +197,6 @@ extension Failure {
             case .tooLarge: .invalidArgument
             }
         self.init(code, refusal.description)
+        if case .stale = refusal { self = because(.staleVersion) }
     }
 }

@@ -113,6 +113,9 @@ public struct ClusterEvent: Hashable, Sendable {
             compare("serving", "\(old.status.isServing)", "\(new.status.isServing)")
             if let code = new.status.container?.exitCode, !found.isEmpty { found["exitcode"] = "\(code)" }
             if !new.status.error.isEmpty, !found.isEmpty { found["error"] = new.status.error }
+            if new.status.quotedBytes != 0, !found.isEmpty {
+                found[ClusterEvent.quotedBytes] = "\(new.status.quotedBytes)"
+            }
         default: break
         }
         return found
@@ -126,4 +129,9 @@ extension ServiceMode {
         case .global, .globalJob: ""
         }
     }
+}
+
+extension ClusterEvent {
+    /// The attribute with the `TaskStatus.quotedBytes` of the attribute `error`.
+    public static let quotedBytes = "error.quoted"
 }

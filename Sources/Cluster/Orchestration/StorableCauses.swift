@@ -16,3 +16,12 @@ extension Cause {
         StoredFeature.refusal(of: [.cause], in: tables) == nil ? self : nil
     }
 }
+
+extension TaskStatus {
+    /// The status without what a node is too old to read.
+    public func storableReport(in tables: ClusterTables) -> TaskStatus {
+        var status = storable(in: tables)
+        if quotedBytes != 0, StoredFeature.refusal(of: [.quote], in: tables) != nil { status.quotedBytes = 0 }
+        return status
+    }
+}

@@ -325,9 +325,10 @@ public struct Agent: Sendable {
         }
     }
 
+    /// - Parameter quote: the end of the failure's text that quotes a command or its output.
     public mutating func onStarted(
         _ id: TaskID, _ result: Result<ContainerStatus, Failure>, cause: TaskCause = .other, subject: String = "",
-        now: Instant,
+        quote: String = "", now: Instant,
         wallClock: Timestamp
     ) -> [Directive] {
         guard let record = records[id], record.phase == .starting else { return [] }
@@ -339,8 +340,8 @@ public struct Agent: Sendable {
                 + reconcile(id, now: now, wallClock: wallClock)
         case .failure(let failure):
             var status = TaskStatus(
-                state: .failed, timestamp: wallClock, message: "starting", error: failure.description,
-                container: record.status.container)
+                state: .failed, timestamp: wallClock, message: "starting", container: record.status.container)
+            status.setError(failure.description.dropping(lastBytes: quote.utf8.count), quoting: quote)
             status.cause = cause
             status.statedCause?.subject = subject
             return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
@@ -386,7 +387,8 @@ public struct Agent: Sendable {
             status.isServing = false
             let line = output.split(whereSeparator: \.isNewline).last { !$0.allSatisfy(\.isWhitespace) }
             status.cause = .unhealthy
-            status.error = Agent.unhealthy + (line.map { ": \($0.prefix(AgentLimits.healthOutputCharacters))" } ?? "")
+            let quote = line.map { ": \($0.prefix(AgentLimits.healthOutputCharacters))" }
+            status.setError(Agent.unhealthy, quoting: quote ?? "")
             return move(id, to: .stopping, status) + [stopDirective(record)]
         case .none, .starting:
             return move(id, to: .running, status)
@@ -410,9 +412,10 @@ public struct Agent: Sendable {
             status.cause = .unhealthy
             let error = record.status.error
             let output = record.status.cause == .unhealthy ? error.dropFirst(Agent.unhealthy.count) : ""
-            status.error = "task: \(Agent.unhealthy) (exit \(exit.code))\(output)"
+            status.setError("task: \(Agent.unhealthy) (exit \(exit.code))", quoting: String(output))
         } else if record.isWantedRunning, record.phase == .stopping {
-            (status.error, status.statedCause) = (record.status.error, record.status.statedCause)
+            status.setError(record.status.unquotedError, quoting: record.status.quote)
+            status.statedCause = record.status.statedCause
         } else if record.isWantedRunning, wasFenced(record.task, exit, now: now) {
             status.error = "killed: \(Agent.unrenewed)"
             status.cause = .managersUnreachable
@@ -423,7 +426,8 @@ public struct Agent: Sendable {
             if exit.code != 0 { status.cause = exit.wasOutOfMemory ? .outOfMemory : .nonZeroExit }
         } else if record.status.lacksPort {
             status.cause = .portClosed
-            status.error = record.status.error.isEmpty ? "stopped while \(record.status.message)" : record.status.error
+            status.setError(record.status.unquotedError, quoting: record.status.quote)
+            if status.error.isEmpty { status.error = "stopped while \(record.status.message)" }
         }
         return move(id, to: .ended, status) + reconcile(id, now: now, wallClock: wallClock)
     }
@@ -668,7 +672,11 @@ extension Agent {
         guard status.state == .running else { return status }
         status.isServing = monitor.isReady
         status.message = monitor.isReady ? "started" : "running, not ready"
-        status.error = monitor.isReady ? "" : monitor.fault.isEmpty ? "not ready yet" : "not ready: \(monitor.fault)"
+        if monitor.isReady || monitor.fault.isEmpty {
+            status.error = monitor.isReady ? "" : "not ready yet"
+        } else {
+            status.setError("not ready", quoting: ": \(monitor.fault)")
+        }
         return status
     }
 

@@ -533,7 +533,8 @@ public actor Worker {
     private func started(_ id: TaskID, _ result: Result<ContainerStatus, TaskFailure>) {
         act {
             $0.onStarted(
-                id, result.mapError(\.failure), cause: result.cause, subject: result.subject, now: $1, wallClock: $2)
+                id, result.mapError(\.failure), cause: result.cause, subject: result.subject, quote: result.quote,
+                now: $1, wallClock: $2)
         }
         if case .success = result { watch(id) }
     }

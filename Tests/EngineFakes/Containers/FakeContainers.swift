@@ -49,7 +49,7 @@ public actor FakeContainers: ContainerPort {
         let name = name.hasPrefix("/") ? String(name.dropFirst()) : name
         if let index = entries.firstIndex(where: { $0.details.name == name || $0.details.id == name }) { return index }
         guard let index = entries.firstIndex(where: { !name.isEmpty && $0.details.id.hasPrefix(name) }) else {
-            throw Failure(.notFound, "No such container: \(name)")
+            throw Failure.noSuchContainer(name)
         }
         return index
     }

@@ -122,7 +122,10 @@ extension Service {
         var service = self
         service.spec = spec.outline(naming: tables.outline(ofPayload:kind:))
         service.previousSpec = previousSpec?.outline(naming: tables.outline(ofPayload:kind:))
-        if let update { service.update?.message = decryptedSettings.outline(ofError: update.message) }
+        if let update {
+            service.update?.message = decryptedSettings.outline(
+                ofError: update.message, quotedBytes: update.quotedBytes)
+        }
         if let rebalance { service.rebalance?.message = decryptedSettings.outline(ofError: rebalance.message) }
         return service
     }
@@ -143,7 +146,9 @@ extension ClusterTask {
         task.spec = spec.outline(decrypted) {
             tables?.outline(ofPayload: $0, kind: $1) ?? VersionedName.outline(of: $0)
         }
-        if !status.error.isEmpty { task.status.error = decrypted.outline(ofError: status.error) }
+        if !status.error.isEmpty {
+            task.status.error = decrypted.outline(ofError: status.error, quotedBytes: status.quotedBytes)
+        }
         return task
     }
 }
@@ -200,7 +205,8 @@ extension ContainerDetails {
         container.task = task?.outline(in: tables)
         (container.command, container.execs) = ([], [])
         container.state.health?.Log = []
-        container.state.error = decrypted.outline(ofError: state.error)
+        container.state.error = decrypted.outline(
+            ofError: state.error, quotedBytes: task?.status.quotedBytes(in: state.error) ?? 0)
         var config = container.definition.config
         (config.Env, config.Cmd, config.Entrypoint, config.Healthcheck) = ([], nil, nil, nil)
         config.Labels = config.Labels?.outline(decrypted)
@@ -268,8 +274,10 @@ extension Rights {
             if event.Action.hasPrefix("exec_") { return nil }
             var event = event
             event.Actor.Attributes = event.Actor.Attributes.outline(DecryptedSettings(labels))
-            event.Actor.Attributes["error"] = event.Actor.Attributes["error"].map(
-                DecryptedSettings(labels).outline(ofError:))
+            let quoted = event.Actor.Attributes.removeValue(forKey: ClusterEvent.quotedBytes).flatMap { UInt16($0) }
+            event.Actor.Attributes["error"] = event.Actor.Attributes["error"].map {
+                DecryptedSettings(labels).outline(ofError: $0, quotedBytes: quoted ?? 0)
+            }
             if ["secret", "config"].contains(event.Type), labels[ClusterTask.stackLabel] != nil,
                 let name = VersionedName(event.Actor.Attributes["name"] ?? "")
             {

@@ -52,6 +52,7 @@ extension BriefAnswer {
         self.init(
             status: HTTPResponse.Status(code: Reply.statusCode(of: failure.code)),
             body: (try? Reply.line(Docker.ErrorBody(message: failure.description))) ?? [])
+        fields += CauseFields.fields(of: failure.refusalCause)
     }
 
     /// The same response for Hummingbird.

@@ -50,10 +50,11 @@ extension EngineAPI {
                     fault = Failure(
                         .unavailable,
                         "\(name.text)\(CauseText.onOneManager)no other manager has a copy yet; see the log of their swarmd"
-                    )
+                    ).because(.imageOnOneManager)
                 }
             } catch let failure as Failure where failure.code == .resourceExhausted {
-                fault = Failure(failure.code, "\(name.text)\(CauseText.onOneManager)\(failure.message)")
+                fault = Failure(failure.code, "\(name.text)\(CauseText.onOneManager)\(failure.message)").because(
+                    .imageOnOneManager)
             }
             progress(APIImageProgress(status: "\(name.tag): digest: \(manifest.digest) size: \(manifest.sizeBytes)"))
         }

@@ -83,7 +83,8 @@ extension EngineAPI {
             asSent && !isOutline && (service.spec.hasSpelling || service.previousSpec?.hasSpelling == true)
         var update = Jobs.update(of: service, tables)
         if isOutline, let message = update?.Message {
-            update?.Message = service.decryptedSettings.outline(ofError: message)
+            let quoted = JobProgress(service, in: tables).failure?.status.quotedBytes(in: message)
+            update?.Message = service.decryptedSettings.outline(ofError: message, quotedBytes: quoted ?? 0)
         }
         let exhausted = tables.exhaustedTasks(of: service)
         return try encoded.text(

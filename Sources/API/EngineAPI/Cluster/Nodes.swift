@@ -113,7 +113,8 @@ extension ClusterModel.Node: UpdatableKind {
                         + "worker before removal")
             }
             if node.status.state == .ready, !force {
-                throw Failure(.failedPrecondition, "node \(node.id) is not down and can't be removed")
+                throw Failure(.failedPrecondition, "node \(node.id) is not down and can't be removed").because(
+                    .nodeNotDown)
             }
             return [.delete(.node(node.id), version: nil)]
         }

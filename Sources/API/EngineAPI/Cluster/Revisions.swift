@@ -188,7 +188,7 @@ extension EngineAPI {
                 conflicts += 1
                 if failure.code == .conflict, conflicts < EngineLimits.writeAttempts + written { continue }
                 guard written > 0 else { throw failure }
-                throw Failure(failure.code, "the change is made in part, so repeat the command: \(failure.message)")
+                throw failure.prefixed("the change is made in part, so repeat the command")
             }
         }
     }

@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
@@ -13,7 +14,7 @@ extension EngineAPI {
             let isOneShot = exchange.query.flag("one-shot") || !container.state.isActive
             let subject = UsageText(id: container.id, name: container.name)
             guard let text = try await Self.usage(of: [subject], containers, isOneShot: isOneShot).first else {
-                throw Failure(.notFound, "No such container: \(name)")
+                throw Failure.noSuchContainer(name)
             }
             return Reply.json(text: text)
         }

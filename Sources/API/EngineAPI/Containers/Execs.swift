@@ -85,5 +85,6 @@ extension Docker.Exec {
             ExitCode: exec.exitCode, Pid: exec.pid)
         (OpenStdin, OpenStdout, OpenStderr) = (request.input, request.output, request.error)
         DetachKeys = request.detachKeys
+        self.Cause = Docker.StatusCause(exec.cause.map { ClusterModel.Cause($0) })
     }
 }

@@ -177,7 +177,7 @@ extension EngineAPI {
                     try await writer.write(try Self.line(Docker.Progress(event)))
                 }
                 if let failure = await failure {
-                    try await writer.write(try Self.line(Docker.Progress(error: "\(failure)")))
+                    try await writer.write(try Self.line(Docker.Progress(failure: failure)))
                 }
                 try await writer.finish(nil)
             })
@@ -205,7 +205,7 @@ extension EngineAPI {
                     if let first { try await writer.write(try Self.line(Docker.Progress(first))) }
                     for await event in events { try await writer.write(try Self.line(Docker.Progress(event))) }
                     if let failure = await pull.value {
-                        try await writer.write(try Self.line(Docker.Progress(error: "\(failure)")))
+                        try await writer.write(try Self.line(Docker.Progress(failure: failure)))
                     }
                 } onCancel: {
                     pull.cancel()
@@ -295,5 +295,12 @@ extension Docker.Distribution {
             Platforms: image.platforms.map {
                 Docker.DistributionPlatform(architecture: $0.architecture, os: $0.os, variant: $0.variant)
             })
+    }
+}
+
+extension Docker.Progress {
+    fileprivate init(failure error: any Error) {
+        self.init(error: "\(error)")
+        self.Cause = Docker.StatusCause((error as? Failure)?.refusalCause ?? ClusterModel.Cause(RefusalCause.other))
     }
 }

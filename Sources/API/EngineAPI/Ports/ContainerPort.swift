@@ -289,6 +289,8 @@ public struct ExecDetails: Sendable {
     /// nil until the exec has exited.
     public var exitCode: Int32?
     public var pid: Int32
+    /// Set if its program could not be started.
+    public var cause: StartCause?
 
     public init(
         id: String, containerID: String, request: APIExecRequest, isRunning: Bool, exitCode: Int32?, pid: Int32

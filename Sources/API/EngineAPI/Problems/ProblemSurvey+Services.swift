@@ -71,11 +71,14 @@ extension ProblemSurvey {
                 since: update.startedAt)
         }
         problem.details = [
-            .init(text: update.message, outline: service.decryptedSettings.outline(ofError: update.message))
+            .init(
+                text: update.message,
+                outline: service.decryptedSettings.outline(ofError: update.message, quotedBytes: update.quotedBytes))
         ]
         if let id = update.causeSubject.flatMap({ TaskID($0) }), let task = tables.tasks[id] {
             // After a rollback, only the task still lists the decrypted settings of its version.
-            problem.details[0].outline = task.decryptedSettings(in: tables).outline(ofError: update.message)
+            problem.details[0].outline = task.decryptedSettings(in: tables).outline(
+                ofError: update.message, quotedBytes: update.quotedBytes)
             if task.status.state == .failed { problem.task = id }
         }
         problem.remedies = [problem.task == nil ? service.tasksRemedy : service.logRemedy]
@@ -189,7 +192,8 @@ extension ProblemSurvey {
             if same.count > ProblemLimits.namedReplicas {
                 places += " and \(same.count - ProblemLimits.namedReplicas) more"
             }
-            let outline = first.task.decryptedSettings(in: tables).outline(ofError: first.text)
+            let outline = first.task.decryptedSettings(in: tables).outline(
+                ofError: first.text, quotedBytes: first.task.status.quotedBytes)
             problem.details.append(.init(text: "\(places): \(first.text)", outline: "\(places): \(outline)"))
         }
         if !rest.isEmpty { problem.details.append(.open("\(rest.count) more with other errors")) }

@@ -85,7 +85,7 @@ enum Route: Sendable {
                 .notFound,
                 "no such volume: \(path[1])/\(path[2]): this command takes only the names of this node's volumes. Run "
                     + "`swarmctl volume \(method == .get ? "inspect" : "rm") \(path[2])` on the node \(path[1])")
-        default: Failure(.notFound, "page not found")
+        default: Failure.unknownRoute
         }
     }
 }

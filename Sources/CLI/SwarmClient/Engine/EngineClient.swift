@@ -226,6 +226,7 @@ package struct EngineClient: Sendable {
         }
         guard response.status.code < 400 else {
             var failure = CommandFailure.refusal(Int(response.status.code), try await EngineClient.collect(response))
+            failure.statedCause = CauseFields.cause { response.headers.first(name: $0) }
             if failure.httpStatus == 404, method != "POST", path.count == 2, path[0] == "services" {
                 failure.missingServices = [path[1]]
             }

@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import Foundation
 package import NIOCore
@@ -74,7 +75,9 @@ package struct EngineConnection {
         while body.count < min(head.bodyLength ?? .max, ClientLimits.answerBytes), let piece = try await next() {
             body += piece.readableBytesView
         }
-        throw CommandFailure.refusal(head.status, body)
+        var failure = CommandFailure.refusal(head.status, body)
+        failure.statedCause = head.cause
+        throw failure
     }
 }
 
@@ -97,6 +100,7 @@ struct AnswerHead: Hashable {
     /// The length of the head in bytes.
     var length: Int
     var hasFrames: Bool
+    var cause: Cause?
 
     /// Returns nil while the head is incomplete.
     init?(_ bytes: [UInt8]) {
@@ -108,8 +112,12 @@ struct AnswerHead: Hashable {
         status = words.count > 1 ? Int(words[1]) ?? 500 : 500
         let fields = lines.dropFirst().map { $0.split(separator: ":", maxSplits: 1).map(String.init) }
         hasFrames = lines.contains { $0.lowercased() == "content-type: application/vnd.docker.multiplexed-stream" }
-        let content = fields.first { $0.count == 2 && $0[0].lowercased() == "content-length" }
-        bodyLength = content.flatMap { Int($0[1].trimmingCharacters(in: .whitespaces)) }
+        let value = { (name: String) -> String? in
+            fields.first { $0.count == 2 && $0[0].lowercased() == name.lowercased() }?[1].trimmingCharacters(
+                in: .whitespaces)
+        }
+        bodyLength = value("Content-Length").flatMap { Int($0) }
+        cause = CauseFields.cause(in: value)
     }
 }
 

@@ -61,9 +61,6 @@ package struct SSHDestination: Hashable, Sendable {
             && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) || signs.contains($0) }
     }
 
-    /// The start of the fault of a node whose daemon is stopped or restarting.
-    package static let silentDaemon = "swarmd does not answer on"
-
     package var arguments: [String] {
         let program = (setsPath ? ["env", "PATH=" + ProgramFolders.path] : []) + ["swarmctl"]
         return arguments(running: program + ["system", "dial-stdio"] + (daemon.map { ["--host", $0] } ?? []))
@@ -81,6 +78,11 @@ package struct SSHDestination: Hashable, Sendable {
         if let user { words += ["-l", user] }
         if let port { words += ["-p", String(port)] }
         return words + ["--", host] + command
+    }
+
+    /// Whether a login has ended because the daemon is stopped or restarting. The other end's only channel is ssh's.
+    static func isDaemonSilent(status: Int32, errors: String) -> Bool {
+        status == CommandFailure.Status.unreachable.rawValue && !errors.contains("Permission denied")
     }
 
     /// Explains why `ssh` ended before the daemon answered.
@@ -101,12 +103,12 @@ package struct SSHDestination: Hashable, Sendable {
         case 255: return "ssh could not connect. Check that \(login) works"
         case CommandFailure.Status.programMissing.rawValue:
             return "swarmctl is not installed on \(host), or not in the PATH of commands that ssh runs there"
-        case CommandFailure.Status.unreachable.rawValue where errors.contains("Permission denied"):
+        case CommandFailure.Status.unreachable.rawValue where !Self.isDaemonSilent(status: status, errors: errors):
             return "the user may not use the daemon's socket on \(host). Log in as root, or add the user to the group "
                 + "swarm there (`usermod -aG swarm \(user ?? "USER")`). If ssh shares an earlier login, end that: "
                 + "`ssh -O exit`"
         case CommandFailure.Status.unreachable.rawValue:
-            return "\(SSHDestination.silentDaemon) \(host) (`systemctl status swarmd` there shows why)"
+            return "swarmd does not answer on \(host) (`systemctl status swarmd` there shows why)"
         default:
             return "`swarmctl system dial-stdio` on \(host) ended with status \(status) and no answer. Check that the "
                 + "user may run commands after \(login)"

@@ -53,7 +53,9 @@ package final class SSHTunnel: Sendable {
             guard link.withLock({ $0 })?.hasEnded != true else { throw CommandFailure(SSHTunnel.loss) }
             return path
         } catch {
-            throw CommandFailure("cannot reach the daemon at \(address): \(error)", status: .unreachable)
+            var failure = CommandFailure("cannot reach the daemon at \(address): \(error)", status: .unreachable)
+            failure.isDaemonSilent = (error as? CommandFailure)?.isDaemonSilent == true
+            throw failure
         }
     }
 
@@ -82,7 +84,9 @@ package final class SSHTunnel: Sendable {
             let (status, errors) = ssh.waitForEnd()
             for descriptor in [listener, stream] { close(descriptor) }
             guard status == CommandFailure.Status.programMissing.rawValue, !destination.setsPath else {
-                throw CommandFailure(destination.fault(status: status, errors: errors))
+                var failure = CommandFailure(destination.fault(status: status, errors: errors))
+                failure.isDaemonSilent = SSHDestination.isDaemonSilent(status: status, errors: errors)
+                throw failure
             }
             var searching = destination
             searching.setsPath = true

@@ -101,7 +101,7 @@ struct UpgradeCommand: EngineCommand {
                 return (engine, id, nodes)
             } catch var failure as CommandFailure
                 where failure.disconnection != nil || failure.httpStatus == 503
-                || failure.message.contains(SSHDestination.silentDaemon)
+                || failure.isDaemonSilent
             {
                 let end = deadline ?? .now + .seconds(MachineLimits.contactSeconds)
                 deadline = end

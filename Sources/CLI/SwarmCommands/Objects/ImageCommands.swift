@@ -383,7 +383,11 @@ package enum ProgressLines {
     private static func show(_ line: ArraySlice<UInt8>, _ isQuiet: Bool, _ toError: Bool) throws {
         guard line.contains(where: { $0 > UInt8(ascii: " ") }) else { return }
         let progress = try DockerJSON.decode(Docker.Progress.self, answer: line)
-        if let error = progress.error { throw CommandFailure(error) }
+        if let error = progress.error {
+            var failure = CommandFailure(error)
+            failure.statedCause = progress.Cause?.model
+            throw failure
+        }
         guard !isQuiet else { return }
         let print = toError ? Console.error : Console.line
         let isTerminal = toError ? Console.isErrorTerminal : Console.isTerminal

@@ -202,6 +202,9 @@ extension Docker.Service {
 extension CommandFailure {
     /// The requested name, if the daemon knows no such container.
     var missingContainer: String? {
-        cause == .noSuchContainer ? causeSubject.map { String($0.prefix { !$0.isWhitespace }) } : nil
+        guard cause == .noSuchContainer, let name = causeSubject?.prefix(while: { !$0.isWhitespace }) else {
+            return nil
+        }
+        return name.isEmpty ? nil : String(name)
     }
 }

@@ -20,8 +20,7 @@ struct UserCommand: AsyncParsableCommand {
 
     /// Replaces the 404 of a daemon that has no such routes.
     static func asking<Value>(_ request: () async throws -> Value) async throws -> Value {
-        do { return try await request() } catch let failure as CommandFailure where failure.message == "page not found"
-        {
+        do { return try await request() } catch let failure as CommandFailure where failure.isUnknownRoute {
             throw CommandFailure("this daemon has no users: upgrade it to 0.5.0 or later")
         }
     }

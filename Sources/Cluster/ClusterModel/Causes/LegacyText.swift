@@ -1,3 +1,5 @@
+public import Primitives
+
 /// A message without a stated cause. Versions before 0.5.0 state none, and managers store none while such a node is in
 /// the cluster. This is the only place that derives a cause from a message's words.
 public enum LegacyText: Hashable, Sendable {
@@ -6,9 +8,10 @@ public enum LegacyText: Hashable, Sendable {
     case node(String)
     case warning(String)
     case certificate(String)
-    /// An error response. As in Docker, it has only a text, whatever the daemon's version.
+    /// An error response of a daemon before 0.6.0, or of Docker's.
     case refusal(httpStatus: Int, String)
-    /// The error of starting a plain container or an exec, which has only a text too.
+    /// The error of starting an exec before 0.6.0, or a plain container. Docker's client defines the exit codes of `run`
+    /// by these words, whatever has failed, and `swarmctl` has the same codes.
     case start(String)
 
     public var cause: Cause? {
@@ -24,6 +27,23 @@ public enum LegacyText: Hashable, Sendable {
         case .start(let text): Self.ofStart(text.lowercased()).map { Cause($0) }
         }
     }
+
+    /// A leader's refusal of a transaction, with the cause that a leader before 0.6.0 does not state.
+    public static func completing(_ failure: Failure) -> Failure {
+        let isStale = failure.causeName.isEmpty && failure.code == .conflict && failure.message.contains(outOfSequence)
+        return isStale ? failure.because(.staleVersion) : failure
+    }
+
+    /// The length of the end of a text that quotes a command or its output, for a text that does not state it. A task's
+    /// error may be at the end of another message, so the words count anywhere.
+    public static func quotedBytes(of text: String) -> Int {
+        guard let words = CauseText.beforeQuotes.compactMap({ text.firstRange(of: $0)?.upperBound }).min(),
+            let colon = text[words...].firstIndex(of: ":")
+        else { return 0 }
+        return text[colon...].utf8.count
+    }
+
+    private static let outOfSequence = "update out of sequence"
 
     private static let taskErrors: [(prefix: String, cause: TaskCause)] = [
         ("waiting until no task uses the former options of volume ", .volumeInUse),
@@ -68,7 +88,7 @@ public enum LegacyText: Hashable, Sendable {
 
     private static func ofRefusal(_ status: Int, _ text: String) -> Cause? {
         if status == 404, text.hasPrefix("page not found") { return Cause(RefusalCause.unknownRoute) }
-        if status == 409, text.contains("update out of sequence") { return Cause(RefusalCause.staleVersion) }
+        if status == 409, text.contains(outOfSequence) { return Cause(RefusalCause.staleVersion) }
         if text.hasSuffix("is not down and can't be removed") { return Cause(RefusalCause.nodeNotDown) }
         if text.contains(CauseText.onOneManager) { return Cause(RefusalCause.imageOnOneManager) }
         return part(of: text, after: "No such container: ", upTo: "\n")

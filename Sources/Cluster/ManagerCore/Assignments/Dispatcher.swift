@@ -276,7 +276,9 @@ public struct Dispatcher: Sendable {
             // task as lost.
             let endsAgain = task.status.state.isTerminal && report.status.state != task.status.state
             if endsAgain, !isMutant("LOST_END_REPORTED_AGAIN") { return nil }
-            return (report.task, report.status.bounded.storable(in: tables).timed(behind: task.status, now: wallClock))
+            return (
+                report.task, report.status.bounded.storableReport(in: tables).timed(behind: task.status, now: wallClock)
+            )
         }
         return stride(from: 0, to: own.count, by: AssignmentLimits.statusesPerTransaction).map { start in
             let end = min(start + AssignmentLimits.statusesPerTransaction, own.count)

@@ -7,6 +7,10 @@ extension TaskStatus {
         var status = self
         status.message = message.cut(to: AssignmentLimits.statusTextBytes)
         status.error = error.cut(to: AssignmentLimits.statusTextBytes)
+        if quotedBytes != 0 {
+            let unquoted = unquotedError.utf8.count
+            status.quotedBytes = UInt16(clamping: status.error.utf8.count - unquoted)
+        }
         status.statedCause = statedCause.map {
             Cause(
                 name: $0.name.cut(to: AssignmentLimits.causeBytes),
@@ -57,6 +61,10 @@ extension [Change] {
     /// The reports without the fields of the newest version that they use.
     var forOlderNodes: [Change] {
         let older = map { change -> Change in
+            if case .observeTask(let id, var status) = change {
+                status.quotedBytes = 0
+                return .observeTask(id, status)
+            }
             guard case .observeNode(let id, let status, var description?) = change else { return change }
             description.volumes = description.volumes?.map { $0.isCounted ? $0.uncounted : $0 }
             description.conditions = []

@@ -114,7 +114,7 @@ struct RebalancePass {
 
     private func failure(_ slots: SlotTable) -> String? {
         func text(_ task: ClusterTask, _ what: String) -> String {
-            "the task \(task.id) \(what)" + (task.status.error.isEmpty ? "" : ": \(task.status.error)")
+            "the task \(task.id) \(what)" + (task.status.error.isEmpty ? "" : ": \(task.status.unquotedError)")
         }
         if let failed = tables.tasks(of: service.id).first(where: { $0.hasFailed && isMoved($0) }) {
             return text(failed, "failed")

@@ -95,6 +95,8 @@ struct UpdatePass {
             var restored = try ServiceUpdates.rolledBack(service, in: tables, now: now, message: "\(event) \(reason)")
             let kind: UpdateCause = service.isTestingCanary ? .canaryTakenBack : .taskFailed
             restored.update?.statedCause = Cause(kind, subject: subject).storable(in: tables)
+            let quoted = quotedBytes(of: restored.update?.message ?? "", failed: task)
+            restored.update?.quotedBytes = quoted
             batch.add(.update(.service(restored), bySpec: true))
         } catch {
             let cause = Cause(task == nil ? UpdateCause.other : .taskFailed, subject: subject)
@@ -431,12 +433,23 @@ struct UpdatePass {
             state: state, startedAt: startedAt ?? service.update?.startedAt ?? now, completedAt: completedAt,
             message: message, isCanary: isCanary)
         status.statedCause = (cause ?? (service.isRollingBack ? service.update?.knownCause : nil))?.storable(in: tables)
+        status.quotedBytes = quotedBytes(of: message, failed: cause.flatMap { TaskID($0.subject) })
         var updated = service
         updated.update = status
         if completedAt != nil { updated.provenPorts = currentPorts }
         // The state distinguishes rollbacks from updates, so a new message must not change it.
         if service.isRollingBack, state == .updating { updated.update?.state = .rollbackStarted }
         if updated != service { batch.add(.update(.service(updated), bySpec: false)) }
+    }
+
+    /// The ``UpdateStatus/quotedBytes`` of a message that repeats a task's error, or ends with the present message.
+    private func quotedBytes(of message: String, failed task: TaskID?) -> UInt16 {
+        // A stored quote shows that every node reads them.
+        if let status = task.flatMap({ tables.tasks[$0]?.status }) { return status.quotedBytes(in: message) }
+        guard let present = service.update, present.quotedBytes != 0, message.hasSuffix(present.message) else {
+            return 0
+        }
+        return present.quotedBytes
     }
 }
 

@@ -1,4 +1,5 @@
 import ClusterMessages
+import ClusterModel
 import ClusterWire
 import Consensus
 import GRPCCore
@@ -127,7 +128,7 @@ final class LeaderCall: Sendable {
         switch outcome.result {
         case .applied(let index): waiter.continuation.resume(returning: index)
         case .notLeader: waiter.continuation.resume(throwing: Failure(.unavailable, "the leader has changed"))
-        case .refused(let failure): waiter.continuation.resume(throwing: failure)
+        case .refused(let failure): waiter.continuation.resume(throwing: LegacyText.completing(failure))
         }
     }
 

@@ -1,3 +1,4 @@
+import ClusterModel
 import ContainerRuntime
 import EngineAPI
 import LaunchProtocol
@@ -12,6 +13,7 @@ actor ExecTable {
         var request: APIExecRequest
         var program: RunningProgram?
         var exitCode: Int32?
+        var cause: StartCause?
         var isStarted = false
         /// The exec's terminal, held while the program runs so that it can be resized. Nil without a terminal.
         var terminal: SharedDescriptor?
@@ -47,9 +49,11 @@ actor ExecTable {
 
     func details(_ id: String) throws(Failure) -> ExecDetails {
         let entry = try find(id)
-        return ExecDetails(
+        var details = ExecDetails(
             id: id, containerID: entry.containerID, request: entry.request,
             isRunning: entry.isStarted && entry.exitCode == nil, exitCode: entry.exitCode, pid: entry.program?.pid ?? 0)
+        details.cause = entry.cause
+        return details
     }
 
     /// The ids of the container's execs that have not exited.
@@ -72,6 +76,7 @@ actor ExecTable {
             program = try await container.run(ProgramRequest(entry.request, isDetached: isDetached))
         } catch {
             let code = (error as? LaunchFailure)?.execExitCode ?? LaunchFailure.notExecutable
+            entries[id]?.cause = (error as? LaunchFailure)?.startCause ?? .other
             end(id, code: code)
             onEnd(code)
             throw (error as? LaunchFailure).map { Failure(.invalidArgument, "exec failed: \($0)") } ?? error
@@ -113,6 +118,14 @@ extension LaunchFailure {
         guard exitCode == LaunchFailure.runtimeFailed else { return exitCode }
         return stage == "chdir" && errno == Errno.noSuchFile.rawValue
             ? LaunchFailure.notFound : LaunchFailure.notExecutable
+    }
+
+    fileprivate var startCause: StartCause {
+        switch exitCode {
+        case LaunchFailure.notFound: .programMissing
+        case LaunchFailure.notExecutable: .notExecutable
+        default: execExitCode == LaunchFailure.notFound ? .directoryMissing : .other
+        }
     }
 }
 

@@ -83,9 +83,8 @@ struct NetworkTable: Hashable, Sendable {
         if let exact = members.first(where: { $0.value.id == name || $0.value.name == name }) { return exact.key }
         let found = name.isEmpty ? [] : members.filter { $0.value.id.hasPrefix(name) }
         guard let only = found.first, found.count == 1 else {
-            throw Failure(
-                found.isEmpty ? .notFound : .invalidArgument,
-                found.isEmpty ? "No such container: \(text)" : "Multiple IDs found with provided prefix: \(text)")
+            if found.isEmpty { throw Failure.noSuchContainer(text) }
+            throw Failure(.invalidArgument, "Multiple IDs found with provided prefix: \(text)")
         }
         return only.key
     }
@@ -368,7 +367,7 @@ extension NetworkTable {
                     links[alias.lowercased()] = target.lowercased()
                     continue
                 }
-                throw Failure(error.code, "could not get container for \(target): \(error.message)")
+                throw error.prefixed("could not get container for \(target)")
             }
             // Store the id, which survives a rename of the other container.
             for name in [alias, target] { links[name.lowercased()] = other.shortID }

@@ -1,3 +1,4 @@
+import ClusterModel
 public import Primitives
 
 /// Validates, generates and looks up container names.
@@ -39,7 +40,7 @@ public enum ContainerNames {
         return place
     }
 
-    public static func unknown(_ text: String) -> Failure { Failure(.notFound, "No such container: \(text)") }
+    public static func unknown(_ text: String) -> Failure { Failure.noSuchContainer(text) }
 
     /// Generates a name of two words, with a numeric suffix if all attempts collide.
     static func madeUp(seed: UInt64, isTaken: (String) -> Bool) -> String {

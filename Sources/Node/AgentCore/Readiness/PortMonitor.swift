@@ -85,7 +85,8 @@ struct PortMonitor: Sendable {
         }
         if status.state == .starting, age < AgentLimits.unreportedPortWait {
             // Most programs listen within this time, and their start then needs no further report.
-            (status.message, status.error, status.statedCause) = (former.message, former.error, former.statedCause)
+            (status.message, status.statedCause) = (former.message, former.statedCause)
+            status.setError(former.unquotedError, quoting: former.quote)
             status.timestamp = former.timestamp
             return
         }

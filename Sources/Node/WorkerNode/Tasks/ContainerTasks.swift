@@ -494,13 +494,13 @@ extension LocalImages {
 
 /// A service's post_start and pre_stop hooks.
 extension ContainerTasks {
-    /// - Throws: ``Failure`` naming the first hook that fails, unless the container itself has exited meanwhile.
+    /// - Throws: ``TaskFailure`` naming the first hook that fails, unless the container itself has exited meanwhile.
     private func runStartHooks(of task: ClusterTask, in container: Container) async throws {
         for hook in task.spec.container.startHooks {
             guard let fault = await fault(of: hook, in: container, within: WorkerLimits.startHookTime) else { continue }
             // If the container has exited, report that exit instead of the hook that died with it.
             if try await container.wait(upTo: WorkerLimits.containerEndWait) != nil { return }
-            throw Failure(.failedPrecondition, "\(CauseText.postStart)\(fault)")
+            throw TaskFailure(ofStartHook: fault)
         }
     }
 

@@ -11,12 +11,24 @@ struct TaskFailure: Error, CustomStringConvertible {
     let cause: TaskCause
     let subject: String
     let failure: Failure
+    /// The end of the description that quotes a command or its output.
+    private(set) var quote = ""
 
     /// An error that already has a cause keeps it.
     init(_ error: any Error, _ cause: TaskCause = .other, subject: String = "") {
         self.subject = (error as? TaskFailure)?.subject ?? subject
         self.cause = (error as? TaskFailure)?.cause ?? cause
         failure = (error as? TaskFailure)?.failure ?? Failure(wrapping: error)
+        quote = (error as? TaskFailure)?.quote ?? ""
+        if let launch = error as? LaunchFailure, launch.stage == "exec" {
+            quote = String(description.dropFirst(launch.stage.count))
+        }
+    }
+
+    /// - Parameter fault: the hook's command and its output.
+    init(ofStartHook fault: String) {
+        self.init(Failure(.failedPrecondition, CauseText.postStart + fault))
+        quote = ": " + fault
     }
 
     var description: String { failure.description }
@@ -30,6 +42,7 @@ struct TaskFailure: Error, CustomStringConvertible {
 extension Result where Failure == TaskFailure {
     var cause: TaskCause { if case .failure(let error) = self { error.cause } else { .other } }
     var subject: String { if case .failure(let error) = self { error.subject } else { "" } }
+    var quote: String { if case .failure(let error) = self { error.quote } else { "" } }
 }
 
 /// Tells launch failures that the image causes from those that a retry may mend. Pure.

@@ -8,13 +8,13 @@ extension Docker {
         public var Name: String
         public var Subject: String?
 
-        init?(_ cause: ClusterModel.Cause?) {
+        public init?(_ cause: ClusterModel.Cause?) {
             guard let cause else { return nil }
             Name = cause.name
             Subject = cause.subject.nonEmpty
         }
 
-        fileprivate var model: ClusterModel.Cause { .init(name: Name, subject: Subject ?? "") }
+        public var model: ClusterModel.Cause { .init(name: Name, subject: Subject ?? "") }
     }
 }
 

@@ -121,6 +121,8 @@ extension Docker {
         public var progressDetail: ProgressDetail?
         public var errorDetail: ErrorBody?
         public var error: String?
+        /// Not in Docker's API: the cause of the error.
+        public var Cause: StatusCause?
         public init(id: String? = nil, status: String? = nil, progressDetail: ProgressDetail? = nil) {
             self.id = id
             self.status = status

@@ -110,6 +110,8 @@ extension Docker {
         public var ContainerID: String
         public var DetachKeys: String
         public var Pid: Int32
+        /// Not in Docker's API: why the program could not be started.
+        public var Cause: StatusCause?
 
         public init(
             ID: String, ContainerID: String, ProcessConfig: Process, Running: Bool, ExitCode: Int32?, Pid: Int32
