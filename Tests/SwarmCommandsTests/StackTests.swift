@@ -178,6 +178,21 @@ import Testing
         }
     }
 
+    @Test func aDryRunAcceptsTheAddressOfALaterServiceInANewNetwork() async throws {
+        let text = """
+            services:
+              app: {image: web, networks: [back]}
+              names: {image: web, networks: {back: {ipv4_address: 172.29.7.254}}}
+            networks: {back: {ipam: {config: [{subnet: 172.29.7.0/24}]}}}
+            """
+        try await FakeEngine.serve { engine in
+            try await withFile(text) { file, _ in
+                let run = try await swarmctl("stack", "deploy", "--dry-run", "-c", file, "app", on: engine)
+                #expect(run.stdout.contains("172.29.7.254") && !run.stdout.contains("ignored"), "\(run)")
+            }
+        }
+    }
+
     /// Compatible with versions that ignored addresses.
     @Test func anAddressThatIsRefusedIsNamedAndIgnored() async throws {
         let text = """

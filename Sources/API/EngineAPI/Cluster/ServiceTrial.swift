@@ -53,6 +53,8 @@ struct ServiceTrial {
     private var tables: ClusterTables
     private let now: Timestamp
     private let id: () -> UInt128
+    /// The networks that are yet to be created.
+    private var expectedNetworks: Set<NetworkID> = []
     private var results: [(name: String, result: Result)] = []
 
     init(_ tables: ClusterTables, now: Timestamp, id: @escaping () -> UInt128) {
@@ -152,11 +154,13 @@ struct ServiceTrial {
     private mutating func withObjectsToBeMade(_ docker: Docker.ServiceSpec) throws(Failure) -> Docker.ServiceSpec {
         var docker = docker
         for (index, attachment) in (docker.TaskTemplate?.Networks ?? []).enumerated() {
-            guard let id = NetworkID(attachment.Target ?? ""), tables.networks[id] == nil, PredefinedNetwork(id) == nil
-            else { continue }
-            try apply(.create(.network(ClusterModel.Network(id: id, spec: NetworkSpec(name: id.description)))))
+            guard let id = NetworkID(attachment.Target ?? ""), PredefinedNetwork(id) == nil else { continue }
+            if tables.networks[id] == nil {
+                try apply(.create(.network(ClusterModel.Network(id: id, spec: NetworkSpec(name: id.description)))))
+                expectedNetworks.insert(id)
+            }
             // The placeholder's subnet is unknown, so drop the fixed address.
-            docker.TaskTemplate?.Networks?[index].IPv4Address = nil
+            if expectedNetworks.contains(id) { docker.TaskTemplate?.Networks?[index].IPv4Address = nil }
         }
         for (index, reference) in (docker.TaskTemplate?.ContainerSpec?.Secrets ?? []).enumerated() {
             guard let id = SecretID(reference.SecretID ?? ""), tables.secrets[id] == nil else { continue }
