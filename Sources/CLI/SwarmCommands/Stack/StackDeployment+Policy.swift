@@ -26,7 +26,13 @@ struct PolicyVerdict: Hashable {
         let all = lifts.compactMap { $0 }
         guard !all.isEmpty else { return lines }
         let part = all.count == lifts.count ? "this" : "a part of this"
-        return lines + ["An administrator can allow \(part): \(Allowance.command(all, stack: stack))"]
+        let command = Allowance.command(all, stack: stack)
+        // A host name is public once it is served, even if it comes from an encrypted file.
+        Console.spare(all.filter { $0.kind == .host }.map(\.description))
+        if Console.masked(command) != command {
+            lines.append("Replace \(ClearText.mask) with the value in the encrypted file.")
+        }
+        return lines + ["An administrator can allow \(part): \(command)"]
     }
 
     var failure: CommandFailure {
