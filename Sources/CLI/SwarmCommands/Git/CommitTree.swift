@@ -41,7 +41,7 @@ struct CommitTree: Hashable, Sendable {
         guard submodules.isEmpty else {
             throw CommandFailure(
                 "the commit has submodules, which are not fetched: \(submodules.joined(separator: ", ")). Commit their "
-                    + "files to this repository, as `git subtree add` does, or fetch them with ADD in a Dockerfile")
+                    + "files to this repository, as `git subtree add` does, or clone them with RUN in a Dockerfile")
         }
     }
 
