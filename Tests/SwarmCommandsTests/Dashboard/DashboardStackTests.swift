@@ -108,6 +108,31 @@ import Testing
         try await engine.cluster.tables().services.sorted.map(\.spec.name).sorted()
     }
 
+    @Test func `The editor keeps decrypted values without showing them`() async throws {
+        let text = """
+            services:
+              web:
+                image: "web:1"
+                command: [serve, --key=hunter3]
+                environment: {A: 1, DB: "hunter2 $$x"}
+                deploy: {labels: {swarm.stack.encrypted: "command,environment.DB"}}
+            """
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            _ = try await lines(try await client.deploy(try await previewed(text, client)))
+            let shown = try await client.stackSource("app").compose
+            #expect(!shown.contains("hunter") && shown.contains("DB=${ENCRYPTED_web_DB:?}"), "\(shown)")
+            #expect(try await client.preview(StackDraft(name: "app", compose: shown)).isSame)
+            _ = try await lines(
+                try await client.deploy(try await previewed(shown.replacing("A=1", with: "A=2"), client)))
+            let container = try await engine.cluster.tables().service(named: "app_web")?.spec.task.container
+            #expect(container?.environment == ["A=2", "DB=hunter2 $x"])
+            #expect(container?.arguments == ["serve", "--key=hunter3"])
+            let other = await refusal { _ = try await client.preview(StackDraft(name: "other", compose: shown)) }
+            #expect(other.contains("ENCRYPTED_web"), "\(other)")
+        }
+    }
+
     @Test func `A draft is previewed as by stack diff, deployed, and edited`() async throws {
         try await FakeEngine.serve { engine in
             let client = try client(engine)

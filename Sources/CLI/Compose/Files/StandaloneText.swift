@@ -1,12 +1,14 @@
 extension ComposeLoader {
     /// Loads a compose text that has no folder and no environment, such as one from a browser.
     ///
-    /// - Throws: ``ComposeError`` also for a setting that needs a file, a folder or a variable.
-    public static func load(standalone file: ComposeFile, stack: String) throws(ComposeError) -> StackPlan {
-        var reader = YAMLReader(file: file.name, variables: ["COMPOSE_PROJECT_NAME": stack])
+    /// - Throws: ``ComposeError`` also for a setting that needs a file, a folder or another variable than those given.
+    public static func load(standalone file: ComposeFile, stack: String, variables: [String: String] = [:])
+        throws(ComposeError) -> StackPlan
+    {
+        var reader = YAMLReader(file: file.name, variables: variables.merging(["COMPOSE_PROJECT_NAME": stack]) { $1 })
         reader.budget.startClock()
         try StandaloneText.check(Field(root: try reader.read(file.bytes)))
-        let loader = ComposeLoader(stack: stack, environment: [:], folder: "/") { _ in
+        let loader = ComposeLoader(stack: stack, environment: variables, folder: "/") { _ in
             throw UnreadableFile.other("this text cannot use files")
         }
         return try loader.load([file])

@@ -34,12 +34,21 @@ async function deploy(draft, closed, tell) {
   throw new Error("The connection has ended. The deployment may go on: look at the stack before you try again.");
 }
 
+// What becomes of an edit of a stack that comes from git.
+function overwriting(source) {
+  if (!source) return "";
+  const when = source.Kind === "pushed" ? "The next git push"
+    : source.State === "paused" ? `Once you resume it, ${source.Branch}` : `The next deployment from ${source.Branch}`;
+  return `This stack comes from git. ${when} overwrites what you change here: commit the change to keep it.`;
+}
+
 // `edited` is the name of an existing stack, if the editor begins with its text.
 function deployView(closed, edited = "") {
   const name = element("input", {name: "stack", required: true, spellcheck: false, value: edited, readOnly: edited !== ""});
   const compose = element("textarea", {name: "compose", required: true, spellcheck: false, wrap: "off", placeholder: exampleStack});
   const notes = element("p", {className: "busy cost"}), state = element("p", {className: "cost", role: "status"});
   const output = element("pre", {className: "output", tabIndex: 0, ariaLabel: "Difference and progress"}), line = commandLine();
+  const overwritten = element("p", {className: "busy cost", role: "note"});
   const prune = element("input", {name: "prune", type: "checkbox"});
   const preview = element("button", {}, "Show the difference"), start = button("Deploy", null, "primary");
   // Ends the wait for the deployment that is under way.
@@ -47,7 +56,7 @@ function deployView(closed, edited = "") {
   const stop = Object.assign(button("Stop waiting", () => waiting.abort()), {hidden: true});
   const form = element("form", {className: "editor"}, box("", element("label", {}, "Stack", name),
     element("label", {}, "Compose file", compose), box("controls", preview, start, stop,
-      element("label", {}, prune, "Remove what the file lacks"))), box("", notes, state, output, line));
+      element("label", {}, prune, "Remove what the file lacks"))), box("", overwritten, notes, state, output, line));
   const typed = () => ({name: name.value, compose: compose.value, prune: prune.checked});
   // The draft whose difference is on the screen. Only that one can be deployed.
   let seen = null, isDeploying = false;
@@ -91,7 +100,8 @@ function deployView(closed, edited = "") {
   };
   offer(null);
   if (edited) working("Reading the stack…", async () => {
-    const source = await read(address("stack", {name: edited}), changeSeconds);
+    const [source, sources] = await Promise.all([read(address("stack", {name: edited}), changeSeconds), read("sources")]);
+    put(overwritten, overwriting(sources.find(row => row.Stack === edited)));
     compose.value = compose.defaultValue = source.compose;
     put(notes, source.notes.join("\n"));
     tell("");

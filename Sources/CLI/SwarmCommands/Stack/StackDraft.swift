@@ -17,11 +17,12 @@ package struct StackDraft: Codable, Hashable {
     fileprivate var prunes: Bool { prune == true }
 
     /// - Throws: ``CommandFailure`` with line and column.
-    fileprivate func plan() throws -> StackPlan {
+    fileprivate func plan(_ objects: StackObjects) throws -> StackPlan {
         let plan: StackPlan
         do {
             plan = try ComposeLoader.load(
-                standalone: ComposeFile(name: "compose.yml", bytes: Array(compose.utf8)), stack: name)
+                standalone: ComposeFile(name: "compose.yml", bytes: Array(compose.utf8)), stack: name,
+                variables: KeptValues(of: name, objects).variables)
         } catch { throw CommandFailure(error.description) }
         guard !plan.isBlank else { throw CommandFailure("no services to deploy: add some under services:") }
         return plan
@@ -118,9 +119,11 @@ extension EngineClient {
             failure.httpStatus = 404
             throw failure
         }
-        var source = try StackText(name, objects, procedures: try await procedures(ofStack: name))
+        let kept = KeptValues(of: name, objects)
+        var source = try StackText(name, kept.objects, procedures: try await procedures(ofStack: name))
+        kept.complete(&source)
         do {
-            var deployment = try deployment(of: try StackDraft(name: name, compose: source.compose).plan())
+            var deployment = try deployment(of: try StackDraft(name: name, compose: source.compose).plan(objects))
             // The preview that precedes a deployment shows the warnings.
             source.note(
                 try await Console.$sink.withValue(Console.Sink { _ in }) { try await deployment.preview(prunes: false) }
@@ -132,11 +135,12 @@ extension EngineClient {
     }
 
     package func preview(_ draft: StackDraft) async throws -> StackDraftPreview {
-        let plan = try draft.plan()
+        let objects = try await stackObjects()
+        let plan = try draft.plan(objects)
         var deployment = try deployment(of: plan)
         try await deployment.refuseNewRepositories()
         // The fingerprint is taken first, so that a concurrent change invalidates it.
-        let seen = draft.fingerprint(plan, try await stackObjects())
+        let seen = draft.fingerprint(plan, objects)
         let output = Mutex("")
         let isSame = try await Console.$sink.withValue(Console.Sink { text in output.withLock { $0 += text } }) {
             plan.warnings.print()
@@ -154,7 +158,7 @@ extension EngineClient {
     /// - Returns: the plan for ``run(_:_:)``.
     /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview.
     package func confirmedPlan(of draft: StackDraft) async throws -> StackPlan {
-        let plan = try draft.plan()
+        let plan = try draft.plan(try await stackObjects())
         try await checkSeen(draft, plan)
         return plan
     }

@@ -1,0 +1,72 @@
+import Access
+import Compose
+import DockerSchema
+
+/// The values of encrypted files in a running stack. The editor's text has a variable in place of each, so that the
+/// browser never gets them, and an edit keeps them. Pure.
+struct KeptValues {
+    /// The stack's objects, with the variables in the specs of its services.
+    private(set) var objects: StackObjects
+    /// The values by the names of their variables.
+    private(set) var variables: [String: String] = [:]
+    /// The settings with decrypted values for which there is no variable.
+    private var shown: [String] = []
+
+    private static let replaced = ["environment", "command", "entrypoint", "healthcheck"]
+
+    init(of stack: String, _ objects: StackObjects) {
+        self.objects = objects
+        let named = objects.services.enumerated().map { (index: $0, name: $1.Spec.Name ?? "") }
+        for (index, name) in named.sorted(by: { $0.name < $1.name }) where !objects.services[index].isPreDeploy {
+            let spec = objects.services[index].Spec
+            guard spec.Labels?[StackLabels.namespace] == stack, let list = spec.Labels?[StackLabels.encrypted],
+                var container = spec.TaskTemplate?.ContainerSpec
+            else { continue }
+            replace(in: &container, DecryptedSettings(spec.Labels ?? [:]), of: String(name.trimmingPrefix("\(stack)_")))
+            self.objects.services[index].Spec.TaskTemplate?.ContainerSpec = container
+            let others = list.split(separator: ",").filter { !Self.replaced.contains(String($0.prefix { $0 != "." })) }
+            shown += others.map { "\($0) of \(name)" }
+        }
+    }
+
+    private mutating func replace(
+        in container: inout Docker.ContainerSpec, _ listed: DecryptedSettings, of service: String
+    ) {
+        let environment = container.Env?.map { line -> String in
+            let name = line.prefix { $0 != "=" }
+            let value = String(line.dropFirst(name.count + 1))
+            guard listed.contains("environment.\(name)"), !value.isEmpty else { return line }
+            return "\(name)=" + variable("\(service)_\(name)", for: value)
+        }
+        container.Env = environment
+        if listed.contains("entrypoint") { container.Command = words(container.Command, "\(service)_entrypoint") }
+        if listed.contains("command") { container.Args = words(container.Args, "\(service)_command") }
+        if listed.contains("healthcheck.test"), let test = container.Healthcheck?.Test {
+            // The first word is CMD or CMD-SHELL.
+            container.Healthcheck?.Test = test.prefix(1) + (words(Array(test.dropFirst()), "\(service)_test") ?? [])
+        }
+    }
+
+    /// The cluster knows that a list has a decrypted value, but not in which of its words.
+    private mutating func words(_ words: [String]?, _ stem: String) -> [String]? {
+        words?.enumerated().map { $1.isEmpty ? $1 : variable("\(stem)_\($0 + 1)", for: $1) }
+    }
+
+    /// The variable is a required one, so that `stack deploy` refuses a copy of the text instead of emptying a password.
+    private mutating func variable(_ stem: String, for value: String) -> String {
+        var name = "ENCRYPTED_" + String(stem.map { $0.isASCII && ($0.isLetter || $0.isNumber) ? $0 : "_" })
+        while variables[name] != nil { name += "_" }
+        variables[name] = value
+        return "${\(name):?}"
+    }
+
+    /// Takes back the escaping of the variables in a text that was written from ``objects``, and explains them.
+    func complete(_ text: inout StackText) {
+        for name in variables.keys { text.compose.replace("$${\(name):?}", with: "${\(name):?}") }
+        if !variables.isEmpty {
+            text.notes.append(
+                "Each ${ENCRYPTED_…} stands for a value of an encrypted file. Leave it as it is to keep that value.")
+        }
+        if !shown.isEmpty { text.notes.append("The text shows decrypted values in: \(shown.joined(separator: ", ")).") }
+    }
+}
