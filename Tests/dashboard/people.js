@@ -42,15 +42,27 @@ const roles = {
   async deployer() {
     await see("#caller", "ann\ndeploys");
     await visitAll();
-    await see("table", "Start the blog");
+    await see("table", "Write the first post");
     await shoot("stacks");
     await press("blog");
     await see(".story", "Bea Baker");
     await see(".story", "blog_web: deploy.replicas 1 → 2");
     await see("[aria-label=Previews]", "Try a dark theme");
+    await see(".sites", "http://blog.test");
+    await see("[aria-label=History]", "blog_web: other files in /www");
+    await see("[aria-label=History]", "Start the blog");
+    if (text("[aria-label=History]").includes("sha256")) throw new Error("the history shows digests");
     await shoot("source");
+    all(".digests summary")[0].click();
+    await see("[aria-label=History]", "sha256");
+    await press("Edit");
+    await see("[role=note]", "The next deployment from main overwrites");
+    await shoot("edit");
+    history.back();
     await press("Roll back to revision 1");
     await see(".cost", "deploy.replicas 2 → 1");
+    await see(".cost", '"Start the blog" by Bea Baker');
+    await shoot("rollback");
     await confirmWith("Roll back", "swarmctl stack rollback --to 1 blog");
     await see(".story", "paused");
     await press("Resume");

@@ -73,8 +73,10 @@ same "authors of a service" "root ann ann" "$(root service history --format '{{.
 # MARK: The dashboard
 
 commit() {
-    compose "$1" >"$work/blog/compose.yml"
-    git -C "$work/blog" add compose.yml
+    compose "$1" | sed 's|^    stop_signal.*|&\n    volumes: ["./www:/www:ro"]\n    x-http: {host: blog.test, port: 80}|' >"$work/blog/compose.yml"
+    mkdir -p "$work/blog/www"
+    echo "$2" >"$work/blog/www/index.html"
+    git -C "$work/blog" add .
     git -C "$work/blog" -c user.name="Bea Baker" -c user.email=bea@example.com commit -qm "$2"
 }
 git init -q -b main "$work/blog"
@@ -83,11 +85,16 @@ git -C "$work/blog" checkout -qb feature/dark
 commit two "Try a dark theme"
 on n1 git daemon --export-all --listen=127.0.0.1 --base-path="$work" &
 await "the git server" 3 sh -c "swarmctl lab exec --dir $dir n1 -- git ls-remote git://127.0.0.1/blog | wc -l"
+root stack allow blog --http-host blog.test >/dev/null
 root git follow blog git://127.0.0.1/blog --previews 'feature/*' --preview-domain blog.test >/dev/null
 await "the branches are deployed" "deployed
 deployed" root git ls --format '{{.State}}'
 same "the commit in the history" "git $(git -C "$work/blog" rev-parse --short=12 main)" \
     "$(root stack history --format '{{.Author}} {{.Commit}}' blog)"
+git -C "$work/blog" checkout -q main
+commit one "Write the first post"
+root git sync blog >/dev/null
+await "the second commit" "Write the first post" root git inspect --format '{{.Deployed.Subject}}' blog
 as ann service scale -q blog_web=2 >/dev/null
 
 (umask 077 && echo "correct horse battery" >"$work/password")

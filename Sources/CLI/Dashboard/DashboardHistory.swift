@@ -12,8 +12,13 @@ struct DashboardHistory: Codable, Hashable {
         var since: String
         var author: String?
         var commit: String?
+        /// The commit's subject and author, if the stack's source still remembers it.
+        var subject: String?
+        var committer: String?
         /// One line for each service that differs from the revision before.
         var changes: [String]
+        /// The same with digests; empty if that is no different.
+        var exactChanges: [String]
         /// The same for a rollback from the present to this revision.
         var rollback: [String]
         var failed: [String]
@@ -23,6 +28,8 @@ struct DashboardHistory: Codable, Hashable {
     var revisions: [Revision]
     var source: SourceView?
     var previews: [SourceView]
+    /// The URLs at which the front door serves the stack.
+    var addresses: [String] = []
     /// One line for each service that differs from the deployed commit.
     var drift: [String]
     /// Rows of `swarmctl audit`, newest first.
@@ -35,19 +42,24 @@ struct DashboardHistory: Codable, Hashable {
         _ revisions: [AccessJSON.Revision], source: SourceView?, previews: [SourceView],
         activity: [AccessJSON.AuditEntry], networks: [String: String]
     ) {
-        func lines(_ old: AccessJSON.Revision?, _ new: AccessJSON.Revision) -> [String] {
+        func lines(
+            _ old: AccessJSON.Revision?, _ new: AccessJSON.Revision, text: (FieldChange) -> String? = ChangeWords.plain
+        ) -> [String] {
             guard let old else { return [] }
-            return RevisionListing.lines(from: old.plain, to: new.plain, network: { networks[$0] ?? $0 }) {
-                // The page shows environments only on request, because they may hold passwords.
-                $0.field.hasPrefix("environment.") && $0.new != nil
-                    ? "\($0.field) \($0.old == nil ? "added" : "changed")" : $0.text
-            }
+            return RevisionListing.lines(from: old.plain, to: new.plain, network: { networks[$0] ?? $0 }, text: text)
         }
+        let runs = [source?.Deployed, source?.Attempt].compactMap { $0 } + (source?.History ?? [])
         self.revisions = revisions.enumerated().map { index, revision in
-            Revision(
+            let before = revisions.dropFirst(index + 1).first
+            let (changes, exact) = (lines(before, revision), lines(before, revision, text: ChangeWords.exact))
+            let run = runs.first { $0.Commit == revision.Commit }
+            let rollback = lines(revisions.first, revision)
+            return Revision(
                 number: revision.Number, since: revision.Since, author: revision.Author, commit: revision.Commit,
-                changes: lines(revisions.dropFirst(index + 1).first, revision),
-                rollback: lines(revisions.first, revision), failed: revision.Failed ?? [])
+                subject: run?.Subject, committer: run?.Author, changes: changes,
+                exactChanges: exact == changes ? [] : exact,
+                rollback: rollback.isEmpty ? lines(revisions.first, revision, text: ChangeWords.exact) : rollback,
+                failed: revision.Failed ?? [])
         }
         let deployed = revisions.first { $0.Number == source?.Deployed?.Revision }
         let differences = revisions.first.map { lines(deployed, $0) } ?? []
@@ -77,10 +89,18 @@ extension EngineClient {
         let log = try await unlessMissing {
             try await auditLog([("stack", name), ("tail", "\(DashboardLimits.auditEntries)")])
         }
-        return DashboardHistory(
-            revisions ?? [], source: sources.first { $0.Stack == name },
-            previews: sources.filter { $0.PreviewOf == name }, activity: log?.Entries ?? [],
-            networks: try await networkNames())
+        var source = sources.first { $0.Stack == name }
+        if source != nil {
+            let whole = try await unlessMissing { try await get(["stacks", name, "source"], as: SourceView.self) }
+            // The rest has the webhook's secret, which the page does not need.
+            source?.History = whole?.History
+        }
+        var history = DashboardHistory(
+            revisions ?? [], source: source, previews: sources.filter { $0.PreviewOf == name },
+            activity: log?.Entries ?? [], networks: try await networkNames())
+        let services = Set(revisions?.first?.Services.compactMap(\.Name) ?? [])
+        history.addresses = try await unlessMissing { try await addresses(ofServices: services) } ?? []
+        return history
     }
 
     /// Daemons without roles make everybody an administrator.

@@ -37,6 +37,32 @@ import Testing
         #expect(history.drift == [changed])
     }
 
+    @Test func `Changes are told in words, with their digests apart`() throws {
+        let (old, new) = (String(repeating: "a1", count: 32), String(repeating: "b2", count: 32))
+        var source = SourceView(Stack: "shop", Kind: .followed, Branch: "main", State: .deployed)
+        source.History = [SourceView.Deployment(Commit: "abc", Author: "Ann", Subject: "Go", Time: "", By: "n1")]
+        var revisions = [
+            try revision(2, "web:1@sha256:\(new)", key: "a"), try revision(1, "web:1@sha256:\(old)", key: "a"),
+        ]
+        revisions[0].Commit = "abc"
+        let history = DashboardHistory(revisions, source: source, previews: [], activity: [], networks: [:])
+        let newest = history.revisions[0]
+        #expect(
+            newest.changes == ["shop_web: another build of web:1"] && newest.exactChanges.first?.contains(new) == true)
+        #expect(newest.subject == "Go" && newest.committer == "Ann" && history.revisions[1].subject == nil)
+        #expect(history.revisions[1].rollback == newest.changes)
+    }
+
+    @Test(arguments: [
+        ("secrets.key", "shop_key-0123abcd", "shop_key-4567abcd", "other content in the secret key"),
+        ("volumes./www", "shop/files@sha256:01, read only", "shop/files@sha256:23, read only", "other files in /www"),
+        ("image", "web:202601011200", "web:202601021200", "image web:202601011200 → web:202601021200"),
+        ("deploy.labels.swarm.stack.build", "01", "23", ""),
+    ])
+    func `A change loses its digests`(field: String, old: String, new: String, words: String) {
+        #expect(ChangeWords.plain(FieldChange(field: field, old: old, new: new)) ?? "" == words)
+    }
+
     @Test func `Scripts find the columns of a history where they were`() throws {
         func titles(_ author: String?, isForTerminal: Bool) throws -> [String] {
             RevisionListing.listing(

@@ -17,6 +17,11 @@ const sourceColumns = [
   {title: "State", text: row => row.State, mood: row => row.State && sourceMood(row)},
 ];
 const breaking = texts => texts.flatMap((text, index) => index ? [element("br"), text] : [text]);
+// A wildcard is no address that a browser can open.
+const siteLinks = texts => texts.filter(text => /^https?:\/\//.test(text)).map(text => text.includes("*") ? text : link(text, text));
+const attemptTitles = {deploying: "Being deployed", failed: "Failed commit", held: "Held commit"};
+const revisionChanges = row => [...breaking(row.changes), ...row.exactChanges.length ? [element("details", {className: "digests"},
+  element("summary", {}, "Digests"), ...breaking(row.exactChanges))] : []];
 
 function stacksView(closed) {
   const problem = element("p", {className: "bad"});
@@ -53,7 +58,8 @@ const isFollowed = source => Boolean(source) && source.Kind !== "pushed";
 const rollBackStack = (name, revision, source, done) => act({
   title: `Roll back ${name} to revision ${revision.number}`, verb: "Roll back", path: "stack/rollback", done,
   same: () => command("stack", "rollback", "--to", revision.number, name), wish: () => ({name, revision: revision.number}),
-  cost: () => [...revision.rollback, "Networks, secrets, configs and volumes stay as they are.",
+  cost: () => [...revision.subject ? [`The stack returns to the commit "${revision.subject}" by ${revision.committer}.`] : [],
+    ...revision.rollback, "Networks, secrets, configs and volumes stay as they are.",
     ...isFollowed(source) ? ["The stack no longer follows its branch, until you resume it."] : []].join("\n"),
 });
 
@@ -83,14 +89,15 @@ const activityTable = () => table([
 function stackStory(closed, name) {
   let story = null, services = 0;
   const about = facts(), why = element("p", {className: "cost"}), problem = element("p", {className: "bad"});
-  const drift = element("p", {className: "cost busy"});
+  const drift = element("p", {className: "cost busy"}), sites = element("p", {className: "sites"});
   const previews = table([stackColumn, ...sourceColumns, {title: "Address", isLong: true, parts: row =>
-    breaking((row.Deployed?.Addresses ?? []).filter(text => /^https?:\/\//.test(text)).map(text => link(text, text)))},
+    breaking(siteLinks(row.Deployed?.Addresses ?? []))},
   ], "", row => row.Stack);
   const revisions = table([
     {title: "Revision", text: row => String(row.number)}, {title: "Since", text: row => clock(row.since)},
-    longField("Author", "author"), {title: "Commit", text: row => shortCommit(row.commit)},
-    {title: "Changes", isLong: true, parts: row => breaking(row.changes)},
+    {title: "Author", isLong: true, text: row => row.committer ?? row.author},
+    {title: "Commit", isLong: true, text: row => commitText(row.commit && {Commit: row.commit, Subject: row.subject ?? ""})},
+    {title: "Changes", isLong: true, parts: revisionChanges},
     {title: "Failed", isLong: true, text: row => row.failed.join(", "), mood: () => "bad"},
     {title: "", parts: ({number, rollback}) => !mayDeploy(name) || !rollback.length ? [] : [Object.assign(
       button("Roll back", () => rollBackStack(name, story.revisions.find(row => row.number === number), story.source, refresh)),
@@ -105,8 +112,13 @@ function stackStory(closed, name) {
     try { story = await read(address("history", {name})); } catch (error) { return put(problem, error.message); }
     const {source} = story, run = source?.Deployed;
     put(problem, "");
-    about.show([["Source", sourceText(source)], ["Branch", source?.Branch], ["State", source?.State], ["Commit", commitText(run)],
-      ["Author", run?.Author], ["Deployed", run && `${clock(run.Time)} by ${run.By}`], ["Next commit", commitText(source?.Attempt)]]);
+    // The state is that of the attempt, if there is one, and must not be taken for that of the commit that runs.
+    const attempt = source?.Attempt && [attemptTitles[source.State] ?? "Next commit", commitText(source.Attempt)];
+    about.show([["Source", sourceText(source)], ["Branch", source?.Branch], ["Running commit", commitText(run)],
+      ["Author", run?.Author], ["Deployed", run && `${clock(run.Time)} by ${run.By}`], ...attempt ? [attempt] : [],
+      ["State", source?.State]]);
+    const links = siteLinks(story.addresses).flatMap(part => [part, " "]);
+    if (sites.textContent !== links.map(part => part.textContent ?? part).join("")) sites.replaceChildren(...links);
     put(why, source?.State !== "drifted" && source?.Why || "");
     why.className = `cost ${sourceMoods[source?.State] ?? "busy"}`;
     put(drift, story.drift.length ? ["Changed by hand since this commit:", ...story.drift].join("\n") : "");
@@ -120,7 +132,7 @@ function stackStory(closed, name) {
   }
   repeat(storySeconds, closed, refresh);
   return {
-    controls: mayDeploy(name) ? [follow, remove] : [], above: box("story", about, why, drift, problem),
+    controls: mayDeploy(name) ? [follow, remove] : [], above: box("story", sites, about, why, drift, problem),
     below: [previewPart, section("History", [], revisions), activityPart],
     show(number) { [services, remove.hidden] = [number, !number]; },
   };

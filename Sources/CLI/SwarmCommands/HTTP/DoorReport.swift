@@ -107,6 +107,12 @@ extension EngineClient {
         DoorReport(status: try await newer { try await get(EngineClient.doorPath, as: Docker.HTTPStatus.self) })
     }
 
+    /// The URLs at which the front door serves these services.
+    package func addresses(ofServices names: Set<String>) async throws -> [String] {
+        let status = try await get(EngineClient.doorPath, as: Docker.HTTPStatus.self)
+        return DoorReport(status: status).only(names).status.Routes.filter { $0.RedirectsTo == nil }.map(\.url)
+    }
+
     /// Says what the routes will cause, before they are created. Fails if the daemon would ignore them.
     func announceRoutes(of specs: [ServiceSpec]) async throws {
         let claims = specs.flatMap(\.httpClaims)

@@ -132,7 +132,7 @@ package enum RevisionListing {
 
     /// One line for each service that differs.
     package static func lines(
-        from old: Docker.Revision, to new: Docker.Revision, network: (String) -> String, text: (FieldChange) -> String
+        from old: Docker.Revision, to new: Docker.Revision, network: (String) -> String, text: (FieldChange) -> String?
     ) -> [String] {
         func byName(_ revision: Docker.Revision) -> [String: Docker.ServiceSpec] {
             Dictionary(revision.Services.map { ($0.Name ?? "", $0) }) { first, _ in first }
@@ -142,7 +142,8 @@ package enum RevisionListing {
             switch (before[name], after[name]) {
             case (let old?, let new?):
                 let changes = SpecFields(old, network: network).changes(to: SpecFields(new, network: network))
-                return changes.isEmpty ? nil : "\(name): " + changes.map(text).joined(separator: ", ")
+                    .compactMap(text)
+                return changes.isEmpty ? nil : "\(name): " + changes.joined(separator: ", ")
             case (nil, _): return "\(name) added"
             default: return "\(name) removed"
             }

@@ -1,0 +1,37 @@
+import Foundation
+import SwarmCommands
+
+/// A change of a service as people say it: without digests, and without the values of variables. Pure.
+enum ChangeWords {
+    /// The change with its digests. The page shows environments only on request, because they may hold passwords.
+    static func exact(_ change: FieldChange) -> String {
+        guard change.field.hasPrefix("environment."), change.new != nil else { return change.text }
+        return "\(change.field) \(change.old == nil ? "added" : "changed")"
+    }
+
+    /// Nil for a label that a deployment keeps for itself.
+    static func plain(_ change: FieldChange) -> String? {
+        if ownLabels.contains(where: change.field.contains) { return nil }
+        if change.field.hasPrefix("environment.") { return exact(change) }
+        var short = change
+        (short.old, short.new) = (change.old.map(withoutDigests), change.new.map(withoutDigests))
+        guard short.old == short.new, change.old != change.new else { return short.text }
+        let name = change.field.drop { $0 != "." }.dropFirst()
+        return switch change.field.prefix(while: { $0 != "." }) {
+        case "image": "another build of \(short.new ?? "")"
+        case "secrets": "other content in the secret \(name)"
+        case "configs": "other content in the config \(name)"
+        case "volumes": "other files in \(name)"
+        default: "\(change.field) changed"
+        }
+    }
+
+    private static let ownLabels = ["labels.swarm.stack.", "labels.com.docker.stack."]
+
+    /// Removes an image's digest, a tag that is a commit or a hash, and the version of a stack's secret or config.
+    private static func withoutDigests(_ text: String) -> String {
+        text.replacingOccurrences(
+            of: "@sha256:[0-9a-f]+|:(?=[0-9]*[a-f])[0-9a-f]{12,}\\b|-[0-9a-f]{8}(?=$|,)", with: "",
+            options: .regularExpression)
+    }
+}
