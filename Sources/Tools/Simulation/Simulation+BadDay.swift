@@ -58,18 +58,17 @@ extension Simulation {
             let since = badDay.waitingSince[task.id] ?? now
             badDay.waitingSince[task.id] = since
             guard isCalm ? since + Self.answerDelay < now : options.isBadDay && chance.percent(isAsked ? 5 : 1),
-                let mount = SlotMount.all(of: service, in: tables).first
+                let mount = awaitedMount(of: task, service, tables)
             else { continue }
             badDay.waitingSince[task.id] = nil
-            return use(
-                chance.percent(15) ? nil : chance.pick(mount.candidates(in: tables)), at: mount, through: process)
+            return use(chance.percent(15) ? nil : candidate(for: mount, tables), at: mount, through: process)
         }
     }
 
     /// - Parameter source: nil for `--empty`.
     private func use(_ source: VolumeCandidate?, at mount: SlotMount, through process: ManagerProcess) {
         let (tables, isForced) = (process.tables, !isCalm && chance.percent(30))
-        guard let database = mount.service.spec.task.database else { return }
+        guard let database = mount.database else { return }
         let command =
             "volume use \(mount.slotName) of \(database): \(source.map { "\($0.node.id)/\($0.volume.name)" } ?? "--empty")"
         let use = VolumeUse(mount, isForced: isForced, in: tables, now: wallClock(of: process.id))
@@ -108,14 +107,15 @@ extension Simulation {
         if chance.percent(50) {
             // The product knows the service of an anonymous volume again by its running task.
             let runs = tables.tasks(of: service.id).contains { $0.status.state == .running && $0.spec == own }
-            guard own.volumeName != nil || runs else { return }
+            let isNamed = own.container.mounts.allSatisfy { $0.folderName != nil }
+            guard isNamed || runs else { return }
             var spec = service.spec
             spec.name = "store-\(number)"
             begin("rename \(service.spec.name) of \(database) to \(spec.name)")
             let renamed = Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
             let removal = Change.delete(.service(service.id), version: service.meta.version)
             // `docker stack deploy` leaves the former service, and `removeTwins` follows later.
-            let isPruned = own.volumeName == nil || chance.percent(50)
+            let isPruned = !isNamed || chance.percent(50)
             propose((isPruned ? [removal] : []) + [.create(.service(renamed))], through: process, as: .serviceRenamed)
         } else if case .volume(_, _, let definition) = own.container.mounts[0].source,
             tables.services.sorted.count(where: { $0.spec.task.database == database }) == 1
@@ -172,7 +172,7 @@ extension Simulation {
     /// Restores a backup in place, or on another node if the volume's is lost.
     private func restoreVolume(of service: Service, through process: ManagerProcess) {
         let tables = process.tables
-        guard let name = service.spec.task.volumeName, let database = service.spec.task.database,
+        guard let (name, database) = namedVolume(of: service),
             let backup = chance.pick(badDay.volumeBackups.filter { $0.folder.volume.name == name }),
             let identity = backup.folder.identity, tables.holders(ofVolume: name).count <= 1
         else { return }
@@ -207,7 +207,7 @@ extension Simulation {
     }
 
     private func removeVolume(of service: Service, _ tables: ClusterTables) {
-        guard let name = service.spec.task.volumeName, let database = service.spec.task.database,
+        guard let (name, database) = namedVolume(of: service),
             let node = tables.holders(ofVolume: name).first, let agent = idleAgent(of: node, volume: name, tables),
             let folder = agent.volumes.folders.removeValue(forKey: name), let identity = folder.identity
         else { return }
@@ -224,7 +224,9 @@ extension Simulation {
     private func idleAgent(of node: Node, volume name: String, _ tables: ClusterTables) -> SimulatedAgent? {
         guard node.status.state == .ready, let agent = agent(node.id), agent.session != nil, !agent.isUsed(name),
             agent.volumes.folders[name].map({ $0.volume.copy == nil && !$0.isLocked }) ?? true,
-            !tables.tasks(on: node.id).contains(where: { $0.desiredState <= .running && $0.spec.volumeName == name }),
+            !tables.tasks(on: node.id).contains(where: {
+                $0.desiredState <= .running && $0.dataMounts.contains { $0.name == name }
+            }),
             !tables.transfers.contains(where: { $0.phase.isMoving && $0.volumes.contains(name) })
         else { return nil }
         return agent

@@ -79,12 +79,12 @@ extension Simulation {
         for change in changes {
             switch change {
             case .update(.task(let task), _), .create(.task(let task)):
-                guard let database = task.spec.database, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
+                guard task.spec.database != nil, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
                     continue
                 }
                 // A rename does not wait for a volume whose first write is not reported yet.
                 let unwritten = tables.nodes.sorted.flatMap(tables.ownVolumes).filter {
-                    $0.data?.isWritten == false && $0.data?.asideOf == "" && $0.name != task.spec.volumeName
+                    $0.data?.isWritten == false && $0.data?.asideOf == "" && !task.spec.names($0.name)
                 }
                 let placement = DataChecker.Placement(
                     time: now,
@@ -94,7 +94,9 @@ extension Simulation {
                         origins(in: tables.nodes.sorted.flatMap { $0.description?.volumes ?? [] }.filter(facts.isKnown))
                     ), protected: Set(facts.protected.filter { $0.value <= tables.index }.keys))
                 dataChecker.note(placement, of: task.id)
-                dataChecker.noteSurvivors(agents.flatMap(\.volumes.sorted).map(\.content), of: database, at: now)
+                for database in task.dataMounts.map(\.database) {
+                    dataChecker.noteSurvivors(agents.flatMap(\.volumes.sorted).map(\.content), of: database, at: now)
+                }
             case .update(.cluster(let cluster), _):
                 for new in cluster.transfers
                 where !tables.transfers.contains(where: {
@@ -109,10 +111,16 @@ extension Simulation {
 
     /// Notes that an operator goes on without a node. Its leases hold all the same, unless the operator forces them.
     func noteOverruling(of node: NodeID, for database: String, unlessLeasedIn tables: ClusterTables?) {
+        let first = DataMount.first(besides: database)
         let isLeased = tables?.cluster?.leases.contains {
-            $0.node == node && $0.isAcknowledged && tables?.services[$0.slot.service]?.spec.task.database == database
+            $0.node == node && $0.isAcknowledged
+                && tables?.services[$0.slot.service]?.spec.task.dataMounts(ofSlot: $0.slot.number).first?.database
+                    == String(first)
         }
-        if isLeased != true { dataChecker.noteOverruling(of: node, for: database, at: now) }
+        if isLeased == true { return }
+        for other in [database] + facts.databases.values.filter({ DataMount.first(besides: $0) == first }) {
+            dataChecker.noteOverruling(of: node, for: other, at: now)
+        }
     }
 
     /// Notes what a backup lacks at its restore.
@@ -145,7 +153,7 @@ extension Simulation {
             $0.source == node && $0.phase.isSending && tables.nodes[$0.target]?.copy(for: $0)?.dataTime != nil
         }.flatMap(\.volumes)
         for mount in tables.services.sorted.flatMap({ SlotMount.all(of: $0, in: tables) }) {
-            guard let database = mount.service.spec.task.database,
+            guard let database = mount.database,
                 !copied.contains(mount.binding?.volume ?? mount.pattern ?? "")
             else { continue }
             let candidates = mount.candidates(in: tables)
@@ -190,7 +198,7 @@ extension Simulation {
                     noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
                 }
             case (.service(let service), nil):
-                facts.abandoned.formUnion(facts.databases.filter { $0.value == service.spec.task.database }.keys)
+                facts.abandoned.formUnion(facts.databases.filter { service.spec.task.owns($0.value) }.keys)
             case (_, .volume(let record)):
                 guard let origin = facts.origins[record.binding.identity.lineage] else { continue }
                 facts.protected[origin] =
@@ -279,7 +287,7 @@ extension Simulation {
                 .map(\.content)
         }
         let isProtected = decision?.tables.services.sorted.contains { service in
-            service.spec.standbyInterval != nil && service.spec.task.volumeName == folder.volume.name
+            service.spec.standbyInterval != nil && service.spec.task.names(folder.volume.name)
         }
         // A node may obey late, after the service was removed and the copy that replaced this one was deleted too.
         let origin = folder.content.origin

@@ -7,6 +7,7 @@ import Primitives
 extension Simulation {
     private static let stepInterval: Microseconds = 300_000
     private static let volumeServices = 3
+    static let mostReplicas: UInt64 = 3
 
     func planVolumeSteps() {
         scheduler.after(Self.stepInterval) { [self] in
@@ -53,6 +54,40 @@ extension Simulation {
             cluster = move?.cluster
         }
         return cluster.map { [.update(.cluster($0), bySpec: false)] } ?? []
+    }
+
+    /// The slots that the service has, or gets again when it is scaled up.
+    func slots(of service: Service) -> [UInt64] {
+        service.spec.task.hasDataPerSlot ? Array(1...Self.mostReplicas) : [1]
+    }
+
+    /// Draws nothing for a single element, so that runs without replicas and further mounts do not depend on those.
+    private func pickAny<Element>(_ elements: [Element]) -> Element? {
+        elements.count > 1 ? chance.pick(elements) : elements.first
+    }
+
+    /// One of the volumes that the service's slots mount by name.
+    func namedVolume(of service: Service) -> (name: String, database: String)? {
+        let mounts = slots(of: service).flatMap(service.spec.task.dataMounts)
+        return pickAny(mounts.compactMap { mount in mount.name.map { ($0, mount.database) } })
+    }
+
+    /// The mount for which an operator answers a waiting task: one whose data is not in place, if there is one.
+    func awaitedMount(of task: ClusterTask, _ service: Service, _ tables: ClusterTables) -> SlotMount? {
+        let all = SlotMount.all(of: service, in: tables).filter {
+            $0.slot == task.slot || !service.spec.task.hasDataPerSlot
+        }
+        if service.spec.task.container.mounts.count == 1 { return all.first }
+        let missing = all.filter { $0.binding != nil && $0.place(in: tables) == nil }
+        return pickAny(missing.isEmpty ? all : missing)
+    }
+
+    /// The data that an operator chooses, on the node of the slot's other volumes if there is some; nil for `--empty`.
+    func candidate(for mount: SlotMount, _ tables: ClusterTables) -> VolumeCandidate? {
+        let all = mount.candidates(in: tables)
+        let places = SlotMount.all(of: mount.service, in: tables)
+            .filter { $0.slot == mount.slot && $0.target != mount.target }.compactMap { $0.place(in: tables)?.id }
+        return chance.pick(places.isEmpty ? all : all.filter { places.contains($0.node.id) })
     }
 
     /// A database's server with a new volume, or a second program on the volume of one.

@@ -19,35 +19,39 @@ extension SimulatedAgent {
         case arriving
     }
 
-    /// The running containers that have a volume, sorted by task.
-    var writers: [DataChecker.Writer] {
-        volumes.claims.keys.filter { containers[$0]?.state == .running }.sorted().compactMap(writer)
-    }
+    /// The volumes of the running containers, sorted by task.
+    var writers: [DataChecker.Writer] { writingTasks.flatMap(writers(of:)) }
 
-    func writer(_ task: TaskID) -> DataChecker.Writer? {
-        guard let claim = volumes.claims[task], let database = claim.task.spec.database,
-            let content = volumes.folders[claim.name]?.content
-        else { return nil }
-        return .init(
-            task: task, database: database, isServer: claim.task.spec.isServer, node: id,
-            volume: claim.task.spec.volumeName, content: content, desiredState: desiredState(of: task))
+    private var writingTasks: [TaskID] { volumes.claims.keys.filter { containers[$0]?.state == .running }.sorted() }
+
+    /// One for each mount.
+    func writers(of task: TaskID) -> [DataChecker.Writer] {
+        guard let claim = volumes.claims[task] else { return [] }
+        return claim.volumes.compactMap { name, mount in
+            guard let content = volumes.folders[name]?.content else { return nil }
+            return .init(
+                task: task, database: mount.database, isServer: claim.task.spec.isServer, node: id,
+                volume: mount.name, content: content, desiredState: desiredState(of: task))
+        }
     }
 
     func isUsed(_ name: String, besides own: TaskID? = nil) -> Bool {
         volumes.claims.contains { task, claim in
-            guard claim.name == name, task != own, let container = containers[task] else { return false }
+            guard task != own, claim.volumes.contains(where: { $0.name == name }), let container = containers[task]
+            else { return false }
             return container.state == .running || container.state == .created && daemon?[task]?.phase != .ended
         }
     }
 
-    /// Lets each running container write once, whether or not the daemon is running.
+    /// Lets each running container write once to all its volumes, whether or not the daemon is running.
     func writeToVolumes() {
         volumes.claims = volumes.claims.filter { containers[$0.key] != nil }
-        for task in writers.map(\.task) {
-            guard let name = volumes.claims[task]?.name else { continue }
-            volumes.folders[name]?.content.writes.append(world.nextWrite())
-            volumes.folders[name]?.volume.data?.isWritten = true
-            if let writer = writer(task) { world.dataChecker.noteWrite(of: writer) }
+        for task in writingTasks {
+            for name in volumes.claims[task]?.names ?? [] where volumes.folders[name] != nil {
+                volumes.folders[name]?.content.writes.append(world.nextWrite())
+                volumes.folders[name]?.volume.data?.isWritten = true
+            }
+            for writer in writers(of: task) { world.dataChecker.noteWrite(of: writer) }
         }
     }
 
@@ -57,7 +61,9 @@ extension SimulatedAgent {
     func claimVolume(of task: ClusterTask) {
         attempt { [self] () throws(Obstacle) in
             // A choice waits for the predecessor's end, so a successor claims its volume only at its start.
-            if case .carryOut = admission(of: task), task.desiredState < .running { return createContainer(of: task) }
+            for mount in task.dataMounts where task.desiredState < .running {
+                if case .carryOut = admission(of: task, at: mount) { return createContainer(of: task) }
+            }
             try claim(for: task)
             createContainer(of: task)
         } orFail: { [self] failure, cause in
@@ -69,7 +75,7 @@ extension SimulatedAgent {
         attempt { [self] () throws(Obstacle) in
             if let task = daemon?[id]?.task, containers[id] != nil {
                 if volumes.claims[id] == nil { try claim(for: task) }
-                if let name = volumes.claims[id]?.name { try checkStart(of: task, on: name) }
+                for (name, mount) in volumes.claims[id]?.volumes ?? [] { try checkStart(of: task, on: name, at: mount) }
             }
             started(id)
         } orFail: { [self] failure, cause in
@@ -97,36 +103,46 @@ extension SimulatedAgent {
         }
     }
 
-    private func binding(of task: ClusterTask) -> VolumeBinding? {
-        task.volumeBindings.first { task.spec.volumeName ?? $0.volume == $0.volume }
+    private func binding(of task: ClusterTask, at mount: DataMount) -> VolumeBinding? {
+        task.volumeBindings.first { mount.name == nil ? $0.target == mount.target : $0.volume == mount.name }
     }
 
-    private func admission(of task: ClusterTask) -> VolumeAdmission {
-        VolumeAdmission(binding(of: task), among: volumes.folders.values.map(\.volume))
+    private func admission(of task: ClusterTask, at mount: DataMount) -> VolumeAdmission {
+        VolumeAdmission(binding(of: task, at: mount), among: volumes.folders.values.map(\.volume))
     }
 
-    private func checkStart(of task: ClusterTask, on name: String) throws(Obstacle) {
+    private func checkStart(of task: ClusterTask, on name: String, at mount: DataMount) throws(Obstacle) {
         if volumes.folders[name]?.volume.copy != nil {
             throw isArriving(name) ? .arriving : .refused("the volume \(name) has not arrived", .other)
         }
         if volumes.folders[name]?.isAnonymous == true, isUsed(name, besides: task.id) {
             throw .busy("another task still writes to \(name)", .other)
         }
-        guard [.start, .create].contains(admission(of: task)), binding(of: task)?.volume ?? name == name else {
+        guard [.start, .create].contains(admission(of: task, at: mount)),
+            binding(of: task, at: mount)?.volume ?? name == name
+        else {
             throw .refused("the volume \(name) has other data", .volumeMissing)
         }
     }
 
     private func claim(for task: ClusterTask) throws(Obstacle) {
-        guard let database = task.spec.database else { return }
-        let (binding, user) = (binding(of: task), "\(task.serviceName).\(task.slot)")
-        let name = task.spec.volumeName ?? binding?.volume ?? anonymousVolume(for: task, user)
-        let target = task.spec.volumeName == nil ? task.spec.container.mounts[0].target : ""
-        if let binding, case .carryOut(let choice) = admission(of: task) {
+        var claimed: [(name: String, mount: DataMount)] = []
+        for mount in task.dataMounts { claimed.append((try claim(mount, for: task), mount)) }
+        if !claimed.isEmpty { volumes.claims[task.id] = .init(task: task, volumes: claimed) }
+    }
+
+    /// - Returns: the volume's name.
+    private func claim(_ mount: DataMount, for task: ClusterTask) throws(Obstacle) -> String {
+        let (binding, user, database) = (
+            binding(of: task, at: mount), "\(task.serviceName).\(task.slot)", mount.database
+        )
+        let name = mount.name ?? binding?.volume ?? anonymousVolume(for: task, user, at: mount.target)
+        let target = mount.name == nil ? mount.target : ""
+        if let binding, case .carryOut(let choice) = admission(of: task, at: mount) {
             try carryOut(choice, of: binding, target: target, for: database)
         }
         try checkClaimable(name, by: task)
-        if case .refuse(let reason) = admission(of: task) {
+        if case .refuse(let reason) = admission(of: task, at: mount) {
             world.coverage.note(.agentRefusedOtherData)
             throw .refused(reason.message(volume: name), .volumeMissing)
         }
@@ -134,16 +150,19 @@ extension SimulatedAgent {
         var folder = volumes.folders[name] ?? world.newFolder(name, for: database, target: target)
         (folder.volume.usedAt, folder.volume.usedBy) = (wallClock, user)
         folder.volume.data?.origin = .task
-        if task.spec.isServer { folder.volume.service = task.serviceID }
+        // A server's image declares its first mount as a `VOLUME`.
+        if mount.name == nil || task.spec.isServer && mount.target == task.spec.container.mounts[0].target {
+            folder.volume.service = task.serviceID
+        }
         volumes.folders[name] = folder
-        volumes.claims[task.id] = (name, task)
         describeVolumes()
+        return name
     }
 
     /// The volume that the slot's former task has left, or a new name.
-    private func anonymousVolume(for task: ClusterTask, _ user: String) -> String {
+    private func anonymousVolume(for task: ClusterTask, _ user: String, at target: String) -> String {
         let own = volumes.sorted.filter {
-            $0.isAnonymous && $0.volume.service == task.serviceID && $0.volume.usedBy == user
+            $0.volume.data?.target == target && $0.volume.service == task.serviceID && $0.volume.usedBy == user
         }
         .sorted { $0.creation > $1.creation }.map(\.volume)
         let name = (own.first { $0.data?.isWritten == true } ?? own.first)?.name

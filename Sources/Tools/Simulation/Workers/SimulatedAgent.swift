@@ -386,7 +386,7 @@ extension SimulatedAgent {
         }
         containers[id]?.state = .running
         world.coverage.note(.containerStarted)
-        if let writer = writer(id) { world.checkStart(of: writer) }
+        for writer in writers(of: id) { world.checkStart(of: writer) }
         let image = records[id]?.task.spec.container.image
         let isBad = image == "bad"
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }

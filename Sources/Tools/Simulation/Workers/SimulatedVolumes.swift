@@ -21,14 +21,27 @@ struct SimulatedVolumes {
         var isAnonymous: Bool { volume.data?.target.isEmpty == false }
         /// Whether the data shows one moment.
         var isComplete: Bool { volume.copy.map { $0.stage >= .consistent } ?? true }
+
+        /// Whether both are anonymous volumes of one slot and target.
+        func hasPlace(of other: Folder) -> Bool {
+            isAnonymous && volume.data?.target == other.volume.data?.target && volume.service == other.volume.service
+                && volume.usedBy == other.volume.usedBy
+        }
+    }
+
+    /// The volumes that a task has claimed, in the order of its mounts.
+    struct Claim {
+        let task: ClusterTask
+        let volumes: [(name: String, mount: DataMount)]
+
+        var names: [String] { volumes.map(\.name) }
     }
 
     /// Volumes, copies and aside volumes, by name.
     var folders: [String: Folder] = [:]
     /// The tombstones of `volume rm`.
     var removed: [VolumeIdentity] = []
-    /// The volume that each task has claimed.
-    var claims: [TaskID: (name: String, task: ClusterTask)] = [:]
+    var claims: [TaskID: Claim] = [:]
     private var asideCount = 0
 
     var sorted: [Folder] { folders.sorted { $0.key < $1.key }.map(\.value) }
@@ -43,9 +56,7 @@ struct SimulatedVolumes {
             volume.copy?.refreshes = folder.refreshes
             let isFormer =
                 folder.isAnonymous && volume.copy == nil
-                && all.contains {
-                    $0.isAnonymous && $0.volume.service == volume.service && $0.creation > folder.creation
-                }
+                && all.contains { $0.hasPlace(of: folder) && $0.creation > folder.creation }
             if isFormer { volume.usedBy = "" }
             return volume
         }.bounded
@@ -61,18 +72,4 @@ struct SimulatedVolumes {
         if let identity = folder.outdatedIdentity { kept.data?.identity = identity }
         folders[kept.name] = Folder(volume: kept, content: folder.content, creation: folder.creation)
     }
-}
-
-/// The labels by which operators and checkers recognize a database. The product does not read them.
-extension TaskSpec {
-    static let databaseLabel = "simulation.database"
-    /// Marks the database's server, of which only one may run. Other services may work on its volume next to it.
-    static let serverLabel = "simulation.server"
-    /// Marks a program that writes until it is killed.
-    static let stubbornLabel = "simulation.stubborn"
-
-    /// Nil for an anonymous volume. Simulated tasks have at most one mount.
-    var volumeName: String? { container.mounts.first?.folderName }
-    var database: String? { container.labels[Self.databaseLabel] ?? volumeName }
-    var isServer: Bool { container.labels[Self.serverLabel] != nil }
 }
