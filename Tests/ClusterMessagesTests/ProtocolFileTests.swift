@@ -106,6 +106,7 @@ import Testing
         Checked("ServiceDependency", ServiceProcedure.Dependency.self),
         Checked("DeploymentChange", StoredDeployment.ServiceChange.self),
         Checked("StoredVolume", StoredVolume.self), Checked("StoredVolume.Policy", StoredVolume.Policy.self),
+        Checked("DataLoss", DataLoss.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {

@@ -324,18 +324,59 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(isReplaced ? .waits(.volumeMissing) : .runs(0, moved))
     }
 
-    @Test(arguments: [true, false]) mutating func aLateReportOfWritesOutranksAnEmptyVolume(isChosen: Bool) throws {
-        let service = try world.stored(db)
-        let empty = isChosen ? foreign.after(HandoverID(value: 50)) : foreign
-        try world.task(of: service, on: nodes[0], .assigned) { $0.desiredState = .shutdown }
+    enum FirstVolume: CaseIterable { case named, unnamed, share, unreported }
+
+    @Test(arguments: FirstVolume.allCases) mutating func aFirstTaskStartsOnlyWithItsRecord(_ kind: FirstVolume) throws {
+        version = EngineVersion.current.description
+        try report([:])
+        try world.update(db) {
+            $0.task.container.image = "postgres"
+            if kind == .unnamed { $0.task.container.mounts = [] }
+        }
+        try expect(.startsEmpty)
+        let task = try newest()
+        let home = try #require(task.nodeID.flatMap(nodes.firstIndex(of:)))
+        #expect(world.tables.awaitsRecord(task))
+        var created = volume(first, name: kind == .unnamed ? "0a1b" : "data", isWritten: kind == .unnamed)
+        if kind == .unnamed {
+            created.service = db.id
+            created.data?.target = "/var/lib/postgresql/data"
+        }
+        if kind == .share { (created.isMounted, created.data) = (true, nil) }
+        try report(home, kind == .unreported ? [] : [created])
+        var status = task.status
+        (status.state, status.container) = (.ready, ContainerStatus(containerID: "c"))
+        try world.apply([.observeTask(task.id, status)])
+        let isLocal = kind == .named || kind == .unnamed
+        #expect(try world.tables.awaitsRecord(world.stored(task)) == isLocal)
+        try settle()
+        #expect(try !world.tables.awaitsRecord(world.stored(task)) && world.stored(task).isActive)
+        #expect(records.map(\.binding.identity) == (isLocal ? [first] : []))
+    }
+
+    @Test(arguments: ["postgres", "v1"]) mutating func aNewDatabaseWaitsWhileItsVolumeIsFilled(image: String) throws {
+        try world.update(db) { $0.task.container.image = image }
+        var filled = volume(first, .user)
+        filled.data?.isBeingFilled = true
+        try report([1: filled])
+        try expect(image == "postgres" ? .waits(.other) : .runs(1, first))
+        try report([1: volume(first, .user)])
+        try expect(.runs(1, first))
+    }
+
+    @Test(arguments: ["postgres", "v1"]) mutating func aProtectedVolumeWaitsForANodeThatIsDownInTheBackup(image: String)
+        throws
+    {
+        try world.update(db) { $0.task.container.image = image }
+        try start(on: volume(first))
+        try world.apply([.observeNode(nodes[2], NodeStatus(state: .down, since: world.now), nil)])
         world.wait(.seconds(1))
-        try world.task(of: service, on: nodes[1], .ready) { $0.desiredState = .ready }
-        try report(1, [volume(empty, isWritten: false)])
-        try world.settle(.bindings)
-        #expect(try world.stored(db).volumeBindings.map(\.identity) == [empty])
-        world.wait(.seconds(1))
+        let changes = world.tables.reportsOutdated(byRestoreAt: world.now)
+        try world.apply(changes)
         try report(0, [volume(first)])
-        try expect(isChosen ? .runs(1, empty) : .runs(0, first))
+        try report(1, [])
+        try end()
+        try expect(image == "postgres" ? .waits(.volumeMissing) : .runs(0, first))
     }
 
     @Test mutating func aTaskWaitsForTheNodeOnWhichASharedVolumeIsToBeCreated() throws {
@@ -553,6 +594,26 @@ extension VolumeBindingTests {
         if isDeployedAgain { try deployAgain() }
         try expect(protection == .nothing ? .startsEmpty : .waits(.volumeMissing))
         #expect(records.map(\.binding.identity) == (protection == .nothing ? [] : [moved]))
+        let losses = try world.stored(db).dataLosses.map(\.volume)
+        #expect(losses == (protection == .nothing && !isDeployedAgain ? ["data"] : []))
+    }
+
+    @Test mutating func aRestoredVolumeThatWasPassedOverIsNotTakenUnasked() throws {
+        try startRecorded(.database)
+        try report(2, [volume(branch, .restore)])
+        try settle()
+        try removeHome()
+        try expect(.waits(.volumeMissing))
+    }
+
+    @Test mutating func aNewServiceGoesByTheRecordAndNotByTheLastUse() throws {
+        try startRecorded(.database)
+        try removeService()
+        var stray = volume(foreign)
+        (stray.usedAt, stray.usedBy) = (world.now, "export.1")
+        try report(1, [stray])
+        try deployAgain()
+        try expect(.runs(0, moved))
     }
 
     @Test mutating func aProtectedVolumeTakesNoEarlierStateButARestoredOne() throws {

@@ -23,18 +23,6 @@ import Testing
         #expect(many.lines(seconds: 1).contains { $0.hasPrefix("never occurred in 1000 seeds: ") })
     }
 
-    @Test func knownFaultsAreSummedAndPrintedWithTheirFirstSeed() {
-        var coverage = Coverage()
-        coverage.note(.startBeforeReport)
-        var report = report(of: 5)
-        for seed: UInt64 in [9, 7, 8] { report.onPassed(seed: seed, simulated: 1, counts: coverage.counts) }
-        let lines = report.lines(seconds: 1)
-        #expect(lines.contains { $0.hasPrefix("known fault startBeforeReport: 3, first in seed 7 (") })
-        #expect(lines.contains { $0.hasPrefix("known fault startAfterRemoval: 0 (") })
-        #expect(lines.last?.hasSuffix("\"known_faults\":3}") == true)
-        #expect(report.exitCode == 0)
-    }
-
     @Test func theOrdinaryBuildHasNoMutants() throws {
         let (status, text) = try SimulatorProgram.run("1", "--mutant", "EXIT_IGNORED")
         #expect(status == 64 && text.contains("this build has no mutants"), "\(text)")

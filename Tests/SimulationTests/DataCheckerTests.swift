@@ -18,26 +18,23 @@ import Testing
         return WriteHistory(origin: writes[0], writes: Array(writes.dropFirst()))
     }
 
+    /// - Parameter holders: the nodes whose disks have the database's writes when the task is placed.
     private func writer(
-        on node: UInt128, _ content: WriteHistory, isServer: Bool = true, isReported: Bool = true,
-        isRemoved: Bool = false
+        on node: UInt128, _ content: WriteHistory, isServer: Bool = true, service: UInt128 = 1, holders: [UInt128] = [1]
     ) -> DataChecker.Writer {
         lastTask += 1
-        let (task, origin) = (TaskID(value: UInt128(lastTask)), data(0).origin)
-        checker.note(
-            .init(time: lastTask, reported: isReported ? [origin] : [], removed: isRemoved ? [origin] : []), of: task)
-        return .init(task: task, database: "db", isServer: isServer, node: NodeID(value: node), content: content)
+        let (task, due) = (TaskID(value: UInt128(lastTask)), checker.content(of: "db") ?? content)
+        let disks = Dictionary(uniqueKeysWithValues: holders.map { (NodeID(value: $0), [due]) })
+        checker.notePlacement(of: task, for: "db", holders: disks, at: lastTask)
+        return .init(
+            task: task, service: ServiceID(value: service), database: "db", isServer: isServer,
+            node: NodeID(value: node), content: content)
     }
 
-    private func start(on node: UInt128, _ content: WriteHistory, isReported: Bool = true, isRemoved: Bool = false)
-        throws
-    {
-        let writer = writer(on: node, content, isReported: isReported, isRemoved: isRemoved)
+    private func start(on node: UInt128, _ content: WriteHistory, holders: [UInt128] = [1]) throws {
+        let writer = writer(on: node, content, holders: holders)
         try checker.checkStart(of: writer, coverage)
     }
-
-    /// One element for each time that a known fault was counted.
-    private var known: [KnownFault] { KnownFault.allCases.flatMap { repeatElement($0, count: coverage.value[$0]) } }
 
     @Test func emptyOlderAndBranchedDataAreRefused() throws {
         var branch = data(2)
@@ -59,78 +56,40 @@ import Testing
         checker.note(.empty, to: "db", at: 100)
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(0, createdAt: 99)) }
         try start(on: 2, data(0, createdAt: 100))
-        #expect(known.isEmpty)
     }
 
     @Test(arguments: [true, false]) func anOfferExpiresWithTheStartOfALaterTask(isLater: Bool) throws {
         checker.note(.copy(data(1)), to: "db", at: isLater ? 1 : 10)
         try start(on: 1, data(3))
-        try start(on: 2, data(1))
-        #expect(known == (isLater ? [.startOnExpiredOffer] : []))
+        #expect(((try? start(on: 2, data(1))) == nil) == isLater)
     }
 
-    @Test func anAnnouncementIsAKnownFaultOnlyForItsDataAndTheNextStart() throws {
-        checker.note(.copy(data(2)), to: "db", at: 1, as: .startOnAnnouncedData)
-        #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
-        #expect(throws: Violation.self) { try self.start(on: 2, self.data(0, createdAt: 100)) }
-        try start(on: 2, data(3))
-        #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
-        checker.note(.copy(data(2)), to: "db", at: 1, as: .startOnAnnouncedData)
-        try start(on: 2, data(2))
-        checker.note(.empty, to: "db", at: 1, as: .startOnAnnouncedData)
-        #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
-        try start(on: 2, data(0, createdAt: 100))
-        #expect(known == [.startOnAnnouncedData, .startOnAnnouncedData])
+    @Test func aNamedLossExcusesOneStart() throws {
+        checker.note(.namedLoss, to: "db", at: 1)
+        try start(on: 2, data(2, createdAt: 100))
+        #expect(throws: Violation.self) { try self.start(on: 3, self.data(0, createdAt: 200)) }
     }
 
-    @Test(arguments: [true, false]) func leavingRemovedOrUnreportedDataIsAKnownFault(isRemoved: Bool) throws {
-        try start(on: 2, data(2, createdAt: 100), isReported: isRemoved, isRemoved: isRemoved)
-        #expect(checker.content(of: "db") == data(2, createdAt: 100))
-        #expect(known == [isRemoved ? .startAfterRemoval : .startBeforeReport])
-    }
-
-    @Test func noRemovalExcusesAStartWithoutProtectedData() throws {
-        let (next, origin) = (writer(on: 2, data(0, createdAt: 100)), data(0).origin)
-        checker.note(.init(time: lastTask, reported: [origin], removed: [origin], protected: [origin]), of: next.task)
-        checker.note(.empty, to: "db", at: 1, as: .startOnAnnouncedData)
-        #expect(throws: Violation.self) { try self.checker.checkStart(of: next, self.coverage) }
-    }
-
-    @Test func aSecondWriterOnUnrelatedDataIsAKnownFault() throws {
+    @Test(arguments: [1, 2] as [UInt128]) func onlyAChoiceSeparatesTwoServices(service: UInt128) throws {
         let first = writer(on: 1, data(3))
-        let second = writer(on: 2, data(0, createdAt: 100))
-        try checker.checkAlone(second, among: [first, second], coverage)
-        #expect(known == [.writersOfUnrelatedData])
+        let second = writer(on: 2, data(0, createdAt: 100), service: service)
+        func isRefused() -> Bool { (try? checker.checkAlone(second, among: [first, second], coverage)) == nil }
+        #expect(isRefused())
+        checker.note(.empty, to: "db", at: 100)
+        #expect(isRefused() == (service == 1))
     }
 
-    @Test func aRestoreIsAKnownFaultOnlyForTheDataOfNodesThatItsBackupLacks() throws {
-        checker.gaps.joined = [NodeID(value: 3)]
-        #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
-        checker.gaps.joined = [NodeID(value: 1)]
-        try start(on: 2, data(2))
-        #expect(known == [.nodeUnknownToBackup])
-    }
-
-    @Test func aReturnToDataThatARestoreHasOverlookedIsAKnownFault() throws {
-        checker.gaps.overlooked["other"] = [NodeID(value: 2)]
-        #expect(throws: Violation.self) { try self.start(on: 2, self.data(2)) }
-        checker.gaps.overlooked["db"] = [NodeID(value: 2)]
-        try start(on: 2, data(2))
-        #expect(known == [.nodeDownInBackup])
-        #expect(throws: Violation.self) { try self.start(on: 2, self.data(1)) }
-    }
-
-    @Test func aWriterFromAfterTheBackupExplainsASecondOneOnlyWhileNothingGuardsIt() {
-        var first = writer(on: 1, data(3))
-        let (near, far) = (writer(on: 1, data(3)), writer(on: 2, data(3)))
-        let gaps = BackupGaps(started: [first.task])
-        #expect(gaps.fault(of: far, nextTo: first) == nil)
-        first.desiredState = nil
-        #expect(gaps.fault(of: near, nextTo: first) == nil)
-        #expect(gaps.fault(of: far, nextTo: first) == .writerStartedSinceBackup)
-        first.desiredState = .preparing
-        #expect(gaps.fault(of: near, nextTo: first) == .writerStartedSinceBackup)
-        #expect(BackupGaps().fault(of: near, nextTo: first) == nil)
+    @Test func theLimitOfARestoreIsDataThatHasGoneWhereNoNodeReportsIt() throws {
+        let backup = checker
+        checker.limit.unseen = [NodeID(value: 3)]
+        checker.noteRestore(to: backup)
+        // The backup knows where the data was, so its loss excuses nothing.
+        #expect(throws: Violation.self) { try self.start(on: 2, self.data(2), holders: []) }
+        try start(on: 3, data(5))
+        checker.noteRestore(to: backup)
+        #expect(throws: Violation.self) { try self.start(on: 1, self.data(3), holders: [2, 3]) }
+        try start(on: 1, data(3), holders: [3])
+        #expect(coverage.value[.metLimitOfRestore] == 1)
     }
 
     @Test func aSecondWriterIsRefusedUnlessAnOperatorVouchedForItsEnd() throws {

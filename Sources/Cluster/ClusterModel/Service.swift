@@ -21,6 +21,8 @@ public struct Service: Hashable, Sendable {
     public var homes: [UInt64: NodeID]
     /// The data of slots that wait for their volumes, sorted by slot and target.
     public var volumeBindings: [VolumeBinding] = []
+    /// The latest starts without a slot's data, oldest first.
+    public var dataLosses: [DataLoss] = []
     /// The services whose tasks must not write to a volume together with this one's; sorted.
     public var rivals: [ServiceID] = []
     /// Set for jobs only.
@@ -77,6 +79,7 @@ extension Service: StructMessage {
         try coder.field(111, "asleep_since", &asleepSince)
         try coder.field(112, "proven_ports", &provenPorts)
         try coder.list(113, "volume_bindings", &volumeBindings)
+        try coder.list(114, "data_losses", &dataLosses)
         try coder.list(140, "rivals", &rivals)
         try coder.field(141, "author", &author)
         coder.uses(.volumeProtection, if: !rivals.isEmpty)

@@ -3,6 +3,9 @@ public enum OrchestrationLimits {
     static let faultNoticeTime = Duration.seconds(5)
     /// A service must fit into one transaction. Slots beyond this size find their volumes by name.
     static let bindingBytesPerService = 512 << 10
+    /// How many starts without a slot's data a service keeps, and how long users are told of each.
+    static let dataLossesPerService = 16
+    static let dataLossRetention = Duration.seconds(86_400)
     /// Maximum changes that one loop proposes per round; the rest follows in the next. Assignments and statuses are
     /// exchanged with each node once per round, so smaller rounds cause more messages, while larger ones delay other
     /// loops.

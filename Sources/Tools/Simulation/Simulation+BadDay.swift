@@ -84,7 +84,6 @@ extension Simulation {
                 && [folder.volume.name, folder.volume.data?.asideOf].contains(name)
             {
                 dataChecker.note(.copy(folder.content), to: database, at: now)
-                facts.owned[source.node.id, default: []].insert(folder.content.origin)
             }
             if let copy = source.volume.copy { facts.requested.insert(copy.transfer) }
         } else {
@@ -121,7 +120,6 @@ extension Simulation {
             tables.services.sorted.count(where: { $0.spec.task.database == database }) == 1
         {
             let name = "\(database)-as-\(number)"
-            facts.renames[name] = tables.index
             begin("rename the volume of \(database) to \(name)")
             let changes = update(service) {
                 $0.task.container.mounts[0].source = .volume(
@@ -158,11 +156,8 @@ extension Simulation {
         if Set(workers(backup).map(\.id)) != Set(agents.map(\.id)) { coverage.note(.restoredWithOtherWorkers) }
         begin("restore the cluster at \(backup.index)")
         badDay.clusterBackups.removeAll { $0.tables.index > backup.index }
-        facts.reported = facts.reported.filter { $0.value <= backup.index }
-        facts.protected = facts.protected.filter { $0.value <= backup.index }
-        facts.renames = facts.renames.mapValues { $0 < backup.index ? $0 : .max }
         dataChecker.noteRestore(to: data)
-        noteGaps(of: backup, strangers: strangers.map(\.id))
+        dataChecker.limit.unseen.formUnion(strangers.map(\.id))
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }
         for agent in strangers where !agent.isLeaving { replaceLater(agent) }
@@ -239,7 +234,6 @@ extension Simulation {
         if chance.percent(50) { return agent.leave() }
         guard badDay.vacating == nil else { return }
         begin("node rm \(agent.id)")
-        announceRemoval(of: agent.id, in: process.tables)
         badDay.vacating = (agent.id, now + Self.vacatingTimeout)
         guard let cluster = VolumeMoves.vacate(agent.id, in: process.tables, now: wallClock(of: process.id)) else {
             return
@@ -250,7 +244,7 @@ extension Simulation {
     private func finishRemovals(through process: ManagerProcess) {
         if let (node, until) = badDay.vacating, until < now || !process.tables.isVacating(node) {
             badDay.vacating = nil
-            if agent(node) != nil { remove(node, isAnnounced: true, through: process) }
+            if agent(node) != nil { remove(node, through: process) }
         }
         for agent in agents where agent.isRetired && !agent.isLeaving && (isCalm || chance.percent(2)) {
             remove(agent.id, through: process)

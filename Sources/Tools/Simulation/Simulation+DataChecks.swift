@@ -6,33 +6,20 @@ import Primitives
 /// The facts about a run's volumes that ``DataChecker`` is told from.
 struct DataFacts {
     var lastWrite = 0
-    /// Translates the nodes' reports, which tell what the managers could know.
+    /// Translates the nodes' reports.
     var origins: [LineageID: WriteHistory.Write] = [:]
     var databases: [WriteHistory.Write: String] = [:]
-    /// The raft index of the first report of each origin.
-    var reported: [WriteHistory.Write: UInt64] = [:]
-    /// The raft index from which each origin has had a record as a named, protected volume.
-    var protected: [WriteHistory.Write: UInt64] = [:]
-    /// The origins of the data that has belonged to each node.
-    var owned: [NodeID: Set<WriteHistory.Write>] = [:]
-    /// The origins of data whose node or service an operator has removed.
-    var abandoned: Set<WriteHistory.Write> = []
+    /// The databases whose volume has had a protected record.
+    var protected: Set<String> = []
     /// Complete folders that went with a disk or a machine, or by `volume rm`; oldest first.
     var lost: [NodeID: [SimulatedVolumes.Folder]] = [:]
     /// When each transfer got its present order, and in which state.
     var decisions: [TransferID: (time: Microseconds, tables: ClusterTables)] = [:]
     /// When the managers last decided to delete a copy of the data because no service asked for one.
     var unprotectedAt: [WriteHistory.Write: Microseconds] = [:]
-    /// For each node and database: the volumes with which the last `node rm` has said that the database continues.
-    var announcements: [NodeID: [String: [WriteHistory]]] = [:]
     /// The takeovers that operators have asked for.
     var requested: Set<TransferID> = []
     var clockOffsets: [NodeID: Microseconds] = [:]
-    /// The raft index before each new name of a volume was asked for; `.max` once a restore of the cluster has undone that.
-    var renames: [String: UInt64] = [:]
-
-    /// Restored managers cannot tell whose data has a name from after their backup.
-    func isKnown(_ volume: NodeVolume) -> Bool { renames[volume.name] ?? renames[volume.data?.asideOf ?? ""] != .max }
 }
 
 /// Tells ``DataChecker`` what happens.
@@ -74,7 +61,7 @@ extension Simulation {
 
     // MARK: The managers
 
-    /// Records the state from which changes are proposed, which tells the known faults from new ones.
+    /// Records when tasks are placed, and the state in which transfers get their orders.
     func noteProposal(_ changes: [Change], in tables: ClusterTables) {
         for change in changes {
             switch change {
@@ -82,20 +69,10 @@ extension Simulation {
                 guard task.spec.database != nil, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
                     continue
                 }
-                // A rename does not wait for a volume whose first write is not reported yet.
-                let unwritten = tables.nodes.sorted.flatMap(tables.ownVolumes).filter {
-                    $0.data?.isWritten == false && $0.data?.asideOf == "" && !task.spec.names($0.name)
-                }
-                let placement = DataChecker.Placement(
-                    time: now,
-                    reported: Set(facts.reported.filter { $0.value <= tables.index }.keys).subtracting(
-                        unwritten.compactMap(origin)),
-                    removed: facts.abandoned.subtracting(
-                        origins(in: tables.nodes.sorted.flatMap { $0.description?.volumes ?? [] }.filter(facts.isKnown))
-                    ), protected: Set(facts.protected.filter { $0.value <= tables.index }.keys))
-                dataChecker.note(placement, of: task.id)
-                for database in task.dataMounts.map(\.database) {
-                    dataChecker.noteSurvivors(agents.flatMap(\.volumes.sorted).map(\.content), of: database, at: now)
+                let holders = Dictionary(
+                    uniqueKeysWithValues: agents.map { ($0.id, $0.volumes.sorted.filter(\.isComplete).map(\.content)) })
+                for mount in task.dataMounts {
+                    dataChecker.notePlacement(of: task.id, for: mount.database, holders: holders, at: now)
                 }
             case .update(.cluster(let cluster), _):
                 for new in cluster.transfers
@@ -123,63 +100,17 @@ extension Simulation {
         }
     }
 
-    /// Notes what a backup lacks at its restore.
-    func noteGaps(of backup: ClusterTables, strangers: [NodeID]) {
-        dataChecker.gaps.joined.formUnion(strangers)
-        for due in Set(facts.databases.values).sorted().compactMap(dataChecker.content) {
-            let holders = agents.filter { $0.volumes.sorted.contains { $0.content.contains(due) } }.map(\.id)
-            if !holders.isEmpty, holders.allSatisfy(strangers.contains) { dataChecker.gaps.stranded.append(due) }
-        }
-        dataChecker.gaps.removed.formUnion(agents.filter { $0.isLeaving && backup.nodes[$0.id] != nil }.map(\.id))
-        dataChecker.gaps.names.formUnion(facts.renames.filter { $0.value == .max }.keys)
-        for writer in agents.flatMap(\.writers) where backup.tasks[writer.task]?.desiredState ?? .new < .running {
-            dataChecker.gaps.started.insert(writer.task)
-        }
-        for node in workers(backup) where node.status.state == .down {
-            let listed = (node.description?.volumes ?? []).compactMap(origin)
-            for folder in agent(node.id)?.volumes.sorted ?? [] where folder.isComplete {
-                let held = folder.content.origin
-                guard !listed.contains(held), let database = facts.databases[held] else { continue }
-                dataChecker.gaps.overlooked[database, default: []].insert(node.id)
+    /// Notes the losses that `status` has begun to name. For a protected volume, that excuses nothing.
+    private func noteLosses(of service: Service, since before: Service, _ tables: ClusterTables) {
+        let spec = service.spec
+        for loss in service.dataLosses where !before.dataLosses.contains(loss) {
+            trace("status: \(spec.name).\(loss.slot) goes on without \(loss.volume)")
+            guard !spec.task.isServer, !spec.isSticky, spec.standbyInterval == nil else { continue }
+            for mount in spec.task.dataMounts(ofSlot: loss.slot)
+            where mount.name ?? loss.volume == loss.volume && !facts.protected.contains(mount.database) {
+                dataChecker.note(.namedLoss, to: mount.database, at: now)
             }
         }
-    }
-
-    /// Notes what `swarmctl node rm` prints about the data that slots continue with unasked, by the rules of its
-    /// `RemovalNotice` and from the same lists. A start on that data is a known fault, and on other data a violation.
-    func announceRemoval(of node: NodeID, in tables: ClusterTables) {
-        var announced: [String: [WriteHistory]] = [:]
-        let copied = tables.transfers.filter {
-            $0.source == node && $0.phase.isSending && tables.nodes[$0.target]?.copy(for: $0)?.dataTime != nil
-        }.flatMap(\.volumes)
-        for mount in tables.services.sorted.flatMap({ SlotMount.all(of: $0, in: tables) }) {
-            guard let database = mount.database,
-                !copied.contains(mount.binding?.volume ?? mount.pattern ?? "")
-            else { continue }
-            let candidates = mount.candidates(in: tables)
-            let usable = candidates.filter { $0.kind == .volume && tables.ownVolumes(of: $0.node).contains($0.volume) }
-            var left = usable.filter { $0.node.id != node }
-            if let binding = mount.binding {
-                left.removeAll {
-                    $0.volume.name != binding.volume || $0.volume.data?.identity.lineage != binding.identity.lineage
-                }
-                guard mount.present(in: tables)?.node.id ?? binding.node == node, !left.isEmpty else { continue }
-            } else {
-                // A slot that has not run yet goes by names. It waits if only copies and aside volumes are left.
-                let isTied = tables.tasks(of: mount.service.id).contains { task in
-                    let awaited = task.status.cause == .volumeNodeUnavailable ? task.status.causeSubject : nil
-                    return task.desiredState <= .running
-                        && (task.nodeID == node || awaited != nil && awaited == tables.nodes[node]?.hostname)
-                }
-                guard isTied, usable.count > left.count, !left.isEmpty || candidates.allSatisfy({ $0.node.id == node })
-                else { continue }
-            }
-            let contents = left.compactMap { found in
-                folders(on: found.node.id).first { $0.volume.name == found.volume.name }?.content
-            }
-            if left.isEmpty || !contents.isEmpty { announced[database, default: []] += contents }
-        }
-        facts.announcements[node] = announced
     }
 
     func checkData(_ changes: [StateChange], _ tables: ClusterTables) throws(Violation) {
@@ -188,30 +119,14 @@ extension Simulation {
             switch (change.before, change.after) {
             case (.node(let node), nil):
                 badDay.hasBegun = true
-                facts.abandoned.formUnion(facts.owned[node.id] ?? [])
-                for (database, contents) in facts.announcements.removeValue(forKey: node.id) ?? [:] {
-                    for offer in contents.isEmpty ? [.empty] : contents.map(DataChecker.Offer.copy) {
-                        dataChecker.note(offer, to: database, at: now, as: .startOnAnnouncedData)
-                    }
-                }
+                if node.description?.restoredAt != nil { dataChecker.limit.unseen.insert(node.id) }
                 for database in facts.databases.values {
                     noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
                 }
-            case (.service(let service), nil):
-                facts.abandoned.formUnion(facts.databases.filter { service.spec.task.owns($0.value) }.keys)
-            case (_, .volume(let record)):
-                guard let origin = facts.origins[record.binding.identity.lineage] else { continue }
-                facts.protected[origin] =
-                    record.isProtected && !record.isAnonymous ? facts.protected[origin] ?? tables.index : nil
-            case (_, .node(let node)):
-                for volume in node.description?.volumes ?? [] {
-                    guard let origin = origin(of: volume) else { continue }
-                    // An incomplete copy is no data. Restored managers may never hear of its original.
-                    if facts.isKnown(volume), volume.copy.map({ $0.dataTime != nil }) ?? true {
-                        facts.reported[origin] = facts.reported[origin] ?? tables.index
-                    }
-                    if volume.copy == nil { facts.owned[node.id, default: []].insert(origin) }
-                }
+            case (.service(let before), .service(let after)): noteLosses(of: after, since: before, tables)
+            case (_, .volume(let record)) where record.isProtected:
+                let database = facts.origins[record.binding.identity.lineage].flatMap { facts.databases[$0] }
+                if let database { facts.protected.insert(database) }
             case (.cluster(let before), .cluster(let after)):
                 for transfer in after.transfers {
                     let former = before.transfers.first { $0.id == transfer.id }?.phase
@@ -235,7 +150,6 @@ extension Simulation {
         guard let copy = (received.first { $0.volume.copy?.transfer == transfer.id } ?? received.first)?.content,
             let database = facts.databases[copy.origin]
         else { throw .safety("\(name) is \(transfer.phase) to node \(transfer.target), which has no complete copy") }
-        facts.owned[transfer.target, default: []].insert(copy.origin)
         let source = facts.decisions[transfer.id]?.tables.nodes[transfer.source]
         func instant(_ time: Timestamp) -> Microseconds {
             now + Int((time - self.time).wholeNanoseconds / 1000) - (facts.clockOffsets[transfer.source] ?? 0)
@@ -262,14 +176,12 @@ extension Simulation {
 
     func checkStart(of writer: DataChecker.Writer) {
         trace("task \(writer.task) of \(writer.database) starts on node \(writer.node) with \(writer.content)")
-        let before = coverage.value
+        let before = coverage.value[Interest.metLimitOfRestore]
         do throws(Violation) {
             try dataChecker.checkAlone(writer, among: agents.flatMap(\.writers), coverage)
             try dataChecker.checkStart(of: writer, coverage)
         } catch { fail(error) }
-        for known in KnownFault.allCases where coverage.value[known] > before[known] {
-            trace("known fault \(known): \(known.explanation)")
-        }
+        if coverage.value[Interest.metLimitOfRestore] > before { trace("that is within the limit of a restore") }
     }
 
     /// - Parameter transfer: the one whose order deletes the folder; nil if the node overwrites it.

@@ -59,8 +59,7 @@ extension Simulation {
     /// Force-removes a node without its machine knowing. The machine is later wiped and joins again.
     ///
     /// - Parameter isAnnounced: whether the command has printed its warning before, and then waited for moves.
-    func remove(_ node: NodeID, isAnnounced: Bool = false, through process: ManagerProcess) {
-        if !isAnnounced { announceRemoval(of: node, in: process.tables) }
+    func remove(_ node: NodeID, through process: ManagerProcess) {
         let removal = Transaction([.delete(.node(node), version: nil)], time: wallClock(of: process.id))
         process.propose(removal)
     }

@@ -11,12 +11,7 @@ enum ExitCode {
 
 func runOne(_ seed: UInt64, faultSeconds: Int?, isTraced: Bool) -> Int32 {
     let result = Simulation(seed: seed, faultSeconds: faultSeconds, story: isTraced ? { print($0) } : nil).run()
-    if !isTraced {
-        print("options: \(SimulationOptions(seed: seed))")
-        for known in KnownFault.allCases where result.coverage[known] > 0 {
-            print("known fault \(known): \(result.coverage[known]) (\(known.explanation))")
-        }
-    }
+    if !isTraced { print("options: \(SimulationOptions(seed: seed))") }
     print("seed \(seed): \(Double(result.simulated) / 1_000_000) simulated seconds, digest \(result.digest)")
     switch result.violation {
     case nil:

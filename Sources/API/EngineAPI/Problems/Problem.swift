@@ -13,6 +13,7 @@ struct Problem: Hashable, Sendable {
         case receiverFailing
         case certificateExpiring, certificateFailing
         case volume(VolumeProblem.Kind)
+        case dataLost
         case condition(NodeCondition.Kind)
 
         /// The names are part of the API and of the metrics.
@@ -40,6 +41,7 @@ struct Problem: Hashable, Sendable {
             case .certificateExpiring: "certificate-expiring"
             case .certificateFailing: "certificate-failing"
             case .volume(let kind): kind.rawValue
+            case .dataLost: "data-lost"
             case .condition(let kind): "node-\(kind)"
             }
         }

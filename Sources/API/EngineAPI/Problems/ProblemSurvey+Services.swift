@@ -11,6 +11,7 @@ extension ProblemSurvey {
         var found: [Problem] = []
         tables.services.forEachUnordered { service in
             found += service.spec.mode.isJob ? ofJob(service) : ofService(service, statuses)
+            if let loss = dataLoss(of: service) { found.append(loss) }
         }
         return found
     }
@@ -215,7 +216,7 @@ extension ProblemSurvey {
 }
 
 extension Problem {
-    fileprivate init(_ kind: Kind, _ severity: Severity, of service: Service, _ summary: String, since: Timestamp?) {
+    init(_ kind: Kind, _ severity: Severity, of service: Service, _ summary: String, since: Timestamp?) {
         self.init(kind, severity, of: Subject.service(service.id), name: service.spec.name, summary, since: since)
         (stack, services) = (service.spec.stack, [service.spec.name])
     }

@@ -14,6 +14,16 @@ extension ProblemSurvey {
         }
     }
 
+    func dataLoss(of service: Service) -> Problem? {
+        let (losses, name) = (service.recentLosses(at: now), service.spec.name)
+        guard let first = losses.first else { return nil }
+        var problem = Problem(
+            .dataLost, .warning, of: service, "Service \(name) has gone on without some of its data", since: first.time)
+        problem.details = losses.map { .open($0.text) }
+        problem.remedies = [Docker.Remedy("See the data that is left", "swarmctl", "volume", "ls", "--cluster")]
+        return problem
+    }
+
     private func problem(_ found: VolumeProblem, of entry: VolumeEntry, users: [Service]) -> Problem {
         let (node, volume) = (entry.node, entry.volume)
         let name = "\(tables.shownName(of: node.id))/\(volume.name)"

@@ -122,8 +122,14 @@ struct RestoreCommand: EngineCommand {
         Console.line(
             "A task with a volume may wait for nodes that have not returned, including the old managers, because these may "
                 + "have newer data. `swarmctl service ps` names them.")
+        Console.line(RestoreCommand.limit)
         if let notice = RestoreCommand.oldContainers(plan) { Console.line(notice) }
     }
+
+    static let limit =
+        "The cluster cannot know what has happened to a volume since the backup, unless a node reports it. If a volume has "
+        + "gone to a node that joined later or does not return, its task can start on older or empty data, also next to "
+        + "the one that runs there. Check those services, and choose their data with `swarmctl volume use`."
 
     /// Returns a notice about containers that may still run on old managers, which cannot be queried without `swarmd`.
     /// Their tasks are rescheduled at once, because the containers are usually lost with the machine.

@@ -3,7 +3,8 @@ public import Primitives
 public enum VolumeTag: Sendable {}
 public typealias VolumeID = Identifier<VolumeTag>
 
-/// The cluster's record of a local volume that a slot has run on. It outlives services, stacks and nodes.
+/// The cluster's record of a local volume that a slot runs on. It is stored before the first task starts, and outlives
+/// services, stacks and nodes.
 public struct StoredVolume: Hashable, Sendable {
     /// The protection that a service has asked for. It stays until that service asks for less, or another one for any.
     public struct Policy: Hashable, Sendable {
@@ -27,17 +28,20 @@ public struct StoredVolume: Hashable, Sendable {
     public var hostname = ""
     public var isAnonymous = false
     public var policy: Policy?
-    public var hasBackup = false
+    /// The time of the latest backup that any home has reported.
+    public var backedUpAt: Timestamp?
     /// A known database server has run on it.
     public var isOfDatabase = false
     /// The cluster was restored, and no node has reported the data since.
     public var isUnconfirmed = false
+    /// The volumes of its name that users had restored or filled on other nodes while a task ran on this one.
+    public var passedOver: [VolumeIdentity] = []
 
     public init(id: VolumeID, binding: VolumeBinding) { (self.id, self.binding) = (id, binding) }
 
     /// Not unique: each node may have a volume of this name.
     public var name: String { binding.volume }
-    public var isProtected: Bool { policy != nil || hasBackup || isOfDatabase }
+    public var isProtected: Bool { policy != nil || backedUpAt != nil || isOfDatabase }
     /// Whether `node rm` of its home leaves the record, and its slots waiting.
     public var outlivesHome: Bool { isProtected || isUnconfirmed }
 }
@@ -53,9 +57,10 @@ extension StoredVolume: StructMessage {
         try coder.field(5, "hostname", &hostname)
         try coder.field(6, "is_anonymous", &isAnonymous)
         try coder.field(7, "policy", &policy)
-        try coder.field(8, "has_backup", &hasBackup)
         try coder.field(9, "is_of_database", &isOfDatabase)
         try coder.field(10, "is_unconfirmed", &isUnconfirmed)
+        try coder.field(11, "backed_up_at", &backedUpAt)
+        try coder.list(12, "passed_over", &passedOver)
         coder.uses(.storedVolume, if: true)
     }
 }

@@ -111,6 +111,7 @@ extension ClusterTables {
             if !isMutant("STANDBY_UNFENCED"), task.desiredState == .running, awaitsLease(task) {
                 $0.desiredState = .ready
             }
+            if task.desiredState == .running, awaitsRecord(task) { $0.desiredState = .ready }
             if !task.spec.writtenStores.isEmpty || !task.volumeBindings.isEmpty {
                 // The id 0 tells the agent to keep the rivals that it knows: a removed service's task may still write.
                 $0.rivals = spec == nil ? [ServiceID(value: 0)] : rivals(of: task.serviceID)
@@ -180,7 +181,10 @@ extension ClusterTables {
 
     func nodesAffected(by change: StateChange) -> AffectedNodes {
         switch (change.before, change.after) {
-        case (.task(let before), .task(let after)): return ClusterTables.nodesAffected(from: before, to: after)
+        case (.task(let before), .task(let after)):
+            let affected = ClusterTables.nodesAffected(from: before, to: after)
+            guard affected == .nobody, after.mayAwaitRecord, let node = after.nodeID else { return affected }
+            return .one(node, after.id)
         case (nil, .task(let task)):
             guard task.isForAgent, let node = task.nodeID else { return .nobody }
             return .one(node, task.id)
@@ -190,7 +194,10 @@ extension ClusterTables {
         case (.node(let before), .node(let after)):
             if before.manager != after.manager { return .everybody }
             if !transfers.isEmpty, before.contact != after.contact { return .everybody }
-            let isSame = before.wantedRole == after.wantedRole && before.attachments == after.attachments
+            let isSame =
+                before.wantedRole == after.wantedRole && before.attachments == after.attachments
+                && (before.description?.volumes == after.description?.volumes
+                    || !tasks(on: after.id).contains(where: \.mayAwaitRecord))
             let refreshed = transfers.filter { $0.target == after.id && before.marks(for: $0) != after.marks(for: $0) }
             let affected = refreshed.map(\.source) + (isSame ? [] : [after.id])
             return affected.isEmpty ? .nobody : .some(Set(affected))
@@ -210,6 +217,8 @@ extension ClusterTables {
                 && before.spec.orderedBackupLabels == after.spec.orderedBackupLabels
                 && before.spec.task.container.registryAuth == after.spec.task.container.registryAuth
                 && before.spec.handsOnVolumes == after.spec.handsOnVolumes
+                && (before.spec.localVolumeTie == after.spec.localVolumeTie
+                    || !tasks(of: after.id).contains(where: \.mayAwaitRecord))
                 && before.spec.awaitsFormerWriter == after.spec.awaitsFormerWriter
             if isTold, before.spec.isAutoscaled == after.spec.isAutoscaled { return .nobody }
             return .some(Set(tasks(of: after.id).compactMap(\.nodeID)))
@@ -277,6 +286,12 @@ extension ClusterTask {
     /// Whether the task is sent to its node. The node keeps an ended task and its logs until the task is deleted from
     /// the store.
     var isForAgent: Bool { status.state >= .assigned && status.state < .orphaned }
+
+    /// Whether only ``ClusterTables/awaitsRecord(_:)`` may keep the prepared task from starting.
+    fileprivate var mayAwaitRecord: Bool {
+        status.state == .ready && desiredState == .running
+            && (!spec.container.mounts.isEmpty || spec.container.hasUnnamedDatabase)
+    }
 
     /// The task without the status that its agent reported, which would only be echoed back. A terminal status is kept,
     /// so that an agent that lost its records does not run the task again.

@@ -345,7 +345,8 @@ struct UpdatePass {
     private func startFirstObstruction() -> [SlotKey: String] {
         guard config.order == .startFirst else { return [:] }
         // A new task started alongside the old one would get an empty volume.
-        if tables.handsOnVolumes(service) || service.spec.stopsDatabaseFirst {
+        let isUnnamed = service.spec.localVolumeTie == .firm && service.spec.task.container.hasUnnamedDatabase
+        if tables.handsOnVolumes(service) || service.spec.stopsDatabaseFirst || isUnnamed {
             let reason = "tasks are stopped first, because each hands its volume on to the next one"
             return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
         }

@@ -96,8 +96,8 @@ public struct SlotMount: Sendable {
         guard let node = tables.nodes[binding.node], case let name = name(on: node), name != binding.volume else {
             return false
         }
-        if let data = present(in: tables)?.volume.data, !data.isWritten || !data.target.isEmpty { return false }
-        if tables.leavesBehind(binding, of: service) { return false }
+        if present(in: tables)?.volume.data?.target.isEmpty == false { return false }
+        if tables.isUnwritten(binding, of: service) || tables.leavesBehind(binding, of: service) { return false }
         return tables.holders(ofVolume: name).compactMap { $0.volumes.named(name)?.data }.allSatisfy {
             !$0.isWritten && $0.origin == .task
         }

@@ -50,28 +50,3 @@ extension ServiceSpec {
         isSticky || standbyInterval != nil || backupLabels[name] != nil || task.container.runsDatabaseServer
     }
 }
-
-/// The known database servers. These lists must not grow: each entry makes tasks wait that did not before.
-extension ContainerSpec {
-    private static let databaseImages: Set<String> = [
-        "postgres", "postgresql", "postgis", "pgvector", "timescaledb", "mysql", "mysql-server", "mariadb", "percona",
-        "percona-server", "mongo", "mongodb",
-    ]
-    private static let databaseServers: Set<String> = ["postgres", "mysqld", "mariadbd", "mongod"]
-    private static let databaseFolders = [
-        "/var/lib/postgresql", "/var/lib/postgresql/data", "/var/lib/mysql", "/data/db", "/bitnami/postgresql",
-        "/bitnami/mysql", "/bitnami/mariadb", "/bitnami/mongodb",
-    ]
-
-    var runsDatabaseServer: Bool {
-        guard let program = (command + arguments).first, !program.hasPrefix("-") else {
-            return Self.databaseImages.contains(imageBaseName)
-        }
-        return Self.databaseServers.contains(String(program.pathNames.last ?? ""))
-    }
-
-    /// Whether the container runs a known database server, and the store is at that server's usual data folder.
-    func servesDatabase(in store: WrittenStore) -> Bool {
-        Self.databaseFolders.contains { $0.pathNames == store.mount.target.pathNames } && runsDatabaseServer
-    }
-}

@@ -74,11 +74,11 @@ public struct VolumeUse {
 
     /// A node that has not reported since the cluster was restored. The task may have gone there after the backup.
     private var unheardNode: Node? {
-        let trace = VolumeTrace(task: mount.probe, tables: tables, index: nil)
+        let rule = DataRule(task: mount.probe, service: mount.service, tables: tables, index: nil)
         let unheard = tables.nodes.sorted.filter { $0.description?.restoredAt != nil && $0.description?.volumes != nil }
         // While the slot's own node is unheard, its task's status is that of the backup.
         let home = unheard.contains { $0.id == mount.binding?.node } ? nil : mount.binding?.node
-        return trace.hasRun(sinceRestoreOf: unheard, on: home) ? nil : unheard.first { trace.fits($0.id) }
+        return rule.hasRun(sinceRestoreOf: unheard, on: home) ? nil : unheard.first { rule.fits($0.id) }
     }
 
     /// The tasks on nodes out of reach that may still write to the slot's data, or to the chosen one.

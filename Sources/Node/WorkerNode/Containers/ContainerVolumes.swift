@@ -71,6 +71,7 @@ extension VolumeRequest {
         guard name.isEmpty, task.handsOnVolumes, let slot = VolumeSlot(of: task, at: mount.target) else { return }
         inheritance = VolumeInheritance(slot: slot, startsAfterFormer: task.desiredState < .running)
         if definition.isFolder { binding = task.volumeBindings.at(mount.target) }
+        holdsDatabase = task.spec.container.holdsUnnamedDatabase(at: mount.target)
     }
 }
 

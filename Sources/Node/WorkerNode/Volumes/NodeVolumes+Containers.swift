@@ -15,6 +15,8 @@ public struct VolumeRequest: Hashable, Sendable {
     var slot: VolumeTransfer.Slot?
     /// The data that the volume must have. Such a volume is never created.
     var binding: VolumeBinding?
+    /// The anonymous volume counts as written from its creation, so that the managers record it before the task starts.
+    var holdsDatabase = false
     /// The mount point in the container.
     public var target: String
     public var definition: VolumeDefinition
@@ -75,6 +77,9 @@ extension NodeVolumes {
                     let isNamed = wish.binding != nil && volume.definition.labels[VolumeName.anonymousLabel] == nil
                     if wish.binding != nil, !isNamed, let slot = wish.inheritance?.slot { try rehome(volume, to: slot) }
                     if !isOfTaskAlone { try noteClaim(of: name, byTask: isTask) }
+                    if wish.holdsDatabase, wish.binding == nil, let data = data(of: name), !data.isWritten {
+                        try identities.assign(data.identity, .task, isWritten: true, to: name)
+                    }
                     try folders.reclaim(name)
                     try claims.change(user, isDurable: !isTask) { record in
                         record.user = user

@@ -18,8 +18,6 @@ public struct CampaignReport: Sendable {
     private let count: UInt64
     public private(set) var failures: [Failure] = []
     private var coverage = Coverage()
-    /// The lowest seed with each known fault.
-    private var examples: [KnownFault: UInt64] = [:]
     private var simulated: Microseconds = 0
 
     /// - Parameter count: how many seeds are to run.
@@ -30,11 +28,7 @@ public struct CampaignReport: Sendable {
     /// - Parameter counts: the seed's ``Coverage`` counts.
     public mutating func onPassed(seed: UInt64, simulated time: Microseconds, counts: [Int]) {
         simulated += time
-        let before = coverage
         coverage.add(counts)
-        for known in KnownFault.allCases where coverage[known] > before[known] {
-            examples[known] = min(seed, examples[known] ?? seed)
-        }
     }
 
     public mutating func onFailed(_ failure: Failure) { failures.append(failure) }
@@ -47,21 +41,17 @@ public struct CampaignReport: Sendable {
         failures.map(\.rawValue).min() ?? (missing.isEmpty ? 0 : Self.incomplete)
     }
 
-    /// The coverage table, the known faults and a summary; the last line is JSON.
+    /// The coverage table and a summary; the last line is JSON.
     ///
     /// - Parameter seconds: the elapsed real time.
     public func lines(seconds: Double) -> [String] {
         var lines = coverage.lines.map { $0.group.padded(10) + " " + $0.name.padded(28) + " \($0.count)" }
-        for known in KnownFault.allCases {
-            let example = examples[known].map { ", first in seed \($0)" } ?? ""
-            lines.append("known fault \(known): \(coverage[known])\(example) (\(known.explanation))")
-        }
         if !missing.isEmpty { lines.append("never occurred in \(count) seeds: \(missing.joined(separator: ", "))") }
         let hours = Double(simulated) / 3_600_000_000
         lines.append("\(Self.rounded(hours / max(seconds, 0.001))) simulated hours a second of real time")
         lines.append(
             "{\"seeds\":\(count),\"failed\":\(failures.count),\"simulated_hours\":\(Self.rounded(hours)),"
-                + "\"seconds\":\(Self.rounded(seconds)),\"known_faults\":\(coverage.knownFaults.reduce(0, +))}")
+                + "\"seconds\":\(Self.rounded(seconds))}")
         return lines
     }
 

@@ -42,7 +42,8 @@ public enum Interest: Int, CaseIterable, Sendable {
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
         volumeFoundAgain, deafVersionStopped
     case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
-    case startedOnOlderCopy, startedOnRestoredData, startedEmptyOnRequest, leaseRanOut, restoredWithOtherWorkers
+    case startedOnOlderCopy, startedOnRestoredData, startedEmptyOnRequest, metLimitOfRestore, startedAfterNamedLoss,
+        leaseRanOut, restoredWithOtherWorkers
     case waitingTaskAnswered, choiceCarriedOut, agentRefusedOtherData, copyOutlivedBySuccessor
     case serviceRenamed, volumeRenamed, anonymousVolumeNamed, volumeRemoved, restoredForLostNode, clusterRestored
     case nodeLeft, nodeVacated, lastRefreshFailed, tookOverAfterOrderlyEnd
@@ -55,16 +56,13 @@ public struct Coverage: Sendable {
     public private(set) var faults = [Int](repeating: 0, count: Fault.allCases.count)
     public private(set) var directives = [Int](repeating: 0, count: DirectiveKind.allCases.count)
     public private(set) var interests = [Int](repeating: 0, count: Interest.allCases.count)
-    public private(set) var knownFaults = [Int](repeating: 0, count: KnownFault.allCases.count)
 
     public init() {}
 
     mutating func note(_ fault: Fault) { faults[fault.rawValue] += 1 }
     mutating func note(_ directive: DirectiveKind) { directives[directive.rawValue] += 1 }
     mutating func note(_ interest: Interest, _ times: Int = 1) { interests[interest.rawValue] += times }
-    mutating func note(_ known: KnownFault) { knownFaults[known.rawValue] += 1 }
 
-    public subscript(known: KnownFault) -> Int { knownFaults[known.rawValue] }
     public subscript(interest: Interest) -> Int { interests[interest.rawValue] }
     public subscript(fault: Fault) -> Int { faults[fault.rawValue] }
 
@@ -81,7 +79,7 @@ public struct Coverage: Sendable {
     public var missing: [String] { lines.filter { $0.count == 0 }.map { "\($0.group) \($0.name)" } }
 
     /// Only the counts, for passing to another process.
-    public var counts: [Int] { faults + directives + interests + knownFaults }
+    public var counts: [Int] { faults + directives + interests }
 
     /// Adds another process's counts; ignores an array of the wrong length.
     public mutating func add(_ counts: [Int]) {
@@ -89,7 +87,6 @@ public struct Coverage: Sendable {
         for index in faults.indices { faults[index] += counts[index] }
         for index in directives.indices { directives[index] += counts[faults.count + index] }
         for index in interests.indices { interests[index] += counts[faults.count + directives.count + index] }
-        for (index, count) in counts.suffix(knownFaults.count).enumerated() { knownFaults[index] += count }
     }
 }
 
@@ -97,7 +94,6 @@ public struct Coverage: Sendable {
 final class CoverageCounter {
     private(set) var value = Coverage()
 
-    func note(_ known: KnownFault) { value.note(known) }
     func note(_ fault: Fault) { value.note(fault) }
     func note(_ directive: DirectiveKind) { value.note(directive) }
     func note(_ interest: Interest, _ times: Int = 1) { value.note(interest, times) }

@@ -10,11 +10,13 @@ import Primitives
 ///
 /// A database is what operators regard as one set of data, whatever its services and volumes are called.
 ///
-/// What the managers knew excuses no start. It only tells a ``KnownFault``, which is counted, from a violation.
+/// What the managers knew excuses no start. Rule 1 has one exception, an unprotected volume whose loss `status` names.
+/// Rules 1 and 2 share one limit, of which `restore` warns: see ``RestoreLimit``.
 struct DataChecker {
     /// A running container and its volume.
     struct Writer {
         var task: TaskID
+        var service = ServiceID(value: 0)
         var database: String
         /// Other programs may work on the volume next to the server.
         var isServer: Bool
@@ -22,8 +24,6 @@ struct DataChecker {
         /// The name in the task's spec; nil for an anonymous volume.
         var volume: String?
         var content: WriteHistory
-        /// What the managers last asked of the task; nil if they no longer assign it.
-        var desiredState: TaskState? = .running
     }
 
     /// Data that a database may continue with, although it lacks some of its writes. An offer holds for one
@@ -33,11 +33,13 @@ struct DataChecker {
         case copy(WriteHistory)
         case restored(WriteHistory)
         case empty
+        /// Any data, because `status` says that an unprotected volume has lost its own.
+        case namedLoss
 
         var content: WriteHistory? {
             switch self {
             case .copy(let content), .restored(let content): content
-            case .empty: nil
+            case .empty, .namedLoss: nil
             }
         }
 
@@ -46,6 +48,7 @@ struct DataChecker {
             case .copy: .startedOnOlderCopy
             case .restored: .startedOnRestoredData
             case .empty: .startedEmptyOnRequest
+            case .namedLoss: .startedAfterNamedLoss
             }
         }
     }
@@ -53,14 +56,13 @@ struct DataChecker {
     private struct OpenOffer {
         var offer: Offer
         var time: Microseconds
-        /// What a start on it counts as; nil while it is an operator's choice or a takeover.
-        var fault: KnownFault?
 
         func isTaken(by content: WriteHistory) -> Bool {
             switch offer {
             case .copy(let offered): content.contains(offered)
             case .restored(let offered): content == offered
             case .empty: content.writes.isEmpty && content.origin.time >= time
+            case .namedLoss: true
             }
         }
     }
@@ -74,17 +76,6 @@ struct DataChecker {
         case requested
     }
 
-    /// The state in which the leader gave a task its node.
-    struct Placement {
-        var time: Microseconds
-        /// The origins of all data that nodes had ever reported.
-        var reported: Set<WriteHistory.Write>
-        /// The origins of data of which nothing was left after `node rm` or `service rm`.
-        var removed: Set<WriteHistory.Write> = []
-        /// The origins of data that has had a record as a protected volume. No removal excuses a start without it.
-        var protected: Set<WriteHistory.Write> = []
-    }
-
     private struct Database {
         /// The node of the last task that has started.
         var node: NodeID
@@ -94,27 +85,34 @@ struct DataChecker {
         var volume: String?
         /// The data that it had when its spec last named each of the other volumes.
         var left: [String?: WriteHistory] = [:]
-        /// Its data at the time of the cluster's backup, from a restore until its next start.
-        var atBackup: WriteHistory?
-        /// The data of a task whose successor was placed before its first report. The one that writes last counts.
-        var parallel: WriteHistory?
     }
 
     private var databases: [String: Database] = [:]
     private var offers: [String: [OpenOffer]] = [:]
-    private var placements: [TaskID: Placement] = [:]
+    /// When the leader gave each task its node.
+    private var placements: [TaskID: Microseconds] = [:]
     /// For each database: when an operator last went on without a node, and so vouched that its tasks have ended.
     private var overruled: [String: [NodeID: Microseconds]] = [:]
-    var gaps = BackupGaps()
+    /// The origins of the data that databases have started on by an offer.
+    private var accepted: Set<WriteHistory.Write> = []
+    var limit = RestoreLimit()
 
     /// The data that counts; nil before the database's first start.
     func content(of database: String) -> WriteHistory? { databases[database].flatMap { $0.contents[$0.node] } }
 
-    mutating func note(_ placement: Placement, of task: TaskID) { placements[task] = placement }
+    /// - Parameter holders: the complete and incomplete data on each node's disk.
+    mutating func notePlacement(
+        of task: TaskID, for database: String, holders: [NodeID: [WriteHistory]] = [:], at time: Microseconds
+    ) {
+        placements[task] = time
+        guard let due = content(of: database) else { return }
+        limit.notePlacement(
+            of: task, for: database, at: place(of: database),
+            holders: holders.filter { $0.value.contains { $0.contains(due) } }.map(\.key))
+    }
 
-    /// - Parameter fault: for data that the product is known to continue with, although no operator has chosen it.
-    mutating func note(_ offer: Offer, to database: String, at time: Microseconds, as fault: KnownFault? = nil) {
-        offers[database, default: []].append(OpenOffer(offer: offer, time: time, fault: fault))
+    mutating func note(_ offer: Offer, to database: String, at time: Microseconds) {
+        offers[database, default: []].append(OpenOffer(offer: offer, time: time))
     }
 
     mutating func noteOverruling(of node: NodeID, for database: String, at time: Microseconds) {
@@ -127,29 +125,18 @@ struct DataChecker {
     mutating func noteRestore(to backup: DataChecker) {
         for name in databases.keys {
             databases[name]?.placedAt = 0
-            databases[name]?.atBackup = backup.content(of: name)
+            limit.noteRestore(of: name, from: backup.place(of: name))
         }
+        // The backup has the choices that were open at its time.
+        offers.merge(backup.offers, uniquingKeysWith: +)
     }
 
-    /// Restored managers cannot learn of later data that no disk has any more. They continue with what they know.
-    mutating func noteSurvivors(_ contents: [WriteHistory], of database: String, at time: Microseconds) {
-        guard let known = databases[database]?.atBackup, let due = content(of: database),
-            !contents.contains(where: { $0.contains(due) })
-        else { return }
-        databases[database]?.atBackup = nil
-        note(.copy(known), to: database, at: time, as: .startOnDataOfBackup)
-    }
-
-    /// A volume that a task creates in place of removed data is the same fault if only its successor starts.
-    mutating func noteCreation(by task: TaskID, of database: String, at time: Microseconds) {
-        guard let due = content(of: database), placements[task]?.removed.contains(due.origin) == true else { return }
-        note(.empty, to: database, at: time, as: .startAfterRemoval)
+    private func place(of database: String) -> RestoreLimit.Place? {
+        guard let known = databases[database], let content = known.contents[known.node] else { return nil }
+        return .init(node: known.node, volume: known.volume, origin: content.origin)
     }
 
     mutating func noteWrite(of writer: Writer) {
-        if databases[writer.database]?.parallel?.origin == writer.content.origin {
-            databases[writer.database]?.parallel = writer.content
-        }
         // A stopping task may still write to the volume that its database has left.
         guard let last = databases[writer.database]?.contents[writer.node], writer.content.contains(last) else {
             return
@@ -160,83 +147,48 @@ struct DataChecker {
     // MARK: Rule 1
 
     mutating func checkStart(of writer: Writer, _ coverage: CoverageCounter) throws(Violation) {
-        let placement = try placement(of: writer)
-        var database = databases[writer.database] ?? Database(node: writer.node, placedAt: placement.time)
+        let placedAt = try placement(of: writer)
+        if isOffered(writer) { accepted.insert(writer.content.origin) }
+        var database = databases[writer.database] ?? Database(node: writer.node, placedAt: placedAt)
         // A node that has not heard of a task's successor starts the task on what it has. Rule 2 judges that.
-        let isUninformed = content(of: writer.database).map { !placement.reported.contains($0.origin) } ?? false
         let isSuperseded =
-            placement.time < database.placedAt
-            && (isUninformed || isOverruled(writer, placement) || gaps.joined.contains(writer.node))
+            placedAt < database.placedAt && (isOverruled(writer, placedAt) || limit.unseen.contains(writer.node))
         if let due = database.contents[isSuperseded ? writer.node : database.node], !due.writes.isEmpty {
             if let left = database.left[writer.volume], writer.content.contains(left) {
                 // A rollback names the former volume again, and gets it as it was left.
-            } else if database.parallel == writer.content, writer.content.lastWrite.time >= due.lastWrite.time {
-                database.parallel = nil
-                coverage.note(.startBeforeReport)
             } else if !writer.content.contains(due) {
-                try judge(writer, lacking: due, of: database, placement, coverage)
+                try judge(writer, lacking: due, coverage)
             } else if !isSuperseded, writer.node != database.node {
                 coverage.note(.startedOnHandedOverData)
                 // A copy that lacks nothing uses up its offer too.
                 offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
             }
         }
-        expireOffers(to: writer.database, until: placement.time)
-        var isBesideSuccessor = false
-        if isUninformed, let due = content(of: writer.database), due.origin != writer.content.origin {
-            database.parallel = isSuperseded ? writer.content : due
-            if isSuperseded, !due.writes.isEmpty, database.contents[writer.node]?.writes.isEmpty != false {
-                coverage.note(.startBeforeReport)
-            }
-            isBesideSuccessor = isSuperseded && writer.node == database.node
-        }
+        offers[writer.database]?.removeAll { $0.time <= placedAt }
         if !isSuperseded, database.volume != writer.volume {
             database.left[database.volume] = database.contents[database.node]
             (database.volume, database.left[writer.volume]) = (writer.volume, nil)
         }
-        if !isSuperseded { (database.node, database.placedAt) = (writer.node, placement.time) }
-        database.atBackup = nil
-        if !isBesideSuccessor { database.contents[writer.node] = writer.content }
+        if !isSuperseded { (database.node, database.placedAt) = (writer.node, placedAt) }
+        database.contents[writer.node] = writer.content
         databases[writer.database] = database
     }
 
-    private mutating func expireOffers(to database: String, until time: Microseconds) {
-        offers[database] = offers[database]?.compactMap { open in
-            guard open.time <= time else { return open }
-            if open.fault == .startOnAnnouncedData { return nil }
-            return OpenOffer(offer: open.offer, time: open.time, fault: open.fault ?? .startOnExpiredOffer)
-        }
-    }
-
-    private mutating func takeOffer(for writer: Writer, where fits: (KnownFault?) -> Bool) -> OpenOffer? {
-        let index = offers[writer.database]?.lastIndex { fits($0.fault) && $0.isTaken(by: writer.content) }
-        return index.flatMap { offers[writer.database]?.remove(at: $0) }
-    }
-
     /// Judges a start that lacks some of the database's writes.
-    private mutating func judge(
-        _ writer: Writer, lacking due: WriteHistory, of database: Database, _ placement: Placement,
-        _ coverage: CoverageCounter
-    ) throws(Violation) {
-        if let open = takeOffer(for: writer, where: { $0 == nil }) { return coverage.note(open.offer.interest) }
-        let barred: [KnownFault?] =
-            placement.protected.contains(due.origin) ? [.startAfterRemoval, .startOnAnnouncedData] : []
-        let expected = takeOffer(for: writer) { $0 != .startOnExpiredOffer && !barred.contains($0) }?.fault
-        if let fault = gaps.fault(ofStart: writer, leaving: database.volume, on: database.node) {
-            return coverage.note(fault)
+    private mutating func judge(_ writer: Writer, lacking due: WriteHistory, _ coverage: CoverageCounter)
+        throws(Violation)
+    {
+        if let index = offers[writer.database]?.lastIndex(where: { $0.isTaken(by: writer.content) }),
+            let open = offers[writer.database]?.remove(at: index)
+        {
+            return coverage.note(open.offer.interest)
         }
-        if gaps.stranded.contains(due) { return coverage.note(.nodeUnknownToBackup) }
-        if let expected { return coverage.note(expected) }
-        if barred.isEmpty, placement.removed.contains(due.origin) { return coverage.note(.startAfterRemoval) }
-        if !placement.reported.contains(due.origin) {
-            // When the report arrives, the managers may return to that data, and lose the writes in between.
-            note(.copy(due), to: writer.database, at: placement.time, as: .startBeforeReport)
-            return coverage.note(.startBeforeReport)
+        guard limit.covers(startOf: writer) else {
+            throw .safety(
+                "\(writer.database) had \(due), and starts unasked on \(writer.content): task \(writer.task) on node \(writer.node)"
+            )
         }
-        if takeOffer(for: writer, where: { !barred.contains($0) }) != nil { return coverage.note(.startOnExpiredOffer) }
-        throw .safety(
-            "\(writer.database) had \(due), and starts unasked on \(writer.content): task \(writer.task) on node \(writer.node)"
-        )
+        coverage.note(.metLimitOfRestore)
     }
 
     // MARK: Handovers, and rule 4
@@ -278,9 +230,14 @@ struct DataChecker {
                 let (own, others) = (try placement(of: writer), try placement(of: other))
                 if isOverruled(writer, own) || isOverruled(other, others) { continue }
             }
-            let isUnrelated = other.content.origin != writer.content.origin
-            if let fault = gaps.fault(of: writer, nextTo: other) ?? (isUnrelated ? .writersOfUnrelatedData : nil) {
-                coverage.note(fault)
+            // An operator has given one of two services other data. They share no files any more.
+            if other.service != writer.service, other.content.origin != writer.content.origin,
+                isOffered(writer) || !accepted.isDisjoint(with: [writer.content.origin, other.content.origin])
+            {
+                continue
+            }
+            if limit.covers(writer, nextTo: other) {
+                coverage.note(.metLimitOfRestore)
                 continue
             }
             throw .safety(
@@ -290,11 +247,15 @@ struct DataChecker {
         if let last = databases[writer.database], last.node != writer.node { coverage.note(.fencingChecked) }
     }
 
-    private func isOverruled(_ writer: Writer, _ placement: Placement) -> Bool {
-        overruled[writer.database]?[writer.node].map { placement.time <= $0 } ?? false
+    private func isOffered(_ writer: Writer) -> Bool {
+        offers[writer.database]?.contains { $0.isTaken(by: writer.content) } == true
     }
 
-    private func placement(of writer: Writer) throws(Violation) -> Placement {
+    private func isOverruled(_ writer: Writer, _ placedAt: Microseconds) -> Bool {
+        overruled[writer.database]?[writer.node].map { placedAt <= $0 } ?? false
+    }
+
+    private func placement(of writer: Writer) throws(Violation) -> Microseconds {
         guard let placement = placements[writer.task] else { throw .safety("no leader has placed task \(writer.task)") }
         return placement
     }

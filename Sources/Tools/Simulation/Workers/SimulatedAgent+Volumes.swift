@@ -30,8 +30,9 @@ extension SimulatedAgent {
         return claim.volumes.compactMap { name, mount in
             guard let content = volumes.folders[name]?.content else { return nil }
             return .init(
-                task: task, database: mount.database, isServer: claim.task.spec.isServer, node: id,
-                volume: mount.name, content: content, desiredState: desiredState(of: task))
+                task: task, service: claim.task.serviceID, database: mount.database, isServer: claim.task.spec.isServer,
+                node: id,
+                volume: mount.name, content: content)
         }
     }
 
@@ -146,10 +147,12 @@ extension SimulatedAgent {
             world.coverage.note(.agentRefusedOtherData)
             throw .refused(reason.message(volume: name), .volumeMissing)
         }
-        if volumes.folders[name] == nil { world.dataChecker.noteCreation(by: task.id, of: database, at: world.now) }
         var folder = volumes.folders[name] ?? world.newFolder(name, for: database, target: target)
         (folder.volume.usedAt, folder.volume.usedBy) = (wallClock, user)
         folder.volume.data?.origin = .task
+        if mount.name == nil, task.spec.container.holdsUnnamedDatabase(at: target) {
+            folder.volume.data?.isWritten = true
+        }
         // A server's image declares its first mount as a `VOLUME`.
         if mount.name == nil || task.spec.isServer && mount.target == task.spec.container.mounts[0].target {
             folder.volume.service = task.serviceID

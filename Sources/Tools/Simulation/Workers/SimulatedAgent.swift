@@ -124,11 +124,6 @@ final class SimulatedAgent {
         records[id] = record
     }
 
-    /// Nil if the managers no longer assign the task.
-    func desiredState(of task: TaskID) -> TaskState? {
-        (daemon?[task] ?? records[task]).flatMap { $0.isForgotten ? nil : $0.task.desiredState }
-    }
-
     private func forgetRecord(of task: TaskID) {
         records[task] = nil
         earlierRecords[task] = nil

@@ -2,7 +2,7 @@ import ClusterModel
 public import ClusterState
 public import Primitives
 
-/// Records which data each slot runs on, follows it through handovers, and forgets it when a user gives it up.
+/// Records which data each slot runs on before its task starts, follows it through handovers, and forgets it when a user gives it up.
 ///
 /// Besides `volume use`, this is the only writer of `Service.volumeBindings`. It also stops tasks on outdated data,
 /// and keeps the records of volumes (``VolumeLedger``).
@@ -20,31 +20,45 @@ public struct BindingsLoop: ControlLoop {
     ) -> LoopOutput {
         var batch = ChangeBatch()
         var users: VolumeUsers?
+        var changed: [ServiceID: Service] = [:]
         for id in agenda.take(touched(tables, changes), now: now) {
             watched[id] = nil
-            guard var service = tables.services[id], !service.spec.mode.isJob,
-                service.spec.localVolumeTie == .firm || !service.volumeBindings.isEmpty
-            else { continue }
-            let known = users ?? VolumeUsers(tables)
-            users = known
-            guard
-                service.spec.volumeTie != .none || !service.volumeBindings.isEmpty || known.services.contains(id)
-                    || !known.index.orphans.isEmpty
-            else { continue }
-            var pass = BindingPass(tables: tables, service: service, users: known, now: now)
-            let bindings = pass.run()
-            watched[id] = pass.names.union(bindings.map(\.volume))
-            guard bindings != service.volumeBindings || !pass.changedTasks.isEmpty,
-                StoredFeature.refusal(of: [.volumeIdentity], in: tables) == nil
-            else { continue }
+            guard let former = tables.services[id], !former.spec.mode.isJob else { continue }
+            var (service, tasks) = (former, [ClusterTask]())
+            var losses = DataLosses(of: former, tables, changes: changes ?? [], now: now)
+            if service.spec.hasReplicaVolumes {
+                watched[id] = []
+                losses.noteReplicas()
+            }
+            if service.spec.localVolumeTie == .firm || !service.volumeBindings.isEmpty {
+                let known = users ?? VolumeUsers(tables)
+                users = known
+                guard
+                    service.hasVolumes || known.services.contains(id) || !known.index.orphans.isEmpty
+                        || service.spec.isSticky
+                else { continue }
+                var pass = BindingPass(tables: tables, service: service, users: known, now: now)
+                (service.volumeBindings, tasks) = (pass.run(), pass.changedTasks)
+                watched[id] = pass.names.union(service.volumeBindings.map(\.volume))
+                losses.note(pass.lost, replacedBy: service.volumeBindings)
+                if pass.names.contains(where: { known.index.byName[$0]?.contains(where: \.isOffered) == true }) {
+                    checkedFormat = nil
+                }
+            }
+            service.dataLosses = losses.all
+            let isChanged = service.volumeBindings != former.volumeBindings || service.dataLosses != former.dataLosses
+            guard isChanged || !tasks.isEmpty, StoredFeature.refusal(of: [.volumeIdentity], in: tables) == nil else {
+                continue
+            }
             agenda.repeatNextRun(id)
             if batch.isFull { continue }
-            service.volumeBindings = bindings
+            (changed[id], checkedFormat) = (service, nil)
             batch.add(.update(.service(service), bySpec: false))
-            for task in pass.changedTasks { batch.add(.update(task)) }
+            for task in tasks { batch.add(.update(task)) }
         }
         if checkedFormat != tables.format, !watched.isEmpty || tables.volumes.count > 0 {
-            for change in VolumeLedger(tables).changes(&random) where !batch.isFull { batch.add(change) }
+            let ledger = VolumeLedger(tables, users?.index ?? VolumeIndex(tables), changed: changed)
+            for change in ledger.changes(&random) where !batch.isFull { batch.add(change) }
             if !batch.isFull { checkedFormat = tables.format }
         }
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
@@ -63,7 +77,8 @@ public struct BindingsLoop: ControlLoop {
             switch (change.before, change.after) {
             case (.task(let before), .task(let after)):
                 guard watched[after.serviceID] != nil else { continue }
-                if before.isActive != after.isActive || before.nodeID != after.nodeID || after.status.state.isTerminal
+                if before.isActive != after.isActive || before.nodeID != after.nodeID
+                    || after.status.state >= .ready && before.status.state != after.status.state
                     || (before.status.container == nil) != (after.status.container == nil)
                 {
                     touched.insert(after.serviceID)
@@ -113,6 +128,7 @@ private struct BindingPass {
     var names: Set<String> = []
     /// Tasks that stop because another node has continued their volume, or were prepared before their slot was bound.
     var changedTasks: [ClusterTask] = []
+    var lost: [VolumeBinding] = []
 
     mutating func run() -> [VolumeBinding] {
         switch service.spec.localVolumeTie {
@@ -139,7 +155,7 @@ private struct BindingPass {
         for slot in slots.sorted() where slot > 0 {
             let found = bindings(of: slot, isBound: bound.contains(slot))
             bytes += found.reduce(0) { $0 + $1.estimatedBytes }
-            if bytes > OrchestrationLimits.bindingBytesPerService { break }
+            if bytes > OrchestrationLimits.bindingBytesPerService { continue }
             result += found.sorted { ($0.target, $0.volume) < ($1.target, $1.volume) }
         }
         return result
@@ -150,7 +166,7 @@ private struct BindingPass {
         let slots = Set(
             users.index.orphans.compactMap { $0.volume.usedBy.split(separator: ".").last.flatMap { UInt64($0) } })
         let found = slots.sorted().flatMap { slot in
-            VolumeTrace(task: standIn(for: slot), tables: tables, index: users.index).proposals(for: service)
+            DataRule(task: standIn(for: slot), service: service, tables: tables, index: users.index).proposals()
         }
         return found.filter { service.spec.isSticky || $0.slot == found.first?.slot }
     }
@@ -184,31 +200,30 @@ private struct BindingPass {
             where hasRun || node != nil || data.isShared || binding.kind == .proposed || isWrittenBySlot(binding) {
                 if !result.contains(where: { $0.volume == binding.volume }) { result.append(binding) }
             }
-            if let node, data.bindings.contains(where: { isOutdated($0, for: task, on: node) }),
-                tables.transfer(leading: task) == nil
-            {
-                changedTasks.append(task.dropped)
-            } else if let node,
-                data.stored.contains(where: { node.volumes.named($0.volume)?.data?.identity == $0.identity.reverted })
-            {
-                changedTasks.append(task.dropped)
-            } else if node != nil, task.desiredState < .running, task.volumeBindings.isEmpty, !data.bindings.isEmpty {
-                var bound = task
-                bound.volumeBindings = data.bindings
-                changedTasks.append(bound)
-            }
+            lost += data.lost
+            if let node, let next = confirmed(task, on: node, by: data), next != task { changedTasks.append(next) }
         }
         return result
     }
 
-    private func isOutdated(_ binding: VolumeBinding, for task: ClusterTask, on node: Node) -> Bool {
-        guard binding.node != node.id, let volume = node.volumes.named(binding.volume), volume.copy == nil,
-            tables.isOwn(volume, of: node.id)
-        else { return false }
-        let relation = volume.data?.identity.relation(to: binding.identity)
-        // The task was prepared on an empty volume before the slot's data was reported.
-        let isOnEmpty = relation == .unrelated && volume.data?.isWritten == false && task.desiredState < .running
-        return relation == .ancestor || isOnEmpty
+    /// The task with the bindings of the volumes that it was prepared on; dropped if the slot's data is elsewhere.
+    private func confirmed(_ task: ClusterTask, on node: Node, by data: SlotData) -> ClusterTask? {
+        func identity(_ binding: VolumeBinding) -> VolumeIdentity? {
+            node.volumes.named(binding.volume)?.data?.identity
+        }
+        if data.stored.contains(where: { identity($0) == $0.identity.reverted }) { return task.dropped }
+        let isUnbound = tables.lacksBindings(task) || task.desiredState < .running && task.volumeBindings.isEmpty
+        let isOutdated = data.bindings.contains { binding in
+            let relation = tables.ownVolume(binding.volume, on: node.id)?.identity.relation(to: binding.identity)
+            return binding.node != node.id && (isUnbound || relation == .ancestor && node.hasOriginal(binding.volume))
+        }
+        if isOutdated, tables.transfer(leading: task) == nil { return task.dropped }
+        guard isUnbound else { return nil }
+        var bound = task
+        bound.volumeBindings += data.bindings.filter { new in !task.volumeBindings.contains { $0.target == new.target }
+        }
+        // The scheduler says what the successor waits for.
+        return bound.status.state == .ready && tables.lacksBindings(bound) ? task.dropped : bound
     }
 
     /// Keeps a binding while the service has several replicas, which may go elsewhere. It ends once the slot has written

@@ -11,13 +11,48 @@ extension ClusterTables {
         return found.sorted { $0.id < $1.id }
     }
 
+    /// The node's own volume of that name. A spec may name an aside volume.
+    func ownVolume(_ name: String, on node: NodeID) -> ReportedVolume? {
+        nodes[node]?.volumes.named(name).flatMap { isOwn($0, of: node) ? ReportedVolume($0, on: node) : nil }
+    }
+
     /// The record's data in the last report of its home.
     func report(of record: StoredVolume) -> ReportedVolume? {
-        let home = record.binding.node
-        guard let volume = nodes[home]?.volumes.named(record.name), isOwn(volume, of: home),
-            volume.data?.identity.continues(record.binding.identity) == true
-        else { return nil }
-        return ReportedVolume(volume, on: home)
+        ownVolume(record.name, on: record.binding.node).flatMap {
+            $0.identity.continues(record.binding.identity) ? $0 : nil
+        }
+    }
+
+    /// The volume on the target of a handover. It has the data, even if the copy is older than the source's identity.
+    func successor(of binding: VolumeBinding) -> ReportedVolume? {
+        transfers.filter { $0.phase.isHandedOver && $0.source == binding.node && $0.volumes.contains(binding.volume) }
+            .compactMap { ownVolume(binding.volume, on: $0.target) }.last
+    }
+
+    /// Whether the task is prepared, but not started, until it has bindings for the volumes that its node has created.
+    /// The records are stored with these, so the managers know of all data that a slot writes.
+    public func awaitsRecord(_ task: ClusterTask) -> Bool {
+        // A node would give a task that is not to run yet the anonymous volumes of the one that it overlaps.
+        lacksBindings(task) && !isMutant("STARTED_UNRECORDED")
+            && !tasks(in: TaskSlot(of: task)).contains { $0.isActive && $0.status.state == .running }
+    }
+
+    /// Nodes report volumes before the status `ready`. A volume that is unreported by then gets no binding.
+    func lacksBindings(_ task: ClusterTask) -> Bool {
+        guard task.slot > 0, task.status.state < .starting, !task.isOfJob, let node = task.nodeID.flatMap({ nodes[$0] })
+        else { return false }
+        let names = task.spec.container.mounts.filter(\.isBindable).compactMap(\.folderName)
+            .map { task.expanded($0, on: NodeNames(node.id, node.description)) }
+            .filter { name in !task.volumeBindings.contains { $0.volume == name } }
+        let isUnnamed = task.volumeBindings.isEmpty && task.spec.container.hasUnnamedDatabase
+        guard isUnnamed || !names.isEmpty, services[task.serviceID]?.spec.localVolumeTie ?? .firm == .firm,
+            StoredFeature.refusal(of: [.volumeIdentity], in: self) == nil
+        else { return false }
+        return task.status.state < .ready
+            || (isUnnamed ? volumeNames(of: task, on: node) : names).contains { name in
+                ownVolume(name, on: node.id).map { names.contains(name) || $0.isAnonymous && $0.data.isWritten }
+                    ?? false
+            }
     }
 
     /// Whether a user has removed the data from the binding's node.

@@ -26,16 +26,19 @@ struct VolumeLedger {
     }
 
     private let tables: ClusterTables
+    private let index: VolumeIndex
     /// The bindings that nodes have confirmed, in the order of their services.
     private var bindings: [VolumeBinding] = []
     private var users: [Place: [(spec: ServiceSpec, binding: VolumeBinding)]] = [:]
     private var mounted: [MountPoint: VolumeBinding] = [:]
 
-    init(_ tables: ClusterTables) {
-        self.tables = tables
+    /// - Parameter changed: the services whose bindings are stored together with the records.
+    init(_ tables: ClusterTables, _ index: VolumeIndex, changed: [ServiceID: Service]) {
+        (self.tables, self.index) = (tables, index)
         var bound: [Service] = []
         tables.services.forEachUnordered {
-            if !$0.volumeBindings.isEmpty, $0.spec.localVolumeTie == .firm { bound.append($0) }
+            let service = changed[$0.id] ?? $0
+            if !service.volumeBindings.isEmpty, service.spec.localVolumeTie == .firm { bound.append(service) }
         }
         for service in bound.sorted(by: { $0.id < $1.id }) {
             for binding in service.volumeBindings where binding.kind != .proposed && binding.node.value != 0 {
@@ -97,19 +100,15 @@ struct VolumeLedger {
     /// The volume that has replaced the record's: by a handover, or by a restore on its home.
     private func heir(of record: StoredVolume) -> ReportedVolume? {
         if tables.isRemoved(record.binding) { return nil }
-        let (home, name) = (record.binding.node, record.name)
-        let targets = tables.transfers.filter {
-            $0.phase.isHandedOver && $0.source == home && $0.volumes.contains(name)
-        }
-        .map(\.target)
-        let heirs = tables.holders(ofVolume: name).compactMap { node in
-            node.volumes.named(name).flatMap { ReportedVolume($0, on: node.id) }
-        }.filter { found in
-            if targets.contains(found.node) { return true }
-            return found.data.origin == .restore
-                ? found.node == home : found.identity.continues(record.binding.identity)
+        let heirs = originals(named: record.name).filter {
+            $0.data.origin == .restore ? $0.node == record.binding.node : $0.identity.continues(record.binding.identity)
         }
         return heirs.first { head in heirs.allSatisfy { head.identity.continues($0.identity) } }
+            ?? tables.successor(of: record.binding)
+    }
+
+    private func originals(named name: String) -> [ReportedVolume] {
+        Set((index.byName[name] ?? []).map(\.node)).sorted().compactMap { tables.ownVolume(name, on: $0) }
     }
 
     /// The record with what its users and its home say now; nil if a user has given the volume up.
@@ -122,7 +121,9 @@ struct VolumeLedger {
         let (home, present) = (tables.nodes[next.binding.node], tables.report(of: next))
         if let present {
             next.isAnonymous = present.isAnonymous
-            if present.volume.backup?.savedAt != nil { next.hasBackup = true }
+            next.backedUpAt = [next.backedUpAt, present.volume.backup?.savedAt].compactMap { $0 }.max()
+            let offers = originals(named: next.name).filter { $0.isOffered && $0.node != present.node }.map(\.identity)
+            if let home, home.isHeard, !offers.isEmpty, tables.isRunning(on: next.binding) { next.passedOver = offers }
             if home?.isHeard == true { next.isUnconfirmed = false }
             if let spec = next.policy.flatMap({ tables.service(named: $0.service) })?.spec,
                 next.isAnonymous || spec.mount(of: next.binding) != nil

@@ -75,6 +75,19 @@ extension ClusterTables {
         return !names.contains { isProtected($0, by: specs) }
     }
 
+    func isRunning(on binding: VolumeBinding) -> Bool {
+        guard let node = nodes[binding.node] else { return false }
+        return tasks(on: node.id).contains {
+            $0.status.state == .running && volumeNames(of: $0, on: node).contains(binding.volume)
+        }
+    }
+
+    /// Whether a rename loses nothing. A database that is running may have written since its node's report.
+    func isUnwritten(_ binding: VolumeBinding, of service: Service) -> Bool {
+        guard ownVolume(binding.volume, on: binding.node)?.data.isWritten == false else { return false }
+        return !(service.spec.task.container.servesDatabase(at: binding.target) && isRunning(on: binding))
+    }
+
     private func isNamed(_ binding: VolumeBinding, of service: Service) -> Bool {
         if let data = nodes[binding.node]?.volumes.named(binding.volume)?.data { return data.target.isEmpty }
         return binding.kind == .declared

@@ -29,8 +29,9 @@ public struct VolumeWait: Hashable, Sendable {
     public var cause: TaskCause {
         switch reason {
         case .renamed, .serviceRenamed: .volumeRenamed
-        case .missing, .beingFilled, .older, .leftover, .onlyInBackup, .homeRemoved, .branches, .scattered, .unheard:
-            .volumeMissing
+        // This wait ends by itself.
+        case .beingFilled: .other
+        case .missing, .older, .leftover, .onlyInBackup, .homeRemoved, .branches, .scattered, .unheard: .volumeMissing
         }
     }
 
@@ -45,8 +46,7 @@ public struct VolumeWait: Hashable, Sendable {
         return switch reason {
         case .missing(let node): "its data in the volume \(volume) is missing on node \(node)" + choose
         case .beingFilled(let node):
-            "its volume \(volume) on node \(node) is being filled: it starts once no container runs on the volume, "
-                + "and the files have stopped changing"
+            "its volume \(volume) on node \(node) is being filled: it starts once the files have stopped changing"
         case .older(let node): "its volume \(volume) on node \(node) has older data than its copy" + choose
         case .leftover(let node, let name):
             "the data of its volume \(volume) is left only as a copy, such as \(node)/\(name)" + choose

@@ -15,19 +15,18 @@ extension ClusterTables {
 }
 
 /// Signs of data that no binding leads to.
-extension VolumeTrace {
+extension DataRule {
     /// Why a task waits after the cluster was restored: its data may have gone to a node that has not reported yet.
-    func doubt(about bindings: [VolumeBinding], of service: Service) -> VolumeWait.Reason? {
+    func doubt(about bindings: [VolumeBinding]) -> VolumeWait.Reason? {
         guard let unheard = index?.unheard, let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max(),
             bindings.allSatisfy({ $0.choice == nil })
         else { return nil }
         let home = bindings.first?.node
         if hasRun(sinceRestoreOf: unheard, on: home) { return nil }
         if !bindings.isEmpty, bindings.allSatisfy({ isOwn($0, ofNodeCreatedAt: restoredAt) }) { return nil }
-        if service.meta.createdAt > restoredAt {
-            let names = bindings.map(\.volume) + task.spec.container.mounts.compactMap(\.folderName)
-            if !names.contains(where: { tables.isProtected($0, by: [service.spec]) }) { return nil }
-        }
+        let names = bindings.map(\.volume) + task.spec.container.mounts.compactMap(\.folderName)
+        let isProtected = (names + [""]).contains { tables.isProtected($0, by: [service.spec]) }
+        if service.meta.createdAt > restoredAt, !isProtected { return nil }
         let standbys = tables.transfers.filter { transfer in
             transfer.source == home && bindings.contains { transfer.volumes.contains($0.volume) }
         }.map(\.target)
@@ -35,10 +34,11 @@ extension VolumeTrace {
         let isAnywhere =
             home == nil && service.meta.createdAt < restoredAt
             && task.meta.createdAt < restoredAt + OrchestrationLimits.orphanDelay
+        // A node that is down in the backup may have returned after it.
         let awaited = unheard.filter { node in
             guard node.id != home, fits(node.id) else { return false }
             return node.status.state != .down || standbys.contains(node.id)
-                || isAnywhere && node.status.since >= restoredAt
+                || (node.status.since < restoredAt ? isProtected : isAnywhere)
         }
         return awaited.isEmpty ? nil : .unheard(awaited.map(\.hostname))
     }
@@ -81,33 +81,9 @@ extension VolumeTrace {
         }
     }
 
-    /// The volume that an earlier task of the slot has written while its node could not report it. It outranks the
-    /// empty one that a successor was prepared on meanwhile, unless a user has chosen that, or a task may be writing there.
-    func writtenOriginal(insteadOf empty: ReportedVolume) -> ReportedVolume? {
-        guard !empty.data.isWritten, empty.identity.generation == 0, let home = tables.nodes[empty.node] else {
-            return nil
-        }
-        func hasWrites(on node: Node) -> Bool {
-            tables.volumeNames(of: task, on: node).contains { usable($0, on: node.id)?.data.isWritten == true }
-        }
-        let name = empty.volume.name
-        let tasks = tables.tasks(in: TaskSlot(of: task))
-        let creators = tasks.filter { $0.volumeBindings.isEmpty && !$0.isUnassigned }.compactMap(\.nodeID)
-        let written = Set(creators).subtracting([home.id]).sorted().compactMap { usable(name, on: $0) }.filter {
-            $0.volume.usedBy == slotName && fits($0.node) && tables.nodes[$0.node].map(hasWrites) == true
-        }
-        guard written.count == 1, !hasWrites(on: home),
-            !tasks.contains(where: { $0.volumeBindings.contains { $0.choice != nil } })
-        else { return nil }
-        let isInUse = tables.tasks(on: home.id).contains {
-            !$0.isGone && $0.desiredState >= .running && tables.volumeNames(of: $0, on: home).contains(name)
-        }
-        return isInUse ? nil : written.first
-    }
-
     /// The anonymous volumes that a new service would have inherited under its former name. A service counts as renamed
     /// if it appears while the tasks of a removed one, of the same stack and image, are still ending.
-    func proposals(for service: Service) -> [VolumeBinding] {
+    func proposals() -> [VolumeBinding] {
         guard let orphans = index?.orphans, !orphans.isEmpty, !task.spec.stack.isEmpty,
             !service.volumeBindings.contains(where: { $0.slot == task.slot }),
             tables.tasks(in: TaskSlot(of: task)).allSatisfy(\.isUnassigned)

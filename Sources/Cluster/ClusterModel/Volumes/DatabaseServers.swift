@@ -1,0 +1,40 @@
+import Primitives
+
+/// The known database servers. These lists must not grow: each entry makes tasks wait that did not before.
+extension ContainerSpec {
+    private static let databaseImages: Set<String> = [
+        "postgres", "postgresql", "postgis", "pgvector", "timescaledb", "mysql", "mysql-server", "mariadb", "percona",
+        "percona-server", "mongo", "mongodb",
+    ]
+    private static let databaseServers: Set<String> = ["postgres", "mysqld", "mariadbd", "mongod"]
+    private static let databaseFolders = [
+        "/var/lib/postgresql", "/var/lib/postgresql/data", "/var/lib/mysql", "/data/db", "/bitnami/postgresql",
+        "/bitnami/mysql", "/bitnami/mariadb", "/bitnami/mongodb",
+    ]
+
+    public var runsDatabaseServer: Bool {
+        guard let program = (command + arguments).first, !program.hasPrefix("-") else {
+            return Self.databaseImages.contains(imageBaseName)
+        }
+        return Self.databaseServers.contains(String(program.pathNames.last ?? ""))
+    }
+
+    /// Whether the container runs a known database server, and the path is that server's usual data folder.
+    public func servesDatabase(at target: String) -> Bool {
+        Self.databaseFolders.contains { $0.pathNames == target.pathNames } && runsDatabaseServer
+    }
+
+    public func servesDatabase(in store: WrittenStore) -> Bool { servesDatabase(at: store.mount.target) }
+
+    /// Whether a known database server can write to no other mounts than anonymous volumes. The one at its data folder
+    /// then counts as written from its creation, so that the managers record it before the first write.
+    public var hasUnnamedDatabase: Bool {
+        runsDatabaseServer
+            && mounts.allSatisfy { mount in
+                guard case .volume("", _, let definition) = mount.source else { return mount.readOnly }
+                return definition.isFolder
+            }
+    }
+
+    public func holdsUnnamedDatabase(at target: String) -> Bool { hasUnnamedDatabase && servesDatabase(at: target) }
+}

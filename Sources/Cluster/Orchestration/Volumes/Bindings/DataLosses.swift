@@ -1,0 +1,80 @@
+public import ClusterModel
+import ClusterState
+public import Primitives
+
+/// Adds to `Service.dataLosses`, by which `status` and deployments name each start without a slot's data.
+struct DataLosses {
+    private(set) var all: [DataLoss]
+    private let service: Service
+    private let tables: ClusterTables
+    /// The latest changes, which have the names of removed nodes.
+    private let changes: [StateChange]
+    private let now: Timestamp
+
+    init(of service: Service, _ tables: ClusterTables, changes: [StateChange], now: Timestamp) {
+        (all, self.service, self.tables, self.changes, self.now) = (service.dataLosses, service, tables, changes, now)
+    }
+
+    /// Notes the bindings that have ended with their node, and new, empty volumes in place of a record's lost data.
+    mutating func note(_ lost: [VolumeBinding], replacedBy bindings: [VolumeBinding]) {
+        for binding in service.volumeBindings
+        where lost.contains(where: { $0.volume == binding.volume && $0.node == binding.node })
+            && !bindings.contains(binding)
+        {
+            note(binding.volume, of: binding.slot, on: binding.node, since: now)
+        }
+        for binding in bindings where !service.volumeBindings.contains(where: { $0.volume == binding.volume }) {
+            guard tables.ownVolume(binding.volume, on: binding.node)?.data.isWritten == false,
+                let record = tables.lostVolumes(named: binding.volume).first(where: { $0.binding.slot == binding.slot })
+            else { continue }
+            note(binding.volume, of: binding.slot, on: record.binding.node, since: now)
+        }
+    }
+
+    /// Notes the replicas that leave volumes of their own behind.
+    mutating func noteReplicas() {
+        for task in tables.activeTasks(of: service.id).sorted(by: { $0.id < $1.id }) {
+            guard let last = tables.lastContainer(in: TaskSlot(of: task)), let home = last.nodeID else { continue }
+            for name in last.slotVolumes
+            where !tables.transfers.contains(where: {
+                $0.source == home && $0.phase != .cancelled && $0.volumes.contains(name)
+            }) {
+                let left = tables.ownVolume(name, on: home)?.identity
+                let isLeft = task.nodeID.map { node in
+                    left.map { tables.ownVolume(name, on: node)?.identity.continues($0) != true } ?? false
+                }
+                if isLeft == true || tables.nodes[home] == nil {
+                    note(name, of: task.slot, on: home, since: last.meta.createdAt)
+                }
+            }
+        }
+    }
+
+    /// - Parameter since: an entry from this time on is about the same loss.
+    private mutating func note(_ volume: String, of slot: UInt64, on node: NodeID, since: Timestamp) {
+        let recent = all.filter { $0.time >= since }
+        guard recent.count < OrchestrationLimits.dataLossesPerService,
+            !recent.contains(where: { $0.slot == slot && $0.volume == volume }),
+            StoredFeature.refusal(of: [.storedVolume], in: tables) == nil
+        else { return }
+        var hostname = tables.nodes[node]?.hostname ?? ""
+        for case .node(let removed) in changes.compactMap(\.before) where removed.id == node {
+            hostname = removed.hostname
+        }
+        all.append(DataLoss(slot: slot, volume: volume, hostname: hostname, time: max(now, since)))
+        all = all.suffix(OrchestrationLimits.dataLossesPerService)
+    }
+}
+
+extension Service {
+    /// The losses that users are still told of, oldest first.
+    public func recentLosses(at now: Timestamp) -> [(time: Timestamp, text: String)] {
+        dataLosses.filter { now - $0.time < OrchestrationLimits.dataLossRetention }.map { loss in
+            let place = loss.hostname.isEmpty ? "a removed node" : "node \(loss.hostname)"
+            return (
+                loss.time,
+                "\(spec.name).\(loss.slot) has gone on without the data that volume \(loss.volume) had on \(place)"
+            )
+        }
+    }
+}
