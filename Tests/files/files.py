@@ -161,6 +161,9 @@ def files_reach_every_node(bed: Testbed) -> None:
     bed.swarmctl("stack", "rollback", "--to", "1", "site")
     site.expect_output("web", "cat /w/index", "1")
 
+    site.write({"static/app.env": encrypted("app.env", site.key())})
+    expect_text(site.stack("diff", "--ship-files", status=2), "app.env is shipped encrypted")
+
     site.write({"data/.gitkeep": ""})
     for source, reason in (("./data", "it is empty"), ("./none", "it does not exist")):
         site.write({"compose.yml": {"x-ship-files": True, "services": {"db": service(volumes=[f"{source}:/db"])}}})

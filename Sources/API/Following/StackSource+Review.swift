@@ -47,6 +47,11 @@ extension StackSource {
         requestPoll(deploys: true, now: now)
     }
 
+    /// After a failure or an interruption the stack may differ from the deployed commit, so a revert has to be deployed.
+    mutating func forgetDigest() {
+        if !history.isEmpty { history[0].inputs?.digest = "" }
+    }
+
     /// Notes variables that an administrator has removed on purpose.
     public mutating func noteRemoval(ofVariables names: [String]) {
         guard let known = deployed?.inputs?.unsetVariables else { return }

@@ -84,8 +84,7 @@ extension StackSource {
             message = "the deployment was ended after \(FollowLimits.runTimeout.components.seconds / 60) minutes"
             mayRetry = false
         }
-        // The stack may differ from the deployed commit now, so a revert has to be deployed.
-        if [.commitFailed, .interrupted].contains(cause), !history.isEmpty { history[0].inputs?.digest = "" }
+        if [.commitFailed, .interrupted].contains(cause) { forgetDigest() }
         if wasWhole, cause != .interrupted { returnRevision = nil }
         if mayRetry, run.runs < FollowLimits.runsPerCommit {
             let pause = FollowLimits.backoff(
@@ -108,6 +107,7 @@ extension StackSource {
         try check(push, now: now)
         if deployed?.runID == push.ID { return }
         if attempt?.runID != push.ID {
+            if isDeploying { forgetDigest() }
             var run = SourceDeployment()
             (run.runID, run.commit, run.time, run.runs, run.runner) = (push.ID, push.Commit, now, 1, user)
             run.author = push.Author.clipped(to: FollowLimits.textBytes)

@@ -222,7 +222,7 @@ extension ImagePush {
             where failure.cause == .imageOnOneManager
         {
             // Tasks can still pull it from this node.
-            Console.error("WARNING: \(failure.message)")
+            Console.warning(failure.message)
         }
     }
 }

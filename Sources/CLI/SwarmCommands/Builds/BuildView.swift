@@ -30,7 +30,11 @@ struct BuildView {
         case .auto where step.event == .said, .plain where step.event == .said:
             Console.write(bytes: "#\(step.number) \(Console.masked(step.text))\n".utf8, toError: true)
         case .auto, .plain:
-            Console.error(step.event == .warning ? "WARNING: \(step.text)" : "#\(step.number) \(step.text)")
+            if step.event == .warning {
+                Console.warning(step.text)
+            } else {
+                Console.error("#\(step.number) \(step.text)")
+            }
         case .tty: showFolded(step)
         }
     }
@@ -50,7 +54,7 @@ struct BuildView {
             if let other = titles.min(by: { $0.key < $1.key }) { status(other.value) }
         case .warning:
             end()
-            Console.error("WARNING: \(step.text)")
+            Console.warning(step.text)
         }
     }
 

@@ -111,7 +111,8 @@ struct CommitDeployment {
         report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
         report.UnsetVariables = Set(plan.missingValues.compactMap(\.id)).sorted()
         if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest, await isCurrent(review) {
-            Console.line("The commit changes nothing of stack \(job.Stack)")
+            for service in plan.services { Console.line("Unchanged service \(service.spec.name)") }
+            Console.line("The commit changes nothing of stack \(job.Stack), so changes by hand stay too")
             report.Addresses = await addresses(of: plan)
             return nil
         }
@@ -183,7 +184,7 @@ struct CommitDeployment {
         if names.isEmpty { DockerfileService.add(job.Variables ?? [:], to: &plan) }
         if let preview = job.Preview {
             let rules = try PreviewRules(plan, host: preview.Host, sharedSecrets: preview.Secrets ?? [])
-            for note in rules.notes { Console.error("In a preview, \(note)") }
+            for note in rules.notes { Console.warning("in a preview, \(note)") }
             plan = rules.plan
         }
         CommitBuilds.nameImages(in: &plan)

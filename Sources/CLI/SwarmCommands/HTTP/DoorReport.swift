@@ -138,9 +138,9 @@ extension EngineClient {
                 }
             }
             if !isQuiet { report.lines.forEach(Console.line) }
-            for problem in report.problems { Console.error("WARNING: \(problem)") }
+            for problem in report.problems { Console.warning("\(problem)") }
         } catch {
-            Console.error("WARNING: cannot tell whether the hosts are served: \(error)")
+            Console.warning("cannot tell whether the hosts are served: \(error)")
         }
     }
 }

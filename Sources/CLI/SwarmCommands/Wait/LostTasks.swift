@@ -24,7 +24,7 @@ extension EngineClient {
             if node.Status.State == "down" { down[node.ID] = names[node.ID] }
         }
         if let warning = LostTasks.warning(on: running.compactMap(\.NodeID), down: down) {
-            Console.error("WARNING: \(warning)")
+            Console.warning("\(warning)")
         }
         return names
     }

@@ -105,8 +105,8 @@ struct ServiceWait {
                 since = first
                 if progress.isJob || clock.now - first >= settle {
                     printer.end()
-                    if let warning = progress.warning { Console.error("WARNING: \(name): \(warning)") }
-                    if let warning = progress.maintenanceWarning { Console.error("WARNING: \(warning)") }
+                    if let warning = progress.warning { Console.warning("\(name): \(warning)") }
+                    if let warning = progress.maintenanceWarning { Console.warning(warning) }
                     if !options.quiet { try await report(name, progress, after: clock.now - start) }
                     return progress
                 }

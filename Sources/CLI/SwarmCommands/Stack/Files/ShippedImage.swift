@@ -2,6 +2,7 @@ import Archives
 import Compose
 import Crypto
 import Foundation
+import SOPS
 import SwarmClient
 
 /// A file or folder as an image of one layer. Its digest depends only on names, contents, links, which files are
@@ -56,6 +57,8 @@ struct ShippedArchive {
     private(set) var hasContent = false
     /// The first file that only its owner can read.
     private(set) var privateFile: String?
+    /// The first file that SOPS has encrypted.
+    private(set) var encryptedFile: String?
     private var kinds: [String: TarEntry.Kind] = [:]
 
     var isFolder: Bool { kinds[ShippedImage.subpath] == .folder }
@@ -76,7 +79,9 @@ struct ShippedArchive {
                 try add(name, .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: path)))
                 hasContent = true
             case S_IFREG:
-                try add(name, .file, try content(of: path), isExecutable: status.st_mode & S_IXUSR != 0)
+                let content = try content(of: path)
+                try add(name, .file, content, isExecutable: status.st_mode & S_IXUSR != 0)
+                if encryptedFile == nil, Self.isEncrypted(content, name: path) { encryptedFile = path }
                 if privateFile == nil, status.st_mode & (S_IRGRP | S_IROTH) == 0 { privateFile = path }
                 if !Self.placeholders.contains(URL(fileURLWithPath: name).lastPathComponent) { hasContent = true }
             default: throw CommandFailure("\(path) is a socket, a pipe or a device")
@@ -105,6 +110,12 @@ struct ShippedArchive {
             throw CommandFailure("\(path)/\(name) has a name that images reserve for deleted files")
         }
         return names.filter { $0 != ".git" }.sorted { $1.utf8.lexicographicallyPrecedes($0.utf8) }
+    }
+
+    private static func isEncrypted(_ content: [UInt8], name: String) -> Bool {
+        // The search spares all other files the parser.
+        content.count <= ComposeLoader.fileBytes && Data(content).range(of: Data("ENC[AES256_GCM,".utf8)) != nil
+            && (try? SOPSFile(content, name: name)) != nil
     }
 
     static var tooLarge: CommandFailure {

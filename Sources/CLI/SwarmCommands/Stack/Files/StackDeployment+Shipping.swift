@@ -78,6 +78,11 @@ struct Shipment {
                 + "pass it as a secret, or move it out of the shipped folder"
             hints.append(ComposeWarning(text, at: bind.place, cause: .hint))
         }
+        if let file = archive.encryptedFile {
+            let text =
+                "\(checkout?.shown(file) ?? file) is shipped encrypted: to have it decrypted, pass it as a secret"
+            hints.append(ComposeWarning(text, at: bind.place, cause: .hint))
+        }
         let base = bind.target.pathNames
         for point in mountPoints(of: service) where point.path.pathNames.starts(with: base) {
             try archive.addMountPoint(Array(point.path.pathNames.dropFirst(base.count)), isFolder: point.isFolder)
