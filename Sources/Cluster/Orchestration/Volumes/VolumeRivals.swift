@@ -154,11 +154,11 @@ public struct VolumeRivals {
         }
     }
 
+    /// A binding does not tell: it precedes the first task.
     private func hasRun(_ service: Service, on store: WrittenStore) -> Bool {
-        service.volumeBindings.contains { $0.volume == store.source }
-            || tables.tasks(of: service.id).contains {
-                $0.status.state >= .starting && $0.spec.writtenStores.contains(where: store.overlaps)
-            }
+        tables.tasks(of: service.id).contains {
+            $0.status.state >= .starting && $0.spec.writtenStores.contains(where: store.overlaps)
+        }
     }
 
     /// Whether the service's spec or a `VOLUME` of its image declares that.
