@@ -88,6 +88,26 @@ class RepairsWithBackups(RepairCase):
 
 
 @slow
+@unittest.skipUnless(shutil.which("restic"), "there is no restic command: make test-deps")
+class BackupsAfterAMove(RepairCase):
+    workers = 1
+
+    def test_list_shows_the_backup_of_the_former_node(self) -> None:
+        def backups() -> dict[str, str | None]:
+            volumes = self.bed.get("/swarm/volumes")["Volumes"]
+            return {volume["Node"]: volume.get("Backup", {}).get("SavedAt") for volume in volumes}
+
+        self.swarmctl("volume", "repository", "add", self.folder / "repository", RESTIC_PASSWORD="secret")
+        self.begin()
+        self.swarmctl("volume", "backup", self.name, "--to", self.folder / "repository")
+        self.becomes(lambda: all(backups().values()), True)
+        ((source, time),) = backups().items()
+        (target,) = set(self.nodes) - {source}
+        self.swarmctl("volume", "move", self.name, target)
+        self.becomes(backups, {target: time})
+
+
+@slow
 class FilledByAHelper(RepairCase):
     def test_helper_container_stays_after_it_has_brought_the_data(self) -> None:
         self.begin()

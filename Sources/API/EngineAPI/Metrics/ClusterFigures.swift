@@ -43,7 +43,7 @@ extension Exposition {
         }
         add(ClusterMetric.backupTime) { samples in
             for entry in entries {
-                guard let time = entry.volume.backup?.savedAt else { continue }
+                guard let time = entry.backup?.savedAt else { continue }
                 samples.add(nanoseconds: UInt64(clamping: time.nanoseconds), labels(entry))
             }
         }

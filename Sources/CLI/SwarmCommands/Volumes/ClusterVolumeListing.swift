@@ -42,7 +42,7 @@ package enum ClusterVolumeListing {
         return Set(names).sorted().joined(separator: ", ")
     }
 
-    /// A node knows only its own backups, not those of the volume's former nodes.
+    /// The backups of former nodes are known only for volumes that the cluster has a record of.
     private static func text(of backup: Docker.VolumeBackupState, now: Timestamp) -> String {
         backup.SavedAt == nil ? "none from this node" : Humanize.ago(backup.SavedAt, now: now)
     }

@@ -12,6 +12,8 @@ struct VolumeEntry {
     let transfer: VolumeTransfer?
     /// Whether a running task or a transfer says that the volume should have a standby copy.
     let wantsStandby: Bool
+    /// The node's status of backups. Until it has made one, the time is that of the last one on a former node.
+    let backup: BackupStatus?
     let isBackupOverdue: Bool
     /// nil unless a standby copy shows one moment.
     private(set) var standbyAge: Duration?
@@ -42,6 +44,10 @@ struct VolumeEntry {
                 if transfers[place]?.phase.isSending != true || transfer.phase.isMoving { transfers[place] = transfer }
             }
         }
+        var backups: [Place: Timestamp] = [:]
+        for record in tables.storedVolumes(where: { $0.backedUpAt != nil }) {
+            backups[Place(node: record.binding.node, name: record.name)] = record.backedUpAt
+        }
         let protected = placesWithStandby(in: tables)
         let copied = Set(protected.map(\.node) + transfers.keys.map(\.node))
         let nodes = tables.nodes.sorted.filter { node in
@@ -53,8 +59,8 @@ struct VolumeEntry {
             return (tables.ownVolumes(of: node) + mounted).sorted { $0.name < $1.name }.map { volume in
                 let place = Place(node: node.id, name: volume.name)
                 return VolumeEntry(
-                    node, volume, transfers[place], isProtected: !volume.isMounted && protected.contains(place), tables,
-                    now)
+                    node, volume, transfers[place], isProtected: !volume.isMounted && protected.contains(place),
+                    backedUpAt: backups[place], tables, now)
             }
         }
     }
@@ -73,13 +79,16 @@ struct VolumeEntry {
     }
 
     private init(
-        _ node: Node, _ volume: NodeVolume, _ transfer: VolumeTransfer?, isProtected: Bool, _ tables: ClusterTables,
-        _ now: Timestamp
+        _ node: Node, _ volume: NodeVolume, _ transfer: VolumeTransfer?, isProtected: Bool, backedUpAt: Timestamp?,
+        _ tables: ClusterTables, _ now: Timestamp
     ) {
         (self.node, self.volume, self.transfer) = (node, volume, transfer)
         wantsStandby = isProtected || transfer?.phase == .standby
         isBackupOverdue = volume.backup?.isOverdue(at: now) ?? false
-        if let backup = volume.backup {
+        var status = volume.backup ?? backedUpAt.map { BackupStatus(savedAt: $0) }
+        if status?.savedAt == nil { status?.savedAt = backedUpAt }
+        backup = status
+        if let backup = status, volume.backup != nil {
             let last = backup.savedAt.map { "the last one is from \($0.rfc3339)" } ?? "this node has made none yet"
             if isBackupOverdue { note(.backupOverdue, "its backup is overdue: \(last)") }
             if !backup.fault.isEmpty { note(.backupFailing, "its backup fails: \(backup.fault)") }
@@ -223,7 +232,7 @@ extension Docker.ClusterVolume {
         Services = tables.services(naming: volume, on: node).map(\.spec.name).sorted()
         Size = reading?.bytes.map { Int64(clamping: $0) }
         Users = reading?.users
-        Backup = volume.backup.map {
+        Backup = entry.backup.map {
             Docker.VolumeBackupState(
                 SavedAt: $0.savedAt?.rfc3339, DueAt: $0.dueAt?.rfc3339, Overdue: entry.isBackupOverdue,
                 Fault: $0.fault.isEmpty ? nil : $0.fault)
