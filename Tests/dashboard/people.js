@@ -52,6 +52,7 @@ const roles = {
     await see("[aria-label=History]", "blog_web: other files in /www");
     await see("[aria-label=History]", "Start the blog");
     if (text("[aria-label=History]").includes("sha256")) throw new Error("the history shows digests");
+    await see("[aria-label=Deployment]", "succeeded");
     await shoot("source");
     all(".digests summary")[0].click();
     await see("[aria-label=History]", "sha256");
@@ -81,6 +82,37 @@ const roles = {
     await press("Remove");
     await confirmWith("Remove", "swarmctl stack rm shop");
     await until("the list without it", () => text("h1") === "Stacks" && text("table").includes("blog") && !text("table").includes("shop"));
+  },
+  async held() {
+    await see("#caller", "ann\ndeploys");
+    await press("Stacks");
+    await press("blog");
+    await see(".story", "Held commit");
+    await shoot("held");
+    await press("Approve");
+    await confirmWith("Approve", "swarmctl stack approve blog");
+    await see("[aria-label=Deployment]", "Forget the key");
+    await see("[aria-label=Deployment]", "succeeded");
+  },
+  async broken() {
+    await see("#caller", "ann\ndeploys");
+    await press("Stacks");
+    await press("blog");
+    await see(".story", "Failed commit");
+    await see("[aria-label=Deployment]", "rolled back");
+    await see("[aria-label=Deployment] pre", "blog_web");
+    await shoot("failed");
+    await press("Deploy again");
+    await confirmWith("Deploy", "swarmctl git sync --deploy blog");
+    await see("[aria-label=Activity]", "sync");
+  },
+  async stuck() {
+    await see("#caller", "ann\ndeploys");
+    await press("Stacks");
+    await press("blog2");
+    await press("Stop deploying");
+    await confirmWith("Stop", "swarmctl stack cancel --deployment");
+    await see("[aria-label=Deployment]", "cancelled");
   },
   // The page reloads itself when its login ends, which would end this script.
   async removed() {

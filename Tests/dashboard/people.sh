@@ -112,10 +112,26 @@ same "the pages ask for nothing that is refused" "bank" "$(root audit --refused 
 same "the dashboard acts as its user" "ann 127.0.0.1 (dashboard)" \
     "$(root audit --stack shop --format '{{.Action}}: {{.User}} {{.Origin}}' | sed -n 's/^service remove: //p')"
 
+deploy_commit() {
+    git -C "$work/blog" -c user.name="Bea Baker" -c user.email=bea@example.com commit -qam "$2"
+    root git sync blog >/dev/null
+    await "the commit is $1" "$1" root git inspect --format '{{.State}}' blog
+}
+await "the resumed branch" deployed root git inspect --format '{{.State}}' blog
+# shellcheck disable=SC2016
+sed -i 's/environment: .*/environment: {KEY: "${FORGOTTEN}"}/' "$work/blog/compose.yml"
+deploy_commit held "Forget the key"
+browse held "$(as ann user ticket 2>/dev/null)"
+sed -i 's/environment: .*/environment: {KEY: new}/; s/command: .*/command: [missing]/' "$work/blog/compose.yml"
+deploy_commit failed "Misspell the program"
+browse broken "$(as ann user ticket 2>/dev/null)"
+compose one | sed 's/deploy: {/&placement: {constraints: [node.labels.none==1]}, /' | as ann stack deploy -q -d -c - blog2 >/dev/null
+browse stuck "$(as ann user ticket 2>/dev/null)"
+
 ticket=$(root user ticket vic 2>/dev/null)
 browse removed "$ticket" &
 browser=$!
-await "the third login" 3 grep -c "^login of" "$work/logins"
+await "the sixth login" 6 grep -c "^login of" "$work/logins"
 root user rm vic >/dev/null
 wait "$browser"
 

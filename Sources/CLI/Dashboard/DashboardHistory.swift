@@ -28,6 +28,9 @@ struct DashboardHistory: Codable, Hashable {
     var revisions: [Revision]
     var source: SourceView?
     var previews: [SourceView]
+    /// The running or last deployment, and its state as `stack status` words it.
+    var deployment: DeploymentView?
+    var deploymentState: String?
     /// The URLs at which the front door serves the stack.
     var addresses: [String] = []
     /// One line for each service that differs from the deployed commit.
@@ -74,12 +77,15 @@ struct DashboardHistory: Codable, Hashable {
 /// The actions on a whole stack, except for deploying it.
 enum DashboardStackAction: Hashable {
     case rollBack(to: UInt64)
-    case remove, pause, resume
+    case remove, pause, resume, retry
+    case approve(commit: String), cancel(deployment: String)
 }
 
 extension EngineClient {
     /// Empty if the daemon is too old to have any.
-    func sources() async throws -> [SourceView] { try await unlessMissing { try await get(["sources"]) } ?? [] }
+    func sources() async throws -> [SourceView] {
+        try await unlessMissing { try await get(["sources"], SourceView.query) } ?? []
+    }
 
     func history(ofStack name: String) async throws -> DashboardHistory {
         let revisions = try await unlessMissing {
@@ -100,6 +106,13 @@ extension EngineClient {
             activity: log?.Entries ?? [], networks: try await networkNames())
         let services = Set(revisions?.first?.Services.compactMap(\.Name) ?? [])
         history.addresses = try await unlessMissing { try await addresses(ofServices: services) } ?? []
+        let deployments = try await unlessMissing {
+            try await get(["stacks", name, "deployments"], as: [DeploymentView].self)
+        }
+        if let deployments, !deployments.isEmpty {
+            history.deployment = deployments.present
+            history.deploymentState = DeploymentText.state(of: deployments.present)
+        }
         return history
     }
 
@@ -126,6 +139,9 @@ extension EngineClient {
             try await Task { try await StackRemove.parse(["--quiet", "--", name]).run(self) }.value
         case .pause: try await send("POST", ["stacks", name, "source", "pause"])
         case .resume: try await send("POST", ["stacks", name, "source", "resume"])
+        case .retry: try await send("POST", ["stacks", name, "source", "sync"], [("deploy", "1")])
+        case .approve(let commit): try await send("POST", ["stacks", name, "source", "approve"], [("commit", commit)])
+        case .cancel(let id): try await send("POST", ["stacks", name, "deployments", id, "cancel"])
         }
     }
 }

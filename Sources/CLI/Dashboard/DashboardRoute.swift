@@ -28,6 +28,8 @@ enum DashboardRoute: Hashable {
     private struct StackWish: Codable {
         var name: String
         var revision: UInt64?
+        var commit: String?
+        var deployment: String?
     }
 
     /// Returns nil for an unknown route, or an invalid query or body.
@@ -100,6 +102,9 @@ enum DashboardRoute: Hashable {
         case ("remove", nil): return .stackAction(wish.name, .remove)
         case ("pause", nil): return .stackAction(wish.name, .pause)
         case ("resume", nil): return .stackAction(wish.name, .resume)
+        case ("retry", nil): return .stackAction(wish.name, .retry)
+        case ("approve", nil): return wish.commit.map { .stackAction(wish.name, .approve(commit: $0)) }
+        case ("cancel", nil): return wish.deployment.map { .stackAction(wish.name, .cancel(deployment: $0)) }
         default: return nil
         }
     }

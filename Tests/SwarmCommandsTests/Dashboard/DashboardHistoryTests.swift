@@ -84,6 +84,8 @@ import Testing
             route("rollback", #"{"name":"shop","revision":0}"#) == nil && route("rollback", #"{"name":"shop"}"#) == nil)
         #expect(route("remove", #"{"name":"shop"}"#) == .stackAction("shop", .remove))
         #expect(route("remove", #"{"name":""}"#) == nil)
+        #expect(route("approve", #"{"name":"shop","commit":"abc"}"#) == .stackAction("shop", .approve(commit: "abc")))
+        #expect(route("approve", #"{"name":"shop"}"#) == nil && route("cancel", #"{"name":"shop"}"#) == nil)
     }
 
     @Test func `Wrong tickets are throttled, and a dashboard with a link takes none`() throws {

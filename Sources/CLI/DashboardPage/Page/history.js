@@ -1,4 +1,4 @@
-// The list of stacks, and a stack's source, previews, history and activity.
+// The list of stacks, and a stack's source, deployment, previews, history and activity.
 /* global act, address, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
    isTroubled, mayDeploy, put, read, repeat, section, stackAddress, table */
 /* exported stacksView, stackStory */
@@ -80,6 +80,60 @@ function toggleFollowing(name, source, done) {
   });
 }
 
+const retryCommit = (name, source, done) => act({
+  title: `Deploy ${source.Branch} again`, verb: "Deploy", path: "stack/retry", done,
+  same: () => command("git", "sync", "--deploy", name), wish: () => ({name}),
+  cost: () => `The head of ${source.Branch} is deployed again. That overwrites what was changed by hand.`,
+});
+
+const approveCommit = (name, source, done) => act({
+  title: `Approve ${commitText(source.Attempt)}`, verb: "Approve", path: "stack/approve", done, isHarmful: true,
+  same: () => command("stack", "approve", name, shortCommit(source.Attempt.Commit)),
+  wish: () => ({name, commit: source.Attempt.Commit}), cost: () => source.Why ?? "",
+});
+
+const cancelDeployment = ({Stack, ID}, done) => act({
+  title: `Stop the deployment of ${Stack}`, verb: "Stop", path: "stack/cancel", done, isHarmful: true,
+  same: () => command("stack", "cancel", "--deployment", ID, Stack), wish: () => ({name: Stack, deployment: ID}),
+  cost: () => "No further step begins, and nothing is undone. Services that were changed go on with their updates.",
+});
+
+const stepMoods = {done: "good", failed: "bad", running: "busy"};
+const shownSeconds = milliseconds => `${(milliseconds / 1000).toFixed(1)} s`;
+
+// The running or last deployment. Its steps and log are folded away once it has succeeded.
+function deploymentPart(name, refresh) {
+  let shown = null;
+  const about = facts(), warnings = element("p", {className: "cost busy"}), error = element("p", {className: "cost bad"});
+  const steps = table([
+    {title: "Step", isLong: true, text: row => `${row.Kind} ${row.Subject}`},
+    {title: "State", text: row => row.State, mood: row => `state ${stepMoods[row.State] ?? "past"}`},
+    {title: "At", text: row => row.Began === undefined ? "" : shownSeconds(row.Began)},
+    {title: "Took", text: row => row.Ended === undefined ? "" : shownSeconds(row.Ended - (row.Began ?? row.Ended))},
+  ], "No step has begun.", row => row.index);
+  const log = element("pre", {className: "output", tabIndex: 0, ariaLabel: "Log of the deployment"});
+  const details = element("details", {}, element("summary", {}, mayDeploy(name) ? "Steps and log" : "Steps"), steps, log);
+  const stop = button("Stop deploying", () => cancelDeployment(shown, refresh));
+  const part = section("Deployment", mayDeploy(name) ? [stop] : [], box("story", about, warnings, error), details);
+  return Object.assign(part, {hidden: true, show({deployment, deploymentState, source}) {
+    part.hidden = !deployment;
+    if (!deployment) return;
+    const {ID, Commit, CommitSubject, CreatedAt, EndedAt, Phase, Message = ""} = deployment;
+    if (ID !== shown?.ID) details.open = Phase !== "succeeded";
+    [shown, stop.hidden] = [deployment, Boolean(EndedAt)];
+    about.show([["State", deploymentState], ["Commit", commitText(Commit && {Commit, Subject: CommitSubject})],
+      ["Author", deployment.CommitAuthor || deployment.Author], ["Started", clock(CreatedAt)],
+      ["Took", EndedAt && shownSeconds(new Date(EndedAt) - new Date(CreatedAt))]]);
+    put(warnings, (deployment.Warnings ?? []).join("\n"));
+    put(error, source?.Why?.includes(Message) ? "" : Message);
+    steps.show(deployment.Steps.map((step, index) => ({...step, index}))
+      .sort((a, b) => (a.Began ?? Number.MAX_SAFE_INTEGER) - (b.Began ?? Number.MAX_SAFE_INTEGER)));
+    const isAtEnd = log.scrollTop + log.clientHeight >= log.scrollHeight - 1;
+    put(log, (deployment.Log ?? []).join("\n"));
+    if (isAtEnd) log.scrollTop = log.scrollHeight;
+  }});
+}
+
 const activityTable = () => table([
   {title: "Time", text: row => clock(row.Time)}, field("User", "User"), longField("From", "Origin"), longField("Action", "Action"),
   longField("Subject", "Subject"), {title: "Details", isLong: true, text: row => row.Summary, mood: row => row.Refusal && "bad"},
@@ -107,7 +161,10 @@ function stackStory(closed, name) {
   const previewPart = section("Previews", [], previews, skipped), activityPart = section("Activity", [], activity);
   const follow = button("", () => toggleFollowing(name, story.source, refresh));
   const remove = button("Remove", () => removeStack(name, services, story?.source));
-  previewPart.hidden = activityPart.hidden = follow.hidden = true;
+  const retry = button("Deploy again", () => retryCommit(name, story.source, refresh));
+  const approve = button("Approve", () => approveCommit(name, story.source, refresh));
+  const deployment = deploymentPart(name, refresh);
+  previewPart.hidden = activityPart.hidden = follow.hidden = retry.hidden = approve.hidden = true;
   async function refresh() {
     try { story = await read(address("history", {name})); } catch (error) { return put(problem, error.message); }
     const {source} = story, run = source?.Deployed;
@@ -124,6 +181,9 @@ function stackStory(closed, name) {
     put(drift, story.drift.length ? ["Changed by hand since this commit:", ...story.drift].join("\n") : "");
     put(follow, source?.State === "paused" ? "Resume" : "Pause");
     put(skipped, source?.SkippedPreviews.join("\n") ?? "");
+    retry.hidden = !isFollowed(source) || !["failed", "drifted"].includes(source.State);
+    approve.hidden = source?.State !== "held" || !source.Attempt;
+    deployment.show(story);
     previews.show(story.previews);
     revisions.show(story.revisions);
     activity.show(story.activity);
@@ -132,8 +192,8 @@ function stackStory(closed, name) {
   }
   repeat(storySeconds, closed, refresh);
   return {
-    controls: mayDeploy(name) ? [follow, remove] : [], above: box("story", sites, about, why, drift, problem),
-    below: [previewPart, section("History", [], revisions), activityPart],
+    controls: mayDeploy(name) ? [approve, retry, follow, remove] : [], above: box("story", sites, about, why, drift, problem),
+    below: [deployment, previewPart, section("History", [], revisions), activityPart],
     show(number) { [services, remove.hidden] = [number, !number]; },
   };
 }

@@ -2,7 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Foundation
 import Primitives
-import SourceSchema
+package import SourceSchema
 import SwarmClient
 
 struct GitCommand: AsyncParsableCommand {
@@ -198,5 +198,5 @@ struct GitUnfollow: EngineCommand {
 
 extension SourceView {
     /// Asks for the states that older clients do not know.
-    static let query = [("held", "1")]
+    package static let query = [("held", "1")]
 }

@@ -263,8 +263,7 @@ struct CommitDeployment {
 
     private func addresses(of plan: StackPlan) async -> [String] {
         let routed = Set(plan.services.filter(\.spec.hasRoutes).map(\.spec.name))
-        guard !routed.isEmpty, let report = try? await engine.doorReport().only(routed) else { return [] }
-        return report.status.Routes.filter { $0.RedirectsTo == nil }.map(\.url)
+        return routed.isEmpty ? [] : (try? await engine.addresses(ofServices: routed)) ?? []
     }
 }
 

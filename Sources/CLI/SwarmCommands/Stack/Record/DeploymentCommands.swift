@@ -2,7 +2,7 @@ import ArgumentParser
 import ClusterModel
 import DockerSchema
 import Primitives
-import SourceSchema
+package import SourceSchema
 import SwarmClient
 
 /// Names a stack, and perhaps one of its deployments.
@@ -31,7 +31,7 @@ extension EngineClient {
 
 extension [DeploymentView] {
     /// The deployment that has the turn, else the newest unfinished one, else the newest. The array is not empty.
-    fileprivate var present: DeploymentView { first(where: \.hasTurn) ?? first { !$0.isFinished } ?? self[0] }
+    package var present: DeploymentView { first(where: \.hasTurn) ?? first { !$0.isFinished } ?? self[0] }
 }
 
 struct StackStatus: EngineCommand {
@@ -148,9 +148,9 @@ struct StackCancel: EngineCommand {
 }
 
 /// The text of `stack status`. Pure.
-enum DeploymentText {
+package enum DeploymentText {
     /// `applying: hook shop_web`, or `failed (timed-out), rolled back`
-    static func state(of deployment: DeploymentView) -> String {
+    package static func state(of deployment: DeploymentView) -> String {
         if deployment.isFinished {
             return deployment.Phase + (deployment.Cause.map { " (\($0))" } ?? "")
                 + (deployment.RolledBack ? ", rolled back" : "")
