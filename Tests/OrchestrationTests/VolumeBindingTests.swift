@@ -319,6 +319,10 @@ private func mounts(_ name: String) -> [Mount] {
             VolumeUse(mount, in: world.tables, now: world.now).choose(nil, id: HandoverID(value: 50)).changes)
         let chosen = try #require(try later.stored(db).volumeBindings.first).identity
         // A user who returns to the former data gives it a new handover.
+        if !isReplaced {
+            try report([0: volume(moved)])
+            try settle()
+        }
         try report([0: volume(isReplaced ? first : moved), 1: volume(chosen)])
         try end()
         try expect(isReplaced ? .waits(.volumeMissing) : .runs(0, moved))

@@ -25,7 +25,8 @@ import Testing
         lastTask += 1
         let (task, due) = (TaskID(value: UInt128(lastTask)), checker.content(of: "db") ?? content)
         let disks = Dictionary(uniqueKeysWithValues: holders.map { (NodeID(value: $0), [due]) })
-        checker.notePlacement(of: task, for: "db", holders: disks, at: lastTask)
+        checker.notePlacement(of: task, at: lastTask)
+        checker.noteSearch(for: "db", on: disks)
         return .init(
             task: task, service: ServiceID(value: service), database: "db", isServer: isServer,
             node: NodeID(value: node), content: content)
@@ -82,11 +83,11 @@ import Testing
     @Test func theLimitOfARestoreIsDataThatHasGoneWhereNoNodeReportsIt() throws {
         let backup = checker
         checker.limit.unseen = [NodeID(value: 3)]
-        checker.noteRestore(to: backup)
+        checker.noteRestore(to: backup, at: lastTask)
         // The backup knows where the data was, so its loss excuses nothing.
         #expect(throws: Violation.self) { try self.start(on: 2, self.data(2), holders: []) }
         try start(on: 3, data(5))
-        checker.noteRestore(to: backup)
+        checker.noteRestore(to: backup, at: lastTask)
         #expect(throws: Violation.self) { try self.start(on: 1, self.data(3), holders: [2, 3]) }
         try start(on: 1, data(3), holders: [3])
         #expect(coverage.value[.metLimitOfRestore] == 1)

@@ -83,11 +83,11 @@ extension Simulation {
             where folder.identity == source.volume.data?.identity
                 && [folder.volume.name, folder.volume.data?.asideOf].contains(name)
             {
-                dataChecker.note(.copy(folder.content), to: database, at: now)
+                dataChecker.note(.copy(folder.content), to: database, at: now, for: mount.service.id)
             }
             if let copy = source.volume.copy { facts.requested.insert(copy.transfer) }
         } else {
-            dataChecker.note(.empty, to: database, at: now)
+            dataChecker.note(.empty, to: database, at: now, for: mount.service.id)
         }
         for node in workers(tables) where isForced && node.status.state != .ready {
             noteOverruling(of: node.id, for: database, unlessLeasedIn: nil)
@@ -156,7 +156,7 @@ extension Simulation {
         if Set(workers(backup).map(\.id)) != Set(agents.map(\.id)) { coverage.note(.restoredWithOtherWorkers) }
         begin("restore the cluster at \(backup.index)")
         badDay.clusterBackups.removeAll { $0.tables.index > backup.index }
-        dataChecker.noteRestore(to: data)
+        dataChecker.noteRestore(to: data, at: now)
         dataChecker.limit.unseen.formUnion(strangers.map(\.id))
         try replaceManagers(by: backup)
         for agent in agents { agent.cutOff(until: now + chance.pick(0...30_000_000)) }

@@ -35,6 +35,12 @@ extension Simulation {
     {
         let origin = nextWrite()
         let identity = VolumeIdentity(lineage: lineage ?? LineageID(using: &volumeChance.random))
+        // A node obeys the same `volume use --empty` again if its disk was lost before it had confirmed the first time.
+        if let first = facts.origins[identity.lineage],
+            !agents.contains(where: { $0.volumes.sorted.contains { $0.content.origin == first } })
+        {
+            dataChecker.note(.empty, to: database, at: now)
+        }
         facts.origins[identity.lineage] = origin
         facts.databases[origin] = database
         return .init(
@@ -59,6 +65,10 @@ extension Simulation {
         .compactMap(origin)
     }
 
+    private func disks(of agents: [SimulatedAgent]) -> [NodeID: [WriteHistory]] {
+        Dictionary(uniqueKeysWithValues: agents.map { ($0.id, $0.volumes.sorted.filter(\.isComplete).map(\.content)) })
+    }
+
     // MARK: The managers
 
     /// Records when tasks are placed, and the state in which transfers get their orders.
@@ -69,11 +79,12 @@ extension Simulation {
                 guard task.spec.database != nil, task.nodeID != nil, tables.tasks[task.id]?.nodeID == nil else {
                     continue
                 }
-                let holders = Dictionary(
-                    uniqueKeysWithValues: agents.map { ($0.id, $0.volumes.sorted.filter(\.isComplete).map(\.content)) })
-                for mount in task.dataMounts {
-                    dataChecker.notePlacement(of: task.id, for: mount.database, holders: holders, at: now)
-                }
+                dataChecker.notePlacement(of: task.id, at: now)
+                // An unprotected volume does not wait for every node that is unheard since a restore.
+                let spec = tables.services[task.serviceID]?.spec
+                let isProtected = task.spec.isServer || spec?.isSticky == true || spec?.standbyInterval != nil
+                let awaited = agents.filter { isProtected || tables.nodes[$0.id]?.description?.restoredAt == nil }
+                for mount in task.dataMounts { dataChecker.noteSearch(for: mount.database, on: disks(of: awaited)) }
             case .update(.cluster(let cluster), _):
                 for new in cluster.transfers
                 where !tables.transfers.contains(where: {
@@ -177,6 +188,7 @@ extension Simulation {
     func checkStart(of writer: DataChecker.Writer) {
         trace("task \(writer.task) of \(writer.database) starts on node \(writer.node) with \(writer.content)")
         let before = coverage.value[Interest.metLimitOfRestore]
+        dataChecker.noteSearch(for: writer.database, on: disks(of: agents))
         do throws(Violation) {
             try dataChecker.checkAlone(writer, among: agents.flatMap(\.writers), coverage)
             try dataChecker.checkStart(of: writer, coverage)

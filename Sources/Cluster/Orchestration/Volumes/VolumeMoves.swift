@@ -55,6 +55,13 @@ public enum VolumeMoves {
         for volume in group.volumes.compactMap(source.volumes.named) {
             if let problem = tables.reversion(of: volume, on: source) { throw refuse(problem.text) }
         }
+        for service in tables.services.sorted {
+            for binding in service.volumeBindings where binding.node == from && group.volumes.contains(binding.volume) {
+                if binding.choice == nil { continue }
+                throw refuse(
+                    "`volume use` has chosen other data for \(service.spec.name): wait until its task has started")
+            }
+        }
         var choice = TargetChoice(tables, now: now)
         if let other = related.first(where: { $0.phase.isMoving }) {
             // The same request again only follows the move.

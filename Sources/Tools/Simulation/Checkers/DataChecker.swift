@@ -56,6 +56,8 @@ struct DataChecker {
     private struct OpenOffer {
         var offer: Offer
         var time: Microseconds
+        /// The service for which an operator has chosen the data. The starts of others leave the offer open.
+        var service: ServiceID?
 
         func isTaken(by content: WriteHistory) -> Bool {
             switch offer {
@@ -85,6 +87,8 @@ struct DataChecker {
         var volume: String?
         /// The data that it had when its spec last named each of the other volumes.
         var left: [String?: WriteHistory] = [:]
+        /// Counts its first start, and each one on another node, volume or history.
+        var lastMove = 0
     }
 
     private var databases: [String: Database] = [:]
@@ -100,19 +104,19 @@ struct DataChecker {
     /// The data that counts; nil before the database's first start.
     func content(of database: String) -> WriteHistory? { databases[database].flatMap { $0.contents[$0.node] } }
 
-    /// - Parameter holders: the complete and incomplete data on each node's disk.
-    mutating func notePlacement(
-        of task: TaskID, for database: String, holders: [NodeID: [WriteHistory]] = [:], at time: Microseconds
-    ) {
-        placements[task] = time
+    mutating func notePlacement(of task: TaskID, at time: Microseconds) { placements[task] = time }
+
+    /// Notes a moment at which the managers or a node look for the database's data.
+    ///
+    /// - Parameter disks: the complete data on each node that the managers must wait for.
+    mutating func noteSearch(for database: String, on disks: [NodeID: [WriteHistory]]) {
         guard let due = content(of: database) else { return }
-        limit.notePlacement(
-            of: task, for: database, at: place(of: database),
-            holders: holders.filter { $0.value.contains { $0.contains(due) } }.map(\.key))
+        let holders = disks.filter { $0.value.contains { $0.contains(due) } }.map(\.key)
+        limit.noteSearch(for: database, moves: databases[database]?.lastMove ?? 0, holders: holders)
     }
 
-    mutating func note(_ offer: Offer, to database: String, at time: Microseconds) {
-        offers[database, default: []].append(OpenOffer(offer: offer, time: time))
+    mutating func note(_ offer: Offer, to database: String, at time: Microseconds, for service: ServiceID? = nil) {
+        offers[database, default: []].append(OpenOffer(offer: offer, time: time, service: service))
     }
 
     mutating func noteOverruling(of node: NodeID, for database: String, at time: Microseconds) {
@@ -122,18 +126,13 @@ struct DataChecker {
     /// Notes a restore of the cluster. The tasks in its backup are their databases' latest again.
     ///
     /// - Parameter backup: the checker at the time of the backup.
-    mutating func noteRestore(to backup: DataChecker) {
+    mutating func noteRestore(to backup: DataChecker, at time: Microseconds) {
         for name in databases.keys {
             databases[name]?.placedAt = 0
-            limit.noteRestore(of: name, from: backup.place(of: name))
+            limit.noteRestore(of: name, moves: backup.databases[name]?.lastMove ?? 0, backup.limit, at: time)
         }
         // The backup has the choices that were open at its time.
         offers.merge(backup.offers, uniquingKeysWith: +)
-    }
-
-    private func place(of database: String) -> RestoreLimit.Place? {
-        guard let known = databases[database], let content = known.contents[known.node] else { return nil }
-        return .init(node: known.node, volume: known.volume, origin: content.origin)
     }
 
     mutating func noteWrite(of writer: Writer) {
@@ -164,12 +163,17 @@ struct DataChecker {
                 offers[writer.database]?.removeAll { $0.offer == .copy(writer.content) }
             }
         }
-        offers[writer.database]?.removeAll { $0.time <= placedAt }
+        offers[writer.database]?.removeAll { $0.time <= placedAt && $0.service ?? writer.service == writer.service }
+        let isInPlace =
+            (database.node, database.volume) == (writer.node, writer.volume)
+            && database.contents[writer.node].map(writer.content.contains) == true
+        if !isSuperseded, !isInPlace { database.lastMove += 1 }
         if !isSuperseded, database.volume != writer.volume {
             database.left[database.volume] = database.contents[database.node]
             (database.volume, database.left[writer.volume]) = (writer.volume, nil)
         }
         if !isSuperseded { (database.node, database.placedAt) = (writer.node, placedAt) }
+        limit.noteStart(of: writer.database, placedAt: placedAt)
         database.contents[writer.node] = writer.content
         databases[writer.database] = database
     }

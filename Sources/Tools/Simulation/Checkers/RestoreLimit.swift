@@ -4,35 +4,36 @@ import Primitives
 /// Recognizes the one limit of a restore: the managers cannot know where a database has gone since their backup, unless
 /// a node tells them. It goes by the disks and the operators' commands, and not by the product's records.
 struct RestoreLimit {
-    struct Place: Equatable {
-        var node: NodeID
-        var volume: String?
-        var origin: WriteHistory.Write
-    }
-
     /// The nodes that joined after a restored backup, or were removed before they had reported to the restored managers.
     var unseen: Set<NodeID> = []
-    /// Where each database was at the last restored backup; nil if it had not started yet.
-    private var atBackup: [String: Place?] = [:]
-    /// For each database: the tasks that were placed while no node could tell where it had gone.
-    private var blind: [String: Set<TaskID>] = [:]
+    /// For each database: the last of its moves that restored managers know of, until they have started a task of it.
+    private var knownMoves: [String: Int] = [:]
+    private var restoredAt: Microseconds = 0
+    /// The databases whose data the managers have looked for while no node could tell where it had gone.
+    private var blind: Set<String> = []
 
-    mutating func noteRestore(of database: String, from place: Place?) { atBackup[database] = .some(place) }
-
-    /// - Parameter holders: the nodes whose disks have all the database's writes.
-    mutating func notePlacement(of task: TaskID, for database: String, at place: Place?, holders: [NodeID]) {
-        guard let known = atBackup[database] else { return }
-        if !holders.allSatisfy(unseen.contains) {
-            // The managers can find the data, and from now on they follow it.
-            atBackup[database] = place == known ? nil : .some(known)
-        } else if place != known {
-            blind[database, default: []].insert(task)
-        }
+    /// - Parameter backup: this value at the time of the backup, whose managers may have been restored themselves.
+    mutating func noteRestore(of database: String, moves: Int, _ backup: RestoreLimit, at time: Microseconds) {
+        knownMoves[database] = backup.knownMoves[database] ?? moves
+        restoredAt = time
+        if !backup.blind.contains(database) { blind.remove(database) }
     }
 
-    func covers(startOf writer: DataChecker.Writer) -> Bool { blind[writer.database]?.contains(writer.task) == true }
+    /// - Parameter holders: the nodes that the managers must wait for, and whose disks have all the database's writes.
+    mutating func noteSearch(for database: String, moves: Int, holders: [NodeID]) {
+        guard let known = knownMoves[database], moves != known, holders.allSatisfy(unseen.contains) else { return }
+        blind.insert(database)
+    }
+
+    mutating func noteStart(of database: String, placedAt time: Microseconds) {
+        guard time >= restoredAt else { return }
+        knownMoves[database] = nil
+        blind.remove(database)
+    }
+
+    func covers(startOf writer: DataChecker.Writer) -> Bool { blind.contains(writer.database) }
 
     func covers(_ writer: DataChecker.Writer, nextTo other: DataChecker.Writer) -> Bool {
-        writer.node != other.node && !unseen.isDisjoint(with: [writer.node, other.node])
+        writer.node != other.node && (covers(startOf: writer) || !unseen.isDisjoint(with: [writer.node, other.node]))
     }
 }

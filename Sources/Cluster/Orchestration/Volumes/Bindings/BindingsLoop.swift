@@ -195,6 +195,11 @@ private struct BindingPass {
             guard let data = tables.slotData(of: task, users, on: node?.id) else { continue }
             let place = NodeNames(node?.id ?? NodeID(value: 0), node?.description)
             names.formUnion(task.spec.container.mounts.compactMap(\.folderName).map { task.expanded($0, on: place) })
+            // The scheduler says what the successor waits for. The volume that this task was prepared on means nothing.
+            if node != nil, data.wait != nil, task.volumeBindings.isEmpty, tables.lacksBindings(task) {
+                changedTasks.append(task.dropped)
+                if !isBound { continue }
+            }
             // An assigned task may be running, although its status has not arrived.
             for binding in data.stored
             where hasRun || node != nil || data.isShared || binding.kind == .proposed || isWrittenBySlot(binding) {
@@ -212,6 +217,7 @@ private struct BindingPass {
             node.volumes.named(binding.volume)?.data?.identity
         }
         if data.stored.contains(where: { identity($0) == $0.identity.reverted }) { return task.dropped }
+        if case .branches = data.wait?.reason, task.status.state < .starting { return task.dropped }
         let isUnbound = tables.lacksBindings(task) || task.desiredState < .running && task.volumeBindings.isEmpty
         let isOutdated = data.bindings.contains { binding in
             let relation = tables.ownVolume(binding.volume, on: node.id)?.identity.relation(to: binding.identity)
@@ -222,7 +228,6 @@ private struct BindingPass {
         var bound = task
         bound.volumeBindings += data.bindings.filter { new in !task.volumeBindings.contains { $0.target == new.target }
         }
-        // The scheduler says what the successor waits for.
         return bound.status.state == .ready && tables.lacksBindings(bound) ? task.dropped : bound
     }
 

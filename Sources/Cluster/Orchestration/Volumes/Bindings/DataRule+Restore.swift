@@ -17,7 +17,9 @@ extension ClusterTables {
 /// Signs of data that no binding leads to.
 extension DataRule {
     /// Why a task waits after the cluster was restored: its data may have gone to a node that has not reported yet.
-    func doubt(about bindings: [VolumeBinding]) -> VolumeWait.Reason? {
+    ///
+    /// - Parameter canChoose: whether `volume use` can end the wait.
+    func doubt(about bindings: [VolumeBinding], canChoose: Bool = true) -> VolumeWait.Reason? {
         guard let unheard = index?.unheard, let restoredAt = unheard.compactMap({ $0.description?.restoredAt }).max(),
             bindings.allSatisfy({ $0.choice == nil })
         else { return nil }
@@ -32,13 +34,13 @@ extension DataRule {
         }.map(\.target)
         // The volume may have been created after the backup, on any node.
         let isAnywhere =
-            home == nil && service.meta.createdAt < restoredAt
+            canChoose && home == nil && service.meta.createdAt < restoredAt
             && task.meta.createdAt < restoredAt + OrchestrationLimits.orphanDelay
         // A node that is down in the backup may have returned after it.
         let awaited = unheard.filter { node in
             guard node.id != home, fits(node.id) else { return false }
             return node.status.state != .down || standbys.contains(node.id)
-                || (node.status.since < restoredAt ? isProtected : isAnywhere)
+                || (node.status.since < restoredAt ? isProtected && node.description?.volumes != nil : isAnywhere)
         }
         return awaited.isEmpty ? nil : .unheard(awaited.map(\.hostname))
     }
@@ -72,11 +74,12 @@ extension DataRule {
 
     /// The volume that a user has chosen in place of this one. A slot is bound to a replaced volume only if the cluster
     /// was restored from a backup that lacks the choice.
-    func replacement(of present: ReportedVolume) -> ReportedVolume? {
+    func replacement(of present: ReportedVolume, boundAs binding: VolumeBinding) -> ReportedVolume? {
         guard index != nil else { return nil }
+        let marks = [present.identity.replacementMark, binding.identity.replacementMark]
         return originals(named: present.volume.name).first {
             $0.identity.lineage != present.identity.lineage
-                && $0.identity.handovers.contains(present.identity.replacementMark) && fits($0.node)
+                && $0.identity.handovers.contains(where: marks.contains) && fits($0.node)
                 && !isOfOtherSlot($0, than: present)
         }
     }

@@ -55,7 +55,9 @@ struct DataRule {
     /// Adopts the volume of the name. If there is none, the node creates it, unless copies of one are left.
     private func unrecorded(_ mount: Mount, on place: NodeID?) -> Verdict {
         let name = name(of: mount, on: place)
-        if let found = place.flatMap({ usable(name, on: $0) }) { return adopted(found, at: mount.bindingTarget) }
+        if let found = place.flatMap({ usable(name, on: $0) }) {
+            return adopted(written(insteadOf: found, at: mount) ?? found, at: mount.bindingTarget)
+        }
         guard !isPlaced, let index,
             place.flatMap({ tables.nodes[$0]?.volumes.named(name) }).map({ $0.copy != nil }) ?? true,
             originals(named: name).isEmpty
@@ -64,6 +66,17 @@ struct DataRule {
             !(index.removed[other.identity.lineage] ?? []).contains { $0.relation(to: other.identity) != .ancestor }
         }
         return leftover(among: left).map { .wait($0) } ?? .released
+    }
+
+    /// The protected data that outranks a volume which a task was only prepared on. A restored cluster may have placed
+    /// the task before that data existed.
+    private func written(insteadOf empty: ReportedVolume, at mount: Mount) -> ReportedVolume? {
+        let name = empty.volume.name
+        guard !empty.data.isWritten, empty.data.origin == .task, empty.identity.generation == 0,
+            task.status.state < .starting, task.volumeBindings.isEmpty, isAlone(on: mount, named: name),
+            let written = originals(named: name).first(where: { $0.data.isWritten && fits($0.node) })
+        else { return nil }
+        return tables.isProtected(name, by: [service.spec]) ? written : nil
     }
 
     private func adopted(_ found: ReportedVolume, at target: String) -> Verdict {
@@ -146,7 +159,9 @@ struct DataRule {
                 return .found(binding.following(other))
             }
         }
-        if let chosen = replacement(of: present) { return .wait(.branches([present.node, chosen.node].map(hostname))) }
+        if let chosen = replacement(of: present, boundAs: binding) {
+            return .wait(.branches([present.node, chosen.node].map(hostname)))
+        }
         // A volume that is restored next to the original replaces nothing.
         let newer = (index == nil ? [] : relatives(of: binding)).filter {
             $0.identity.relation(to: present.identity) == .descendant && $0.data.origin == .task

@@ -97,7 +97,7 @@ private struct SlotPass {
         data.home = data.bindings.first?.node ?? data.home ?? (data.wait == nil ? place : nil)
         // A database that the backup has never started may have got an anonymous volume after it.
         let isFirst = task.spec.container.hasUnnamedDatabase && tables.lastContainer(in: TaskSlot(of: task)) == nil
-        if let reason = rule.doubt(about: data.bindings),
+        if let reason = rule.doubt(about: data.bindings, canChoose: !mounts.isEmpty),
             let volume = data.bindings.first?.volume
                 ?? mounts.map({ rule.name(of: $0, on: place) }).first(where: { !isShare($0) })
                 ?? (isFirst ? "without a name" : nil)

@@ -60,13 +60,19 @@ extension ClusterTables {
         nodes[binding.node]?.description?.removedVolumes.contains { $0.continues(binding.identity) } == true
     }
 
-    /// Whether the binding's slot waits for a user's choice once its node is removed. The spec counts too, because a
-    /// cluster with older nodes has no records.
+    /// Whether the binding's slot waits for a user's choice once its node is removed. The specs of its users count
+    /// too, because an open choice and a cluster with older nodes have no records.
     public func outlivesHome(_ binding: VolumeBinding, of spec: ServiceSpec) -> Bool {
         // A machine that left, had the volume removed and joined again reports that under its new id.
         let removed = nodes.sorted.flatMap { $0.description?.removedVolumes ?? [] }
         if removed.contains(binding.identity) { return false }
-        if spec.policy(for: binding) != nil || spec.task.container.runsDatabaseServer { return true }
+        var specs = [spec]
+        services.forEachUnordered {
+            if $0.volumeBindings.contains(where: { $0.identity == binding.identity }) { specs.append($0.spec) }
+        }
+        if specs.contains(where: { $0.policy(for: binding) != nil || $0.task.container.runsDatabaseServer }) {
+            return true
+        }
         return storedVolumes { $0.binding.identity.lineage == binding.identity.lineage && $0.name == binding.volume }
             .contains(where: \.outlivesHome)
     }
