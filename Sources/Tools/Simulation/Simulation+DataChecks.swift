@@ -66,7 +66,10 @@ extension Simulation {
     }
 
     private func disks(of agents: [SimulatedAgent]) -> [NodeID: [WriteHistory]] {
-        Dictionary(uniqueKeysWithValues: agents.map { ($0.id, $0.volumes.sorted.filter(\.isComplete).map(\.content)) })
+        Dictionary(
+            uniqueKeysWithValues: agents.filter { !$0.isLeaving }.map {
+                ($0.id, $0.volumes.sorted.filter(\.isComplete).map(\.content))
+            })
     }
 
     // MARK: The managers

@@ -87,7 +87,7 @@ struct DataChecker {
         var volume: String?
         /// The data that it had when its spec last named each of the other volumes.
         var left: [String?: WriteHistory] = [:]
-        /// Counts its first start, and each one on another node, volume or history.
+        /// Counts its handovers, its first start, and each start on another node, volume or history.
         var lastMove = 0
     }
 
@@ -202,6 +202,7 @@ struct DataChecker {
         _ handover: Handover, of database: String, to copy: WriteHistory, at now: Microseconds,
         _ coverage: CoverageCounter
     ) throws(Violation) {
+        databases[database]?.lastMove += 1
         let (time, interest): (Microseconds, Interest)
         switch handover {
         case .move(let original):

@@ -77,8 +77,8 @@ extension DataRule {
     func replacement(of present: ReportedVolume, boundAs binding: VolumeBinding) -> ReportedVolume? {
         guard index != nil else { return nil }
         let marks = [present.identity.replacementMark, binding.identity.replacementMark]
-        return originals(named: present.volume.name).first {
-            $0.identity.lineage != present.identity.lineage
+        return namesakes(present.volume.name).first {
+            $0.volume.copy == nil && $0.identity.lineage != present.identity.lineage
                 && $0.identity.handovers.contains(where: marks.contains) && fits($0.node)
                 && !isOfOtherSlot($0, than: present)
         }
