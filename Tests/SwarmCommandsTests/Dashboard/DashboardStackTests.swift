@@ -305,3 +305,16 @@ import Testing
         }
     }
 }
+
+@Suite struct KeptValuesTests {
+    @Test func `The variables of a hook are kept too`() {
+        var (procedure, hook) = (ServiceProcedure(service: "app_web"), ServiceProcedure.Hook())
+        (hook.command, hook.environment) = (["migrate"], ["ADMIN=hunter2", "EMPTY="])
+        procedure.hook = hook
+        let kept = KeptValues(of: "app", StackObjects(), procedures: [procedure])
+        #expect(kept.procedures[0].hook?.environment == ["ADMIN=${ENCRYPTED_web_hook_ADMIN:?}", "EMPTY="])
+        #expect(
+            kept.procedures[0].hook?.command == ["migrate"] && kept.variables == ["ENCRYPTED_web_hook_ADMIN": "hunter2"]
+        )
+    }
+}

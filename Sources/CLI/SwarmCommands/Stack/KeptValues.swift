@@ -1,4 +1,5 @@
 import Access
+import ClusterModel
 import Compose
 import DockerSchema
 
@@ -7,6 +8,7 @@ import DockerSchema
 struct KeptValues {
     /// The stack's objects, with the variables in the specs of its services.
     private(set) var objects: StackObjects
+    private(set) var procedures: [ServiceProcedure]
     /// The values by the names of their variables.
     private(set) var variables: [String: String] = [:]
     /// The settings with decrypted values for which there is no variable.
@@ -14,8 +16,8 @@ struct KeptValues {
 
     private static let replaced = ["environment", "command", "entrypoint", "healthcheck"]
 
-    init(of stack: String, _ objects: StackObjects) {
-        self.objects = objects
+    init(of stack: String, _ objects: StackObjects, procedures: [ServiceProcedure]) {
+        (self.objects, self.procedures) = (objects, procedures)
         let named = objects.services.enumerated().map { (index: $0, name: $1.Spec.Name ?? "") }
         for (index, name) in named.sorted(by: { $0.name < $1.name }) where !objects.services[index].isPreDeploy {
             let spec = objects.services[index].Spec
@@ -27,18 +29,35 @@ struct KeptValues {
             let others = list.split(separator: ",").filter { !Self.replaced.contains(String($0.prefix { $0 != "." })) }
             shown += others.map { "\($0) of \(name)" }
         }
+        // The cluster does not know which of a hook's values were decrypted.
+        let hasEncrypted = objects.services(of: stack).contains { $0.Spec.Labels?[StackLabels.encrypted] != nil }
+        for (index, procedure) in procedures.enumerated() {
+            guard var hook = procedure.hook else { continue }
+            let stem = "\(procedure.service.trimmingPrefix("\(stack)_"))_hook"
+            hook.environment = environment(hook.environment, stem) { _ in true }
+            if hasEncrypted {
+                hook.entrypoint = words(hook.entrypoint, "\(stem)_entrypoint") ?? []
+                hook.command = words(hook.command, "\(stem)_command") ?? []
+            }
+            self.procedures[index].hook = hook
+        }
+    }
+
+    private mutating func environment(_ lines: [String], _ stem: String, where isKept: (Substring) -> Bool) -> [String]
+    {
+        lines.map { line in
+            let name = line.prefix { $0 != "=" }
+            let value = String(line.dropFirst(name.count + 1))
+            return isKept(name) && !value.isEmpty ? "\(name)=" + variable("\(stem)_\(name)", for: value) : line
+        }
     }
 
     private mutating func replace(
         in container: inout Docker.ContainerSpec, _ listed: DecryptedSettings, of service: String
     ) {
-        let environment = container.Env?.map { line -> String in
-            let name = line.prefix { $0 != "=" }
-            let value = String(line.dropFirst(name.count + 1))
-            guard listed.contains("environment.\(name)"), !value.isEmpty else { return line }
-            return "\(name)=" + variable("\(service)_\(name)", for: value)
+        if let lines = container.Env {
+            container.Env = environment(lines, service) { listed.contains("environment.\($0)") }
         }
-        container.Env = environment
         if listed.contains("entrypoint") { container.Command = words(container.Command, "\(service)_entrypoint") }
         if listed.contains("command") { container.Args = words(container.Args, "\(service)_command") }
         if listed.contains("healthcheck.test"), let test = container.Healthcheck?.Test {
@@ -60,12 +79,13 @@ struct KeptValues {
         return "${\(name):?}"
     }
 
-    /// Takes back the escaping of the variables in a text that was written from ``objects``, and explains them.
+    /// Takes back the escaping of the variables in a text that was written from the above, and explains them.
     func complete(_ text: inout StackText) {
         for name in variables.keys { text.compose.replace("$${\(name):?}", with: "${\(name):?}") }
         if !variables.isEmpty {
             text.notes.append(
-                "Each ${ENCRYPTED_…} stands for a value of an encrypted file. Leave it as it is to keep that value.")
+                "Each ${ENCRYPTED_…} stands for a value that may come from an encrypted file. Leave it as it is to keep that value."
+            )
         }
         if !shown.isEmpty { text.notes.append("The text shows decrypted values in: \(shown.joined(separator: ", ")).") }
     }

@@ -17,12 +17,12 @@ package struct StackDraft: Codable, Hashable {
     fileprivate var prunes: Bool { prune == true }
 
     /// - Throws: ``CommandFailure`` with line and column.
-    fileprivate func plan(_ objects: StackObjects) throws -> StackPlan {
+    fileprivate func plan(_ kept: KeptValues) throws -> StackPlan {
         let plan: StackPlan
         do {
             plan = try ComposeLoader.load(
                 standalone: ComposeFile(name: "compose.yml", bytes: Array(compose.utf8)), stack: name,
-                variables: KeptValues(of: name, objects).variables)
+                variables: kept.variables)
         } catch { throw CommandFailure(error.description) }
         guard !plan.isBlank else { throw CommandFailure("no services to deploy: add some under services:") }
         return plan
@@ -119,11 +119,11 @@ extension EngineClient {
             failure.httpStatus = 404
             throw failure
         }
-        let kept = KeptValues(of: name, objects)
-        var source = try StackText(name, kept.objects, procedures: try await procedures(ofStack: name))
+        let kept = try await keptValues(of: name, objects)
+        var source = try StackText(name, kept.objects, procedures: kept.procedures)
         kept.complete(&source)
         do {
-            var deployment = try deployment(of: try StackDraft(name: name, compose: source.compose).plan(objects))
+            var deployment = try deployment(of: try StackDraft(name: name, compose: source.compose).plan(kept))
             // The preview that precedes a deployment shows the warnings.
             source.note(
                 try await Console.$sink.withValue(Console.Sink { _ in }) { try await deployment.preview(prunes: false) }
@@ -136,7 +136,7 @@ extension EngineClient {
 
     package func preview(_ draft: StackDraft) async throws -> StackDraftPreview {
         let objects = try await stackObjects()
-        let plan = try draft.plan(objects)
+        let plan = try draft.plan(try await keptValues(of: draft.name, objects))
         var deployment = try deployment(of: plan)
         try await deployment.refuseNewRepositories()
         // The fingerprint is taken first, so that a concurrent change invalidates it.
@@ -158,7 +158,7 @@ extension EngineClient {
     /// - Returns: the plan for ``run(_:_:)``.
     /// - Throws: ``CommandFailure`` unless the draft and the stack are as they were in the preview.
     package func confirmedPlan(of draft: StackDraft) async throws -> StackPlan {
-        let plan = try draft.plan(try await stackObjects())
+        let plan = try draft.plan(try await keptValues(of: draft.name, try await stackObjects()))
         try await checkSeen(draft, plan)
         return plan
     }
@@ -169,6 +169,12 @@ extension EngineClient {
         deployment.confirm = { try await checkSeen(draft, plan) }
         try await deployment.refuseNewRepositories()
         try await deployment.runAndWait(prunes: draft.prunes)
+    }
+
+    private func keptValues(of stack: String, _ objects: StackObjects) async throws -> KeptValues {
+        // A new stack has no revisions, and its name is yet to be checked.
+        let hooks = objects.services(of: stack).isEmpty ? [] : try await procedures(ofStack: stack)
+        return KeptValues(of: stack, objects, procedures: hooks)
     }
 
     private func checkSeen(_ draft: StackDraft, _ plan: StackPlan) async throws {
