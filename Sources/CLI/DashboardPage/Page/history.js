@@ -8,6 +8,8 @@ const storySeconds = 5;
 const sourceMoods = {deployed: "good", failed: "bad", unreachable: "bad"};
 const shortCommit = commit => commit?.slice(0, 12) ?? "";
 const commitText = run => run && `${shortCommit(run.Commit)} ${run.Subject}`;
+// Anybody can write any name into a commit, so the user who pushed it is named too.
+const authorText = (committer, user) => !committer ? user : !user || user === "git" ? committer : `${committer} (${user})`;
 const sourceText = source => source && (source.PreviewOf ? `preview of ${source.PreviewOf}` : source.URL ?? "git push");
 const sourceMood = source => `state ${sourceMoods[source.State] ?? "busy"}`;
 const stackColumn = {title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack};
@@ -122,7 +124,7 @@ function deploymentPart(name, refresh) {
     if (ID !== shown?.ID) details.open = Phase !== "succeeded";
     [shown, stop.hidden] = [deployment, Boolean(EndedAt)];
     about.show([["State", deploymentState], ["Commit", commitText(Commit && {Commit, Subject: CommitSubject})],
-      ["Author", deployment.CommitAuthor || deployment.Author], ["Started", clock(CreatedAt)],
+      ["Author", authorText(deployment.CommitAuthor, deployment.Author)], ["Started", clock(CreatedAt)],
       ["Took", EndedAt && shownSeconds(new Date(EndedAt) - new Date(CreatedAt))]]);
     put(warnings, (deployment.Warnings ?? []).join("\n"));
     put(error, source?.Why?.includes(Message) ? "" : Message);
@@ -149,7 +151,7 @@ function stackStory(closed, name) {
   ], "", row => row.Stack);
   const revisions = table([
     {title: "Revision", text: row => String(row.number)}, {title: "Since", text: row => clock(row.since)},
-    {title: "Author", isLong: true, text: row => row.committer ?? row.author},
+    {title: "Author", isLong: true, text: row => authorText(row.committer, row.author)},
     {title: "Commit", isLong: true, text: row => commitText(row.commit && {Commit: row.commit, Subject: row.subject ?? ""})},
     {title: "Changes", isLong: true, parts: revisionChanges},
     {title: "Failed", isLong: true, text: row => row.failed.join(", "), mood: () => "bad"},
@@ -173,7 +175,7 @@ function stackStory(closed, name) {
     const attempt = source?.Attempt && [attemptTitles[source.State] ?? "Next commit", commitText(source.Attempt)];
     about.show([["Source", sourceText(source)], ["Branch", source?.Branch], ["Running commit", commitText(run)],
       ["Author", run?.Author], ["Deployed", run && `${clock(run.Time)} by ${run.By}`], ...attempt ? [attempt] : [],
-      ["State", source?.State]]);
+      ["State", attempt && source.State in attemptTitles ? "" : source?.State]]);
     const links = siteLinks(story.addresses).flatMap(part => [part, " "]);
     if (sites.textContent !== links.map(part => part.textContent ?? part).join("")) sites.replaceChildren(...links);
     put(why, source?.State !== "drifted" && source?.Why || "");
