@@ -10,25 +10,56 @@ class RecordCase(LabCase):
     workers = 1
 
     def file(self, volume: dict, **keys: object) -> dict:
-        db = {"image": IMAGE, "init": True, "command": ["sh", "-c", COUNT], "volumes": ["data:/data"]}
+        db = {
+            "image": IMAGE,
+            "init": True,
+            "command": ["sh", "-c", COUNT],
+            "volumes": ["data:/data"],
+        }
         db["deploy"] = {"update_config": {"monitor": "1s"}}
-        return {"version": "3.8", "services": {"db": db | keys}, "volumes": {"data": volume}}
+        return {
+            "version": "3.8",
+            "services": {"db": db | keys},
+            "volumes": {"data": volume},
+        }
 
     def create(self, name: str, *words: str) -> str:
-        options = ["-d", "--no-resolve-image", "--init", "--name", name, "--mount", f"src={name},dst=/data", *words]
-        return self.swarmctl("service", "create", *options, IMAGE, "sh", "-c", COUNT).stderr
+        options = [
+            "-d",
+            "--no-resolve-image",
+            "--init",
+            "--name",
+            name,
+            "--mount",
+            f"src={name},dst=/data",
+            *words,
+        ]
+        return self.swarmctl(
+            "service", "create", *options, IMAGE, "sh", "-c", COUNT
+        ).stderr
 
     def mount(self, service: str) -> dict:
         return self.bed.get("/swarm/volumes/slots", filters={"service": [service]})[0]
 
     def await_starts(self, service: str, count: int) -> None:
-        self.becomes(lambda: self.swarmctl("exec", f"{service}.1", "cat", "/data/log").text.split(), ["start"] * count)
+        self.becomes(
+            lambda: self.swarmctl(
+                "exec", f"{service}.1", "cat", "/data/log"
+            ).text.split(),
+            ["start"] * count,
+        )
 
     def await_binding(self, service: str) -> None:
         self.becomes(lambda: "NodeID" in self.mount(service), True)
 
     def await_wait(self, service: str) -> None:
-        self.becomes(lambda: "was removed; " in self.swarmctl("service", "ps", "--no-trunc", service).text, True)
+        self.becomes(
+            lambda: (
+                "was removed; "
+                in self.swarmctl("service", "ps", "--no-trunc", service).text
+            ),
+            True,
+        )
         self.assertEqual(self.tasks(service), [])
 
     def create_on_worker(self, services: dict[str, tuple[str, ...]]) -> None:
@@ -46,14 +77,18 @@ class VolumeRecords(RecordCase):
 
     def interval(self) -> str | None:
         spec = self.bed.get(f"/services/{self.name}_db")["Spec"]
-        return spec["TaskTemplate"]["ContainerSpec"]["Mounts"][0]["VolumeOptions"]["Labels"].get("swarm.standby")
+        return spec["TaskTemplate"]["ContainerSpec"]["Mounts"][0]["VolumeOptions"][
+            "Labels"
+        ].get("swarm.standby")
 
     def test_dockers_client_keeps_the_standby_copy(self) -> None:
         db, file = f"{self.name}_db", self.file({"x-standby": "1s"})
         self.deploy(file)
         self.await_binding(db)
         for _ in range(2):
-            self.assertIn("keeps its standby copy", self.deploy(file, client="docker").output)
+            self.assertIn(
+                "keeps its standby copy", self.deploy(file, client="docker").output
+            )
             self.assertEqual(self.interval(), "1s")
         self.docker("service", "rm", db)
         self.deploy(file, client="docker")
@@ -70,19 +105,53 @@ class VolumeRecords(RecordCase):
 
     def test_reset_of_a_database(self) -> None:
         db, file = f"{self.name}_db", self.file({}, **{"x-sticky": True})
-        file["services"]["db"]["deploy"]["placement"] = {"constraints": ["node.hostname==n1"]}
+        file["services"]["db"]["deploy"]["placement"] = {
+            "constraints": ["node.hostname==n1"]
+        }
         self.deploy(file)
         self.await_binding(db)
         self.swarmctl("stack", "rm", self.name)
-        self.becomes(lambda: self.swarmctl("volume", "rm", f"{self.name}_data").status, 0)
+        self.becomes(
+            lambda: self.swarmctl("volume", "rm", f"{self.name}_data").status, 0
+        )
         self.deploy(file)
         self.await_starts(db, 1)
 
+    def test_unnamed_volume_of_a_database_is_recorded_before_its_first_write(
+        self,
+    ) -> None:
+        (self.folder / "Dockerfile").write_text(
+            f'FROM {IMAGE}\nVOLUME /var/lib/mysql\nCMD ["sleep", "9999"]\n'
+        )
+        options = [
+            "-d",
+            "--no-resolve-image",
+            "--init",
+            "--constraint",
+            "node.hostname==n1",
+        ]
+        for name in ("mariadb", "cache"):
+            self.swarmctl("build", "-q", "-t", f"{name}:idle", self.folder)
+            self.swarmctl(
+                "service", "create", *options, "--name", f"idle-{name}", f"{name}:idle"
+            )
+            self.becomes(lambda name=name: len(self.tasks(f"idle-{name}")), 1)
+        mounts = self.bed.get(
+            "/swarm/volumes/slots", filters={"service": ["idle-mariadb", "idle-cache"]}
+        )
+        self.assertEqual([mount["Service"] for mount in mounts], ["idle-mariadb"])
+        self.swarmctl("service", "rm", "idle-mariadb", "idle-cache")
+
     def test_removed_node(self) -> None:
         sticky = ("--label", "swarm.sticky=true")
-        self.create_on_worker({"cache": (), "kept": sticky, "again": sticky, "reset": sticky})
+        self.create_on_worker(
+            {"cache": (), "kept": sticky, "again": sticky, "reset": sticky}
+        )
         self.swarmctl("service", "rm", "again", "reset")
-        self.assertIn("kept.1 waits until you restore", self.swarmctl("node", "rm", "--force", "n2").stderr)
+        self.assertIn(
+            "kept.1 waits until you restore",
+            self.swarmctl("node", "rm", "--force", "n2").stderr,
+        )
         self.assertIn("volume again had on node n2 is gone", self.create("again"))
         self.swarmctl("volume", "rm", "reset")
         self.create("reset", *sticky)
@@ -91,13 +160,34 @@ class VolumeRecords(RecordCase):
             self.swarmctl("volume", "use", service, "--empty")
         for service in ("cache", "kept", "again", "reset"):
             self.await_starts(service, 1)
+        told = [
+            line.strip()
+            for line in self.swarmctl("status", must_succeed=False).text.splitlines()
+            if ".1 has" in line
+        ]
+        self.assertEqual(
+            told,
+            ["cache.1 has gone on without the data that volume cache had on node n2"],
+        )
+        update = self.swarmctl(
+            "service",
+            "update",
+            "-d",
+            "--no-resolve-image",
+            "--label-add",
+            "a=b",
+            "cache",
+        )
+        self.assertIn(told[0], update.stderr)
 
 
 @slow
 class BackupOutlivesNode(RecordCase):
     def test_task_waits_for_the_restore(self) -> None:
         repository = self.folder / "repository"
-        self.swarmctl("volume", "repository", "add", repository, RESTIC_PASSWORD="secret")
+        self.swarmctl(
+            "volume", "repository", "add", repository, RESTIC_PASSWORD="secret"
+        )
         self.create_on_worker({"saved": ()})
         self.swarmctl("volume", "backup", "saved", "--to", repository)
         self.becomes(lambda: self.mount("saved").get("Protected"), True)
@@ -115,7 +205,14 @@ class RecordsAfterRestore(RecordCase):
         former = self.swarmctl("node", "ls", "-q").text.split()
         self.kill("n2")
         self.swarmctl("leave", "--force")
-        self.swarmctl("restore", "--key-file", "key", "--advertise-addr", self.bed.address("n1"), "backup")
+        self.swarmctl(
+            "restore",
+            "--key-file",
+            "key",
+            "--advertise-addr",
+            self.bed.address("n1"),
+            "backup",
+        )
         self.docker("node", "rm", "--force", *former)
         self.await_wait("plain")
         self.swarmctl("volume", "use", "plain", "--empty")
