@@ -94,10 +94,12 @@ public struct LeaseKeeper: Sendable {
 
     /// Records that a copy has become too old while its source ran on without swarmd, which would have reported that.
     private func aged(_ transfer: VolumeTransfer, _ tables: ClusterTables) -> VolumeTransfer {
-        guard transfer.phase.isSending, tables.nodes[transfer.source]?.status.isUnheard == true,
-            let lease = tables.leases.last(where: { $0.node == transfer.source && transfer.slots.contains($0.slot) }),
-            let note = notes[lease.id], !note.hasDaemon, !note.isIdle, let since = note.nodeDownSince,
-            note.renewedAt > since,
+        guard transfer.phase.isSending, tables.nodes[transfer.source]?.status.isUnheard == true else { return transfer }
+        // Of several services on the volumes, the one that has written longest counts.
+        let writers = tables.leases.filter { $0.node == transfer.source && transfer.slots.contains($0.slot) }
+            .compactMap { notes[$0.id] }.filter { !$0.isIdle }
+        guard let note = writers.max(by: { $0.renewedAt < $1.renewedAt }), !note.hasDaemon,
+            let since = note.nodeDownSince, note.renewedAt > since,
             let dataTime = tables.nodes[transfer.target]?.copy(for: transfer)?.dataTime,
             tables.shortfall(of: transfer) == nil
         else { return transfer }

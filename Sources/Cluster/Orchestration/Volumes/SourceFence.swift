@@ -61,9 +61,14 @@ extension ClusterTables {
             guard lease.node != task.nodeID, isOpen(lease),
                 lease.phase == .revoked || nodes[lease.node]?.status.state != .ready
             else { return false }
-            if lease.slot == slot || handovers(of: lease).contains(where: { $0.slots.contains(slot) }) { return true }
+            let names = task.volumeBindings.map(\.volume)
+            // A service that was created after the handover is not among its slots.
+            let isHeir = handovers(of: lease).contains {
+                $0.slots.contains(slot) || $0.target == task.nodeID && $0.volumes.contains(where: names.contains)
+            }
+            if lease.slot == slot || isHeir { return true }
             // Only the names tell that a removed node ran another service on the data, such as this one before a rename.
-            return nodes[lease.node] == nil && task.volumeBindings.contains { lease.volumes.contains($0.volume) }
+            return nodes[lease.node] == nil && names.contains(where: lease.volumes.contains)
         }
     }
 

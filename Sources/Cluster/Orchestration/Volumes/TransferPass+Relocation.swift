@@ -13,10 +13,11 @@ extension TransferPass {
     mutating func relocation(
         of present: VolumeTransfer, _ group: VolumeGroup, from source: Node, without busy: Set<NodeID>
     ) -> VolumeTransfer? {
-        // Without `sender`, nodes may be too old for leases.
         guard present.sender != nil, let holder = tables.nodes[present.target], tables.isNeededForMajority(holder),
             holder.copy(for: present)?.dataTime != nil,
-            hasPassed(OrchestrationLimits.relocationDelay, since: present.since)
+            hasPassed(OrchestrationLimits.relocationDelay, since: present.since),
+            // Nodes before 0.6.0 do not expect two standby copies.
+            StoredFeature.refusal(of: [.refreshCount], in: tables) == nil
         else { return nil }
         // Nodes become suitable in many ways, which the loop does not follow.
         _ = hasPassed(OrchestrationLimits.standbySearchInterval, since: now)
