@@ -58,6 +58,9 @@ enum VolumeLimits {
     static let mountedRestTime = Duration.seconds(30)
     /// The least pause between two looks at them.
     static let restInterval = Duration.milliseconds(500)
+    /// While a container has the volume, the pause doubles up to this, and is at least so many times a look's duration.
+    static let longestRestInterval = Duration.seconds(300)
+    static let mountedRestShare = 100
     static let flushCeiling = Duration.seconds(120)
     /// The delay after which a refresh is overdue, and the interval at which the source then reports its clock.
     static let overdueInterval = Duration.seconds(30)

@@ -61,6 +61,7 @@ extension NodeVolumes {
         // A container may be pausing in its copying, or may only have served as the target of `cp`.
         let rest = watched.isMounted ? VolumeLimits.mountedRestTime : VolumeLimits.restTime
         if watched.isMounted { try? await Task.sleep(for: rest) }
+        var pause = watched.isMounted ? rest / 3 : VolumeLimits.restInterval
         while arrivals.withLock({ $0[name] == watched }) {
             let (start, time) = (Clock.now, Clock.wallTime)
             // A ctime far in the future stems from a clock that was wrong.
@@ -74,8 +75,10 @@ extension NodeVolumes {
                 arrivals.withLock { if $0[name] == watched { $0[name]?.stage = .atRest } }
                 return onChange()
             }
-            let pause = watched.isMounted ? rest / 3 : VolumeLimits.restInterval
-            try? await Task.sleep(for: max(pause, Clock.now - start))
+            // A plain container that works on its own volume never lets it rest.
+            let share = watched.isMounted ? VolumeLimits.mountedRestShare : 1
+            try? await Task.sleep(for: max(pause, (Clock.now - start) * share))
+            if watched.isMounted { pause = min(pause * 2, VolumeLimits.longestRestInterval) }
         }
     }
 
