@@ -1,6 +1,6 @@
 """A request ends a volume's protection by what it declares, whichever client sends it."""
 
-from harness import IMAGE, LabCase, releases
+from harness import IMAGE, LabCase, releases, slow
 
 # 0.5.0, whose swarmctl declares no more than its spec.
 RELEASE = "3d58e7b6"
@@ -54,3 +54,16 @@ class DeclaredProtection(LabCase):
         listing = ["service", "ps", "--no-trunc", f"{self.name}_new"]
         self.becomes(lambda: "two writers" in self.swarmctl(*listing).text, True)
         self.assertEqual(self.tasks(f"{self.name}_new"), [])
+
+
+@slow
+class EqualWorkers(LabCase):
+    """Docker's client creates the services of one file in any order, and does not say that they belong together."""
+
+    def test_both_of_one_file_run_on_a_protected_volume(self) -> None:
+        worker = {"image": IMAGE, "init": True, "command": "sleep 9999", "volumes": ["data:/data"]}
+        worker["deploy"] = {"labels": {"swarm.sticky": "true"}}
+        file = {"version": "3.8", "services": {"first": worker, "second": worker}, "volumes": {"data": {}}}
+        for stack in (f"{self.name}-{number}" for number in range(3)):
+            self.deploy(file, stack=stack, client="docker")
+            self.becomes(lambda at=stack: [len(self.tasks(f"{at}_{name}")) for name in file["services"]], [1, 1])

@@ -118,7 +118,8 @@ extension Migration {
         for (entry, spec) in specs.filter({ !$0.entry.homes.isEmpty }) + specs.filter(\.entry.homes.isEmpty) {
             try await journal.confirm(here.manager)
             let created = try await here.manager.post(
-                ["services", "create"], [], spec, headers: try registry.headers(for: spec.imageName),
+                ["services", "create"], [("writersReviewed", "true")], spec,
+                headers: try registry.headers(for: spec.imageName),
                 as: Docker.Created.self)
             for warning in created.Warnings ?? [] { Console.error("WARNING: service \(entry.name): \(warning)") }
             started[created.ID] = entry

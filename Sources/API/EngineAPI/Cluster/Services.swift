@@ -145,7 +145,7 @@ extension Service: UpdatableKind {
         if spec.task.container.imageNames != current.spec.task.container.imageNames {
             warnings += await api.shareImages(of: spec)
         }
-        let writers = WriterDeclaration(exchange, body.value, spec, isNew: false)
+        let writers = WriterDeclaration(exchange)
         warnings += writers.warnings(for: wanted, in: tables, now: now)
         warnings += Confinement.warnings(ofVolumesOf: wanted, by: api.caller, in: tables)
         let former = await FormerBackups(of: spec, replacing: current, in: tables, api: api)
@@ -255,7 +255,7 @@ extension EngineAPI {
         let former = await FormerBackups(of: spec, replacing: nil, in: tables, api: self)
         former.bind(&service)
         warnings += former.warnings
-        let writers = WriterDeclaration(exchange, body.value, spec, isNew: true)
+        let writers = WriterDeclaration(exchange)
         warnings += writers.warnings(for: service, in: tables, now: now)
         warnings += Confinement.warnings(ofVolumesOf: service, by: caller, in: tables)
         let written = try await write(picksName: picksName) { tables in

@@ -188,10 +188,9 @@ extension ServiceSpec {
     var stopsDatabaseFirst: Bool { localVolumeTie == .firm && !sharesVolumes && keepsDatabase }
 
     /// Whether the spec alone shows that a volume takes only one writer.
-    var keepsDatabase: Bool { standbyInterval != nil || servesDatabase }
-
-    /// Whether a known database server has its data folder in a volume or bind.
-    public var servesDatabase: Bool { task.writtenStores.contains { task.container.servesDatabase(in: $0) } }
+    var keepsDatabase: Bool {
+        standbyInterval != nil || task.writtenStores.contains { task.container.servesDatabase(in: $0) }
+    }
 
     fileprivate func writer(of store: WrittenStore) -> VolumeWriter {
         VolumeWriter(

@@ -9,10 +9,8 @@ struct WriterDeclaration {
     private let isReviewed: Bool
     private let givers: [String]
 
-    init(_ exchange: Exchange, _ sent: Docker.ServiceSpec, _ spec: ServiceSpec, isNew: Bool) {
-        // Deployments before 0.6.0 lack the parameter, and send whole specs. So does an update by hand, which must not
-        // give a database server a second writer.
-        isReviewed = exchange.query.flag("writersReviewed") || sent.isWhole && (isNew || !spec.servesDatabase)
+    init(_ exchange: Exchange) {
+        isReviewed = exchange.query.flag("writersReviewed") || exchange.specClient.precedesWriterDeclarations
         givers = exchange.query.all("volumesFrom")
     }
 
@@ -35,5 +33,12 @@ struct WriterDeclaration {
             }
         }
         return warnings
+    }
+}
+
+extension SpecClient {
+    /// Whether this is a released swarmctl, whose deployments review the writers and cannot declare that.
+    fileprivate var precedesWriterDeclarations: Bool {
+        if case .swarmctl(let version) = self { version < EngineVersion(0, 6, 0) } else { false }
     }
 }
