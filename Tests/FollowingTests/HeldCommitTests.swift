@@ -6,7 +6,9 @@ import Testing
 @testable import Following
 
 @Suite struct HeldCommitTests {
-    private let (first, second, third) = (FollowWorld.commit(1), FollowWorld.commit(2), FollowWorld.commit(3))
+    private let first = FollowWorld.commit(1)
+    private let second = FollowWorld.commit(2)
+    private let third = FollowWorld.commit(3)
 
     /// A stack that runs the first commit, and has met the second.
     private func world(_ prepare: (inout FollowWorld) -> Void) throws -> FollowWorld {

@@ -7,14 +7,17 @@ import Testing
 @testable import Following
 
 @Suite struct SupersedingTests {
-    @Test(arguments: [
-        (StoredDeployment.Phase.watching, StoredDeployment.Turn.released, false, true),
-        (.applying, .released, false, true), (.applying, .held, false, false), (.preparing, .released, false, false),
-        (.watching, .released, true, false),
-    ])
-    func aNewerCommitEndsOnlyADeploymentThatWaitsForTasks(
-        phase: StoredDeployment.Phase, turn: StoredDeployment.Turn, isPaused: Bool, givesWay: Bool
-    ) throws {
+    struct Case: Sendable {
+        var phase = StoredDeployment.Phase.watching
+        var turn = StoredDeployment.Turn.released
+        var task = TaskState.starting
+        var seconds = 40
+        var isPaused = false
+        var givesWay: Bool
+    }
+
+    /// A stack whose second commit has written its service, and has one task.
+    private func world(_ situation: Case) throws -> FollowWorld {
         var world = FollowWorld()
         try world.follow()
         world.serve(["main": 1])
@@ -23,22 +26,51 @@ import Testing
         try world.change { [now = world.now] in $0.requestPoll(deploys: false, now: now) }
         try world.startChild()
         world.deployInPart()
+        let spec = ServiceSpec(name: "shop_web", task: TaskSpec(container: ContainerSpec(image: "v2")))
+        let service = Service(id: ServiceID(value: 901), spec: spec)
+        var task = ClusterTask(
+            id: TaskID(value: 902), serviceID: service.id, slot: 1, name: "shop_web.1", serviceName: spec.name,
+            serviceVersion: 0, spec: spec.task)
+        task.status = TaskStatus(state: situation.task, timestamp: world.now, isServing: situation.task == .running)
         var record = StoredDeployment(
             id: DeploymentID(value: 900), stack: "shop", author: Author(name: "git", commit: FollowWorld.commit(2)))
-        (record.phase, record.turn) = (phase, turn)
-        let isStored = world.apply([.create(.deployment(record))])
+        (record.phase, record.turn, record.since) = (situation.phase, situation.turn, world.now)
+        record.changes = [StoredDeployment.ServiceChange(spec.name, to: spec)]
+        let isStored = world.apply([.create(.deployment(record)), .create(.service(service)), .create(.task(task))])
         try #require(isStored)
-        if isPaused { try world.change { $0.pause = SourceFault(.pausedByUser, "", since: .zero) } }
+        if situation.isPaused { try world.change { $0.pause = SourceFault(.pausedByUser, "", since: .zero) } }
+        return world
+    }
+
+    @Test(arguments: [
+        Case(givesWay: true), Case(phase: .applying, givesWay: true), Case(task: .failed, seconds: 2, givesWay: true),
+        Case(seconds: 2, givesWay: false), Case(task: .running, givesWay: false),
+        Case(phase: .applying, turn: .held, givesWay: false), Case(phase: .preparing, givesWay: false),
+        Case(isPaused: true, givesWay: false),
+    ])
+    func aNewerCommitEndsOnlyADeploymentWhoseTasksDoNotComeUp(_ situation: Case) throws {
+        var world = try world(situation)
         world.serve(["main": 3])
-        world.now = world.now + .seconds(70)
+        try world.change { [now = world.now] in $0.requestPoll(deploys: false, now: now) }
+        world.now = world.now + .seconds(situation.seconds)
         world.pass()
         world.carryOut(at: world.pending.count - 1)
         world.pass()
-        #expect(world.pending.contains(.cancel(stack: "shop")) == givesWay)
-        guard givesWay else { return }
+        #expect(world.pending.contains(.cancel(stack: "shop")) == situation.givesWay)
+        guard situation.givesWay else { return }
         world.carryOut(at: world.pending.count - 1)
         world.run(seconds: 1)
         #expect(world.running["shop"] == FollowWorld.commit(3) && world.notices.isEmpty)
         #expect(world.jobs.count == 3 && world.jobs[2].ReturnTo == world.jobs[1].ReturnTo)
+    }
+
+    @Test func aFailureDoesNotUndoAnInterruptedCommitThatHasSucceeded() throws {
+        var world = try world(Case(phase: .succeeded, task: .running, givesWay: false))
+        world.running["shop"] = FollowWorld.commit(2)
+        world.changeLeader()
+        world.faults[FollowWorld.commit(3)] = .failed
+        world.serve(["main": 3])
+        world.run(seconds: 10)
+        #expect(try world.view().State == .failed && world.running["shop"] == FollowWorld.commit(2))
     }
 }

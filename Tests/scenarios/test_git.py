@@ -2,7 +2,7 @@
 
 import json
 
-from harness import IMAGE, LabCase
+from harness import IMAGE, LabCase, slow
 from harness.forge import TOKEN, Repository
 
 # By the names that --unset takes: the field of `git inspect`, the option's value, the stored value, and the default.
@@ -243,6 +243,7 @@ class Commits(GitCase):
         self.follow("--unset=preview-env", "--unset=preview-secret")
         self.becomes(given, (["A=", "B="], []))
 
+    @slow
     def test_mend_takes_over_from_a_commit_whose_task_never_gets_healthy(self) -> None:
         def file(version: str, check: str) -> dict[str, str]:
             content = json.loads(compose({"V": version}))

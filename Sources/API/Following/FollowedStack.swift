@@ -60,13 +60,31 @@ struct FollowedStack {
         return next
     }
 
-    /// Whether the deployment under way ends for a newer commit: it only waits for tasks, which may never come up.
-    /// The newer one continues as after an interruption, and returns to the same revision if it fails.
-    func givesWay(to head: String, in tables: ClusterTables) -> Bool {
-        guard source.pause == nil,
-            let running = tables.deployments(ofStack: name).last(where: { $0.isOfCommit && !$0.isFinished })
+    /// Whether the deployment under way ends for a newer commit: it only waits for tasks, and they do not come up.
+    ///
+    /// The newer one continues as after an interruption, and undoes both if it fails. So a deployment that makes
+    /// progress is completed.
+    func givesWay(to head: String, in tables: ClusterTables, now: Timestamp) -> Bool {
+        guard source.pause == nil, let running = lastRecord(in: tables), running.onlyWaitsForTasks,
+            running.author.commit != head
         else { return false }
-        return running.onlyWaitsForTasks && running.author.commit != head
+        let isOverdue = running.since + FollowLimits.firstTaskTimeout <= now
+        return running.phase == .rollingBack
+            || running.changes.contains { change in
+                guard let service = tables.service(named: change.name), !service.spec.mode.isJob else { return false }
+                let new = tables.tasks(of: service.id).filter { $0.meta.createdAt >= running.meta.createdAt }
+                if new.isEmpty || new.contains(where: { $0.status.isServing || $0.status.state == .complete }) {
+                    return false
+                }
+                return isOverdue || new.contains { [.failed, .rejected].contains($0.status.state) }
+            }
+    }
+
+    /// Whether the leader has seen an interrupted deployment succeed, so that a later failure must not undo it.
+    func hasCompletedByItself(in tables: ClusterTables) -> Bool { lastRecord(in: tables)?.phase == .succeeded }
+
+    private func lastRecord(in tables: ClusterTables) -> StoredDeployment? {
+        tables.deployments(ofStack: name).last(where: \.isOfCommit)
     }
 
     func job(commit: String, in tables: ClusterTables) -> CommitJob {

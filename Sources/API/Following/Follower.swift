@@ -228,11 +228,13 @@ public struct Follower: Sendable {
             }
             if !run.isStarted { pass.directives.append(.deploy(stack.job(commit: run.commit, in: tables), remote)) }
             runs[stack.name]?.isStarted = true
-            if run.isStarted, !run.isSuperseded, let head = answer?.heads?[stack.source.branch], head != run.commit,
-                stack.givesWay(to: head, in: tables)
-            {
+            guard run.isStarted, !run.isSuperseded, let head = answer?.heads?[stack.source.branch], head != run.commit
+            else { return nil }
+            if stack.givesWay(to: head, in: tables, now: now) {
                 runs[stack.name]?.isSuperseded = true
                 pass.directives.append(.cancel(stack: stack.name))
+            } else {
+                pass.wake(at: now + FollowLimits.takeoverInterval)
             }
             return nil
         }
@@ -251,7 +253,7 @@ public struct Follower: Sendable {
         else { return nil }
         runCount += 1
         (next.runID, next.runner) = ("\(String(tenure, radix: 16))-\(runCount)", runner)
-        let isWhole = stack.source.returnRevision == nil
+        let isWhole = stack.source.returnRevision == nil || stack.hasCompletedByItself(in: tables)
         runs[stack.name] = Run(
             id: next.runID, commit: head, remote: remote, isPreview: stack.isPreview, wasWhole: isWhole)
         stack.source.attempt = next

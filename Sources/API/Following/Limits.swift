@@ -24,6 +24,10 @@ public enum FollowLimits {
     public static let longestRunRetry = Duration.seconds(300)
     /// The runs for a commit that waits or is interrupted. They take about 85 minutes.
     public static let runsPerCommit: UInt64 = 25
+    /// The time without any new task of a service that serves, after which a newer commit takes over.
+    public static let firstTaskTimeout = Duration.seconds(30)
+    /// The interval at which a deployment's tasks are checked while a newer commit waits.
+    public static let takeoverInterval = Duration.seconds(2)
     public static let rememberedDeployments = 10
 
     public static let noticeAttempts = 8

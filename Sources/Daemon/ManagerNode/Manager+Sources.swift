@@ -43,7 +43,6 @@ extension Manager {
     private static func concernsSources(_ change: StateChange) -> Bool {
         switch change.before ?? change.after {
         case .stack: true
-        case .deployment(let deployment): deployment.isOfCommit && !change.isUnused
         case .node(let node): node.spec.role == .manager
         default: false
         }

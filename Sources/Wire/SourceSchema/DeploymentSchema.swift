@@ -66,7 +66,8 @@ public struct DeploymentReport: Codable, Hashable, Sendable {
             throw Failure(.invalidArgument, "the stack's name is longer than \(DeploymentLimits.nameBytes) bytes")
         }
         var result = StoredDeployment(id: id, stack: stack, author: author)
-        if author.commit.isEmpty { result.author.commit = Commit ?? "" }
+        // The branch may have moved between the poll, which the author names, and the client's fetch.
+        if let commit = Commit, !commit.isEmpty { result.author.commit = commit }
         (result.commitAuthor, result.commitSubject) = (CommitAuthor ?? "", CommitSubject ?? "")
         (result.renewals, result.phase) = (Number, try named(Phase, "Phase"))
         result.turn = WantsTurn == true ? .queued : .released

@@ -135,6 +135,16 @@ import Testing
         #expect(next.secrets.map(\.source) == [.external] && next.services[0].spec.mode == .replicated(3))
     }
 
+    @Test func aMendTakesBackTheVariablesOfTheCommitThatItSupersedes() throws {
+        var (good, bad, mend) = (
+            try plan("environment: [A=1]"), try plan("environment: [A=2, B=2]"), try plan("init: true")
+        )
+        DockerfileService.add([:], to: &good)
+        DockerfileService.add([:], to: &bad)
+        DockerfileService.keepSettings(of: specs(bad)[0], committed: specs(good)[0], isUnfinished: true, in: &mend)
+        #expect(mend.services[0].spec.task.container.environment == [])
+    }
+
     // MARK: Shipped files
 
     @Test func onlyChangedFilesGetANewTimeAndNeverAnEarlierOne() throws {

@@ -57,11 +57,13 @@ extension EngineAPI {
 
     /// Whether a policy gives the network, secret or config to a stack that the caller deploys.
     func isAllowed(_ kind: String, _ name: String, in tables: ClusterTables?) -> Bool {
-        guard caller.rights.deploysAny else { return false }
+        guard caller.rights.deploysAny, let tables else { return false }
         var isShared = false
-        tables?.stacks.forEachUnordered { record in
-            guard !isShared, let entries = record.policy?.entries, caller.rights.mayDeploy(record.name) else { return }
-            isShared = entries.contains { $0.kind == kind && Rights.pattern($0.value, matches: name) }
+        tables.stacks.forEachUnordered { record in
+            guard !isShared, caller.rights.mayDeploy(record.name) else { return }
+            isShared = tables.policy(ofStack: record.name).entries.contains {
+                $0.kind == kind && Rights.pattern($0.value, matches: name)
+            }
         }
         return isShared
     }

@@ -118,11 +118,14 @@ struct CommitDeployment {
         }
         if isDockerfile, let own = deployed.first(where: { $0.Name == plan.services[0].spec.name }) {
             DockerfileService.keepSettings(
-                of: own, committed: review.committed?.first { $0.Name == own.Name }, in: &plan)
+                of: own, committed: review.committed?.first { $0.Name == own.Name }, isUnfinished: revision != nil,
+                in: &plan)
             review.plan = plan
         }
+        // The differences from the deployed commit are those of the unfinished one, and no changes by hand.
+        if revision != nil { review.committed = deployed }
         try checkLosses(review)
-        if revision == nil { warnOfChangesByHand(review) }
+        warnOfChangesByHand(review)
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(deployed))
         try await checkImages(of: plan, deployed: deployed)
         var deployment = try deployment(of: plan, returningTo: revision, timeout: timeout)

@@ -23,7 +23,11 @@ enum DockerfileService {
     /// Adds the replicas, variables, secrets and configs that the running service was given by hand.
     ///
     /// - Parameter committed: the service as the deployed commit has left it.
-    static func keepSettings(of running: Docker.ServiceSpec, committed: Docker.ServiceSpec?, in plan: inout StackPlan) {
+    /// - Parameter isUnfinished: whether a later commit has been deployed in part, and so explains the differences.
+    static func keepSettings(
+        of running: Docker.ServiceSpec, committed: Docker.ServiceSpec?, isUnfinished: Bool = false,
+        in plan: inout StackPlan
+    ) {
         var service = plan.services[0]
         service.spec.mode = .replicated(max(1, running.Mode?.Replicated?.Replicas ?? 1))
         let container = running.TaskTemplate?.ContainerSpec
@@ -31,9 +35,9 @@ enum DockerfileService {
         // A service without the label comes from a compose file or from 0.5.0, whose commits kept nothing.
         let former = listed == nil ? committed?.TaskTemplate?.ContainerSpec : nil
         let ofCommit = Set(listed ?? Array(byName(former?.Env ?? []).keys))
-        let deployed = committed.map { byName($0.TaskTemplate?.ContainerSpec?.Env ?? []) }
+        let deployed = isUnfinished ? [:] : byName(committed?.TaskTemplate?.ContainerSpec?.Env ?? [])
         let lines = byName(container?.Env ?? [])
-            .filter { name, line in !ofCommit.contains(name) || deployed.map { $0[name] != line } == true }
+            .filter { name, line in !ofCommit.contains(name) || deployed[name, default: line] != line }
             .merging(byName(service.spec.task.container.environment)) { $1 }
         service.spec.task.container.environment = lines.sorted { $0.key < $1.key }.map(\.value)
         service.secrets = (container?.Secrets ?? []).filter { former?.Secrets?.contains($0) != true }.map {

@@ -79,6 +79,10 @@ extension Shipment {
                 images[image.manifest.digest] = (image, path)
                 return image.manifest.digest
             }
+            if failure.httpStatus == 403 {
+                Console.warning(
+                    "\(path) counts as changed, because only the stack's deployers can read its shipped files")
+            }
         }
         let dated = try times.applied(to: image, now: Int64(Date().timeIntervalSince1970))
         images[dated.manifest.digest] = (dated, path)
