@@ -109,6 +109,7 @@ struct DataRule {
         let outcome = verdict(on: Claim(binding: former))
         var current: VolumeBinding?
         if case .found(let binding) = outcome { current = binding }
+        if case .lost(let earlier) = outcome { current = earlier }
         if current?.volume == name { return outcome }
         let volume = current.flatMap { usable($0.volume, on: $0.node) }
         if let existing, existing.data.isWritten || volume?.isAnonymous != true {
