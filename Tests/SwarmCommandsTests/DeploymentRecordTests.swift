@@ -92,8 +92,8 @@ import Testing
             await engine.cluster.failTasks(with: "no such image", of: "web:2")
             #expect(try await folder.stack("deploy", Self.file, on: engine).status == 0)
             await engine.cluster.after(updating: "app_web") {
-                #expect(
-                    try await CommandLineTool.swarmctl("service", "scale", "-d", "app_db=2", on: engine).status == 0)
+                let scaled = try await CommandLineTool.swarmctl("service", "scale", "-d", "app_db=2", on: engine)
+                #expect(scaled.status == 0, "\(scaled)")
             }
             let second = Self.file.replacing("web:1", with: "web:2")
             let failed = try await folder.stack("deploy", second, "--on-failure=rollback", "--timeout=2s", on: engine)

@@ -273,6 +273,8 @@ def interruption(lab, shop):
     shop.commit("Say fifth", {"web/start.sh": serving("fifth")})
     process = shop.start("a")
     read_until(process, "Updating service")
+    # The leader would roll back a deployment that has not reached its wait.
+    read_until(process, "running")
     lab["a"].sh("kill -KILL $(pgrep --newest -u swarm-git -x swarmctl)")
     finish(process, works=False)
     expect_page(lab["a"], "shop.test", "fifth")

@@ -127,7 +127,7 @@ class Turns(DeploymentCase):
 
 
 class Commits(DeploymentCase):
-    at_once, budget_seconds = 2, 120
+    at_once, budget_seconds = 3, 120
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -154,6 +154,13 @@ class Commits(DeploymentCase):
         self.assertEqual((self.versions(), self.records()[0]["Commit"]), ({"web": "1", "worker": "1"}, commit))
         for name in ("web", "worker"):
             self.becomes(lambda name=name: len(self.tasks(f"{self.name}_{name}")), 2)
+
+    def test_unfollow_cancels_the_running_commit(self) -> None:
+        self.follow({"web": service(1)})
+        self.commit({"web": service(2, **NEVER_READY)})
+        self.becomes(self.outcome, ("watching", None, False))
+        self.swarmctl("git", "unfollow", self.name)
+        self.assertEqual(self.outcome(), ("failed", "cancelled", False))
 
     def test_failing_neighbour_does_not_undo_a_commit(self) -> None:
         mailer = service(1, command="sh -c 'until [ -e /v/away ]; do sleep 0.5; done; exit 1'", volumes=["v:/v"])

@@ -70,6 +70,19 @@ extension EngineAPI {
         return Reply.empty(.noContent)
     }
 
+    /// Ends the deployments that no user watches, after a user has taken charge of the stack. The leader would
+    /// otherwise roll them back.
+    func cancelUnattendedDeployments(ofStack name: String) async throws {
+        try await write { tables in
+            tables.deployments(ofStack: name)
+                .filter { !$0.isFinished && $0.rollsBack && ($0.isOfCommit || $0.client != .attached) }.map { stored in
+                    var deployment = stored
+                    deployment.cancel(by: caller.author.name, now: cluster.now())
+                    return Change.update(deployment)
+                }
+        }
+    }
+
     private func view(of deployment: StoredDeployment, in queue: DeploymentQueue) -> DeploymentView {
         var view = DeploymentView(deployment, showsTexts: caller.rights.mayDeploy(deployment.stack))
         if deployment.turn == .queued { view.Ahead = queue.ahead(of: deployment).map(DeploymentView.Holder.init) }

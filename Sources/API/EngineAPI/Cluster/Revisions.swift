@@ -86,6 +86,7 @@ extension EngineAPI {
         try await writeInSteps { tables, _ in
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
             var history = RevisionHistory(ofStack: name, in: tables, now: now)
+            try checkHooks(of: procedures, replacing: history.entries.last, ofStack: name, in: tables)
             history.keep(procedures)
             let bytes = (history.entries.last?.procedures ?? []).reduce(0) { $0 + $1.estimatedBytes }
             guard bytes <= DeploymentLimits.procedureBytes else {
@@ -99,6 +100,22 @@ extension EngineAPI {
                 services: [], history: history.changes(in: tables, id: freshRevisionID), in: tables)
         }
         return number
+    }
+
+    /// A stored hook runs with its service's rights when an administrator deploys the exported stack. So a deployer sets
+    /// only one that it could run itself.
+    private func checkHooks(
+        of procedures: [ServiceProcedure], replacing last: RevisionHistory.Entry?, ofStack name: String,
+        in tables: ClusterTables
+    ) throws(Failure) {
+        guard !caller.isAdministrator, let last else { return }
+        let confinement = Confinement(of: name, in: tables)
+        for new in procedures where new.hook != last.procedures.first(where: { $0.service == new.service })?.hook {
+            guard var spec = tables.service(named: new.service)?.spec, spec.stack == name else { continue }
+            if let image = new.hook?.image, !image.isEmpty { spec.task.container.image = image }
+            guard let refusal = confinement.refusals(of: spec).first else { continue }
+            throw refuse("the x-pre-deploy of service \(spec.name)", stack: name, reason: refusal.reason)
+        }
     }
 
     fileprivate func stackForget(_ name: String) async throws -> Response {
@@ -152,7 +169,10 @@ extension EngineAPI {
             return StackRollback.steps(
                 services: services, history: history.changes(in: tables, id: freshRevisionID), in: tables)
         }
-        if !forgets { try await pauseFollowing(name, afterRollbackTo: plan?.target.number ?? 0) }
+        if !forgets {
+            try await cancelUnattendedDeployments(ofStack: name)
+            try await pauseFollowing(name, afterRollbackTo: plan?.target.number ?? 0)
+        }
         return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
     }
 

@@ -226,6 +226,7 @@ extension EngineAPI {
             }
             stored = nil
         }
+        try await cancelUnattendedDeployments(ofStack: name)
     }
 
     fileprivate func notePush(_ name: String, _ push: PushUpdate) async throws -> Response {
