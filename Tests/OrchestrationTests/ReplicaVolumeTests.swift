@@ -69,6 +69,31 @@ import Testing
         #expect(test.places(members) == [0, 2])
     }
 
+    @Test mutating func aPowerCutDoesNotSendAReplicaBackToItsFormerVolume() throws {
+        let members = try members()
+        try stop(1, .heartbeatFailure)
+        try test.set(1, isDown: false)
+        try test.play(for: 10)
+        var status = TaskStatus(state: .failed, timestamp: test.world.now, message: "lost")
+        status.cause = .containerLost
+        try test.apply([.observeTask(try #require(test.world.active(members).last).id, status)])
+        try test.play(for: 20)
+        #expect(test.places(members) == [0, 2])
+    }
+
+    @Test mutating func aProtectedVolumeThatAMoveHasLeftBehindDoesNotStartEmpty() throws {
+        let mounts = [TransferWorld.mount("data"), TransferWorld.mount("wal")]
+        let db = try test.deploy("db", mounts) { $0.labels[SlotHomes.label] = "true" }
+        try test.update(db) { $0.task.container.mounts.removeLast() }
+        try test.play(for: 10)
+        try test.move(from: 0, to: 1)
+        try test.play(for: 20)
+        try test.update(db) { $0.task.container.mounts = mounts }
+        try test.play(for: 10)
+        #expect(test.originals("data") == [1] && test.originals("wal") == [0])
+        #expect(test.world.active(db).contains { $0.status.cause == .volumeMissing })
+    }
+
     @Test mutating func aDrainMovesOneReplicaAtATime() throws {
         for node in [1, 2] { try test.set(node, .pause) }
         let members = try members()

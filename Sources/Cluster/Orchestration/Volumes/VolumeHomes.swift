@@ -151,8 +151,9 @@ extension ClusterTables {
         }
     }
 
+    /// A node that has lost a task's record in a power cut reports the loss of its container, and no longer names it.
     func lastContainer(in slot: TaskSlot) -> ClusterTask? {
-        tasks(in: slot).filter { $0.status.container != nil }
+        tasks(in: slot).filter { $0.status.container != nil || $0.status.cause == .containerLost }
             .max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
     }
 

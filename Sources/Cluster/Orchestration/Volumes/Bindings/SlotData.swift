@@ -186,7 +186,10 @@ private struct SlotPass {
         let own = all.filter { $0.service == service.spec.name && $0.binding.slot == task.slot }
         let records = own.isEmpty ? all.filter { rule.isAlone(on: mount, named: name) && isOpen($0.binding) } : own
         let present = records.filter { tables.report(of: $0) != nil }
-        var claims = (present.isEmpty ? records : present.filter { isNear($0.binding) }).map(\.binding)
+        // The slot's other volumes may have moved while no task mounted this one. It must not start empty next to them.
+        let isLeftBehind = !own.isEmpty && found?.hasData != true
+        let reachable = present.filter { isLeftBehind ? isOpen($0.binding) : isNear($0.binding) }
+        var claims = (present.isEmpty ? records : reachable).map(\.binding)
         if let found, found.hasData, isOwn || found.isOffered && !present.isEmpty, own.isEmpty || !present.isEmpty {
             // The slot has written to other data while no binding held it, unless the record continues or replaces that.
             claims.removeAll {
