@@ -46,7 +46,7 @@ import Testing
     /// Two or more seeds of every kind and ten of takeovers, beyond those of `make simulate`, with their whole fault phases.
     @Test func clustersKeepTheirInvariantsUnderFaultsThatOutlastALease() {
         var coverage = Coverage()
-        for seed: UInt64 in 1_001...1_240 where seed <= 1_048 || SimulationOptions(seed: seed).isOfTakeovers {
+        for seed: UInt64 in 1_001...1_240 where seed <= 1_048 || SimulationOptions(seed: seed).kind == .takeovers {
             let faultSeconds = SimulationOptions(seed: seed).faultSeconds
             #expect(Duration.seconds(faultSeconds) > LeaseLimits.duration)
             coverage += run(seed, faultSeconds: faultSeconds).coverage

@@ -250,11 +250,12 @@ extension Simulation {
             let isCutOff = service.spec.task.networks.contains { tables.networks[$0.network]?.isRemoved ?? true }
             let image = service.spec.mode.isJob ? Self.jobImage : "good"
             // Only a start shows which data a database has.
-            let isIdle = service.spec.task.database != nil && service.spec.mode == .replicated(0)
+            let all = ServiceMode.replicated(UInt64(slots(of: service).count))
+            let isIdle = service.spec.task.database != nil && service.spec.mode != all
             if service.spec.task.container.image != image || isStuck || isCutOff || isIdle {
                 changes += update(service) {
                     $0.task.container.image = image
-                    if isIdle { $0.mode = .replicated(1) }
+                    if isIdle { $0.mode = all }
                     if isCutOff { $0.task.networks = [NetworkAttachmentSpec(network: Self.network)] }
                 }
             }

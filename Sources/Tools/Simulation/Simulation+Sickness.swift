@@ -67,6 +67,7 @@ extension Simulation {
     }
 
     func conditions(of node: NodeID) -> [NodeCondition] {
+        if let condition = agent(node)?.fullDisk { return [condition] }
         guard let ailment = sickness.ailments[node], ailment.isMeasured else { return [] }
         switch ailment.kind {
         case .brokenRuntime: return []
@@ -87,7 +88,7 @@ extension Simulation {
 
 extension SimulatedAgent {
     func reportConditions() {
-        guard world.options.ailments > 0 else { return }
+        guard world.options.ailments > 0 || world.options.fullDataDisks > 0 else { return }
         session?.submit { [conditions = world.conditions(of: id)] duties, id in duties.conditions(id, conditions) }
     }
 

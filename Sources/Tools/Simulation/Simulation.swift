@@ -36,6 +36,9 @@ public final class Simulation {
     var withdrawalChecker = WithdrawalChecker()
     var dataChecker = DataChecker()
     var sickness = SicknessChecker()
+    var replicas = ReplicaChecker()
+    var instants = InstantChecker()
+    var waits = WaitFacts()
     var facts = DataFacts()
     var badDay = BadDay()
     /// Registers with a write of unknown outcome that is about to be retried.
@@ -120,6 +123,7 @@ public final class Simulation {
         if !agents.isEmpty { planVolumeSteps() }
         if options.isOfTakeovers { planSourceLoss() }
         if options.ailments > 0 { planSickness() }
+        if options.fullDataDisks > 0 { planFullDisks() }
         planFaults()
         planRoles()
         try run(until: options.faultSeconds * 1_000_000)
@@ -213,6 +217,8 @@ public final class Simulation {
         memberships = MembershipChecker(founding: Membership(voters: [id]))
         clusterChecker = ClusterChecker()
         withdrawalChecker.noteRestore(of: state, at: now)
+        replicas.noteRestore(of: backup)
+        waits = WaitFacts(restoredAt: time, unheard: Set(workers(backup).map(\.id)))
         leaseTrap = nil
         _ = try addManager(id, founders: [], state: state)
     }

@@ -288,6 +288,7 @@ struct SchedulingRound {
             return true
         }
         guard let index = loads.position(of: homes[task.id]) else { return false }
+        if isMutant("ALL_NODES_AWAITED"), loads.contains(where: { $0.node.status.state == .down }) { return true }
         if let reason = tables.reasonToWait(task, for: loads[index].node, obstacle(to: task, boundTo: index))
             ?? formerWriter(before: task)?.awaited
         {

@@ -18,7 +18,10 @@ struct ReplicaWait {
         isCovered: Bool
     ) {
         let isDown = home.status.state == .down
-        guard isDown ? home.status.cause == .shutDown : home.spec.availability == .drain else { return nil }
+        let isShutDown = home.status.cause == .shutDown && !isMutant("SHUTDOWN_TAKEN_FOR_LOSS")
+        guard isDown ? isShutDown || isMutant("LOST_NODE_AWAITED") : home.spec.availability == .drain else {
+            return nil
+        }
         let own = task.slotVolumes.compactMap(home.volumes.named).filter { tables.isOwn($0, of: home.id) }
         let isMoving = tables.transfers.contains { move in
             move.phase.isMoving && move.source == home.id && own.contains { move.volumes.contains($0.name) }

@@ -91,7 +91,9 @@ struct TargetChoice {
     }
 
     func handicap(of node: Node, for group: VolumeGroup) -> Handicap {
-        tables.handicap(of: node, usingOverlay: group.tasks.contains { tables.usesOverlay($0.spec, ports: $0.ports) })
+        if isMutant("FULL_DISK_CHOSEN") { return .healthy }
+        return tables.handicap(
+            of: node, usingOverlay: group.tasks.contains { tables.usesOverlay($0.spec, ports: $0.ports) })
     }
 
     private enum Fitness: Comparable { case good, fair, poor }

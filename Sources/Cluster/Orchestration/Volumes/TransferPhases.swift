@@ -42,6 +42,7 @@ extension TransferPass {
         else {
             return transfer.with("")
         }
+        if isMutant("TAKEOVER_DELAYED"), !hasPassed(patience, since: source.status.since) { return transfer }
         guard let dataTime, group.volumes == transfer.volumes else {
             let hasEarlier = transfers.contains { $0.keepsCopy && $0.slots.contains(where: transfer.slots.contains) }
             return transfer.with(
@@ -115,7 +116,8 @@ extension TransferPass {
         if let job = group.job { return next.with("the job \(job.serviceName) uses the volume: waiting for its end") }
         if awaitsOtherReplica(next) { return next }
         let isUpdating = group.tasks.count { !$0.isUnassigned && !$0.status.state.isTerminal } > group.slots.count
-        return isUpdating || source.fault(of: transfer) != nil ? next : next.entering(.switching, at: now)
+        let isStuck = source.fault(of: transfer) != nil && !isMutant("SWITCHED_WITHOUT_ROOM")
+        return isUpdating || isStuck ? next : next.entering(.switching, at: now)
     }
 
     /// The fault that marks a transfer whose `since` is the time at which its source was found removed.

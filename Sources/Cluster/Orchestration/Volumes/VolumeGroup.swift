@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Primitives
 
 /// Volumes of one node that can only be copied together, with the tasks that connect them.
 struct VolumeGroup {
@@ -42,7 +43,11 @@ struct Residents {
         }
         for task in users + tables.sleepers(on: node) {
             let names = tables.volumeNames(of: task, on: node).filter(own.contains)
-            if !names.isEmpty { tasks.append((task, names)) }
+            if isMutant("VOLUMES_COPIED_APART") {
+                tasks += names.map { (task, [$0]) }
+            } else if !names.isEmpty {
+                tasks.append((task, names))
+            }
         }
     }
 

@@ -11,6 +11,7 @@ public enum Fault: Int, CaseIterable, Sendable {
     case agentKilled, agentRebooted, agentCutOff, agentSessionBroken, containerFailed, agentRecordLost
     case agentPartedFromManager, agentSessionHalfOpen, agentWithdrawalLate, agentOutage
     case agentShutDown, dataDiskLost, dataDiskReverted, agentClockWrong, stopSignalIgnored, sickNodeRejectedTask
+    case refreshFoundFullDisk, moveFoundFullDisk
 }
 
 /// The kinds of directive that a member gives its shell.
@@ -48,6 +49,9 @@ public enum Interest: Int, CaseIterable, Sendable {
     case serviceRenamed, volumeRenamed, anonymousVolumeNamed, volumeRemoved, restoredForLostNode, clusterRestored
     case nodeLeft, nodeVacated, lastRefreshFailed, tookOverAfterOrderlyEnd
     case sickNodeAvoided, rejectingNodeAvoided, handedOverBesideFirewall
+    case stickyReplicaKeptData, replicaKeptData, replicaLeftData, replicaMoved, replicaTookOver
+    case startedOnOneInstant, anonymousVolumeKeptBesideOthers, volumesMovedTogether, volumesTookOverTogether
+    case movedOffFullDisk, fullDiskAvoided, longWaitExplained, takeoverAwaited
     case clusterConverged, servicesConverged
 }
 

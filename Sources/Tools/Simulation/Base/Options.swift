@@ -116,6 +116,12 @@ public struct SimulationOptions: Sendable {
     public let isOfTakeovers: Bool
     /// Workers that fall sick, per minute.
     public let ailments: Int
+    /// Whether databases have several replicas, each with volumes of its own.
+    public let hasReplicas: Bool
+    /// The percentage of new databases that have several mounts.
+    public let mountPercent: Int
+    /// Workers' data disks that fill up, per minute.
+    public let fullDataDisks: Int
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -123,11 +129,15 @@ public struct SimulationOptions: Sendable {
         self.seed = seed
         // Runs about volumes need several workers, and minutes for a takeover. They are chosen by the seed itself, so
         // that all other runs draw the same options.
-        let isBadDay = seed % 12 == 4
+        let (hasReplicas, hasMounts) = (seed % 24 == 8, seed % 24 == 15)
+        self.hasReplicas = hasReplicas
+        // A third of those are bad days, and a third are about takeovers.
+        let third = hasReplicas || hasMounts ? seed / 24 % 3 : nil
+        let isBadDay = seed % 12 == 4 || third == 1
         self.isBadDay = isBadDay
-        let isOfTakeovers = seed % 24 == 11
+        let isOfTakeovers = seed % 24 == 11 || third == 2
         self.isOfTakeovers = isOfTakeovers
-        let isOfVolumes = seed % 12 == 10 || isBadDay || isOfTakeovers
+        let isOfVolumes = seed % 12 == 10 || isBadDay || isOfTakeovers || third == 0
         limitsReplicas = seed % 12 == 5
         let isOfListeners = seed % 24 == 23
         let isOfSickness = seed % 24 == 20
@@ -196,7 +206,7 @@ public struct SimulationOptions: Sendable {
         agentOutages = isOfVolumes && !isOfTakeovers ? rate(2) : 0
         listenerOperations = isOfListeners ? chance.pick(6...20) : 0
         func badDayRate(_ most: Int) -> Int { isBadDay ? rate(most) : 0 }
-        shutdowns = badDayRate(3)
+        shutdowns = hasReplicas && !isOfTakeovers ? chance.pick(1...3) : badDayRate(3)
         dataDiskLosses = badDayRate(2)
         departures = badDayRate(2)
         renames = badDayRate(6)
@@ -207,6 +217,8 @@ public struct SimulationOptions: Sendable {
         stubbornPercent = badDayRate(100)
         sparesManagers = (isBadDay || isOfTakeovers || isOfSickness) && chance.percent(50)
         ailments = isOfSickness ? chance.pick(4...15) : 0
+        mountPercent = hasMounts ? 100 : hasReplicas ? rate(60) : 0
+        fullDataDisks = third == nil ? 0 : rate(3)
     }
 }
 

@@ -1,10 +1,12 @@
 /// What a run is about.
 public enum SeedKind: String, Sendable {
-    case managers, services, volumes, badDay, takeovers, waitingReplicas, closedPorts, sickNodes
+    case managers, services, volumes, badDay, takeovers, waitingReplicas, closedPorts, sickNodes, replicas, mounts
 }
 
 extension SimulationOptions {
     public var kind: SeedKind {
+        if hasReplicas { return .replicas }
+        if mountPercent > 0 { return .mounts }
         if isBadDay { return .badDay }
         if isOfTakeovers { return .takeovers }
         if volumeOperations > 0 { return .volumes }

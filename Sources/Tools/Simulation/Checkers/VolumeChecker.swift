@@ -30,7 +30,7 @@ struct VolumeChecker {
             transferred.formUnion(places.filter { $0.value.node == node.id && volumes.named($0.key) == nil }.keys)
         }
         guard case .task(let task) = change.after, let node = task.nodeID,
-            let volume = task.spec.container.mounts.first?.folderName, tables.nodes[node] != nil,
+            !task.spec.isLooseReplica, let volume = task.dataMounts.first?.name, tables.nodes[node] != nil,
             !transferred.contains(volume)
         else { return }
         var before: ClusterTask?

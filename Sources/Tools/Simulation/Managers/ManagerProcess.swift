@@ -376,6 +376,7 @@ extension ManagerProcess {
                 let changes = Array(committed.changes[known...])
                 world.withdrawalChecker.note(changes, at: world.now)
                 world.sickness.note(changes)
+                world.replicas.note(changes, tables)
                 try world.clusterChecker.check(changes, tables, world.coverage)
                 try world.checkData(changes, tables)
             }

@@ -101,7 +101,7 @@ final class SimulatedLeader {
         var open = work.transactions.count
         var refused = 0
         do throws(Violation) {
-            try world.sickness.check(work.transactions.flatMap(\.changes), in: tables, world.coverage)
+            try world.checkDecisions(work.transactions.flatMap(\.changes), in: tables)
         } catch { world.fail(error) }
         for transaction in work.transactions {
             world.noteProposal(transaction.changes, in: tables)

@@ -20,6 +20,8 @@ final class AgentSession {
         self.world = world
     }
 
+    func leads(to leader: SimulatedLeader) -> Bool { isOpen && !isStuck && duties === leader }
+
     private func delay(after last: inout Microseconds) -> Microseconds {
         let most = world.isCalm ? 1_000 : world.options.delayMicroseconds
         last = max(last + 1, world.now + world.chance.pick(100...100 + most))

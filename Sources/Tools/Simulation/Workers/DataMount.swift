@@ -20,6 +20,8 @@ extension TaskSpec {
     static let serverLabel = "simulation.server"
     /// Marks a program that writes until it is killed.
     static let stubbornLabel = "simulation.stubborn"
+    /// The command of programs whose volumes are not protected.
+    static let cacheCommand = ["cache"]
     /// Ends the name of a volume of which each replica has its own.
     static let slotPlaceholder = "{{.Task.Slot}}"
 
@@ -28,7 +30,10 @@ extension TaskSpec {
     /// The name with which the databases of all slots and mounts begin.
     var database: String? { container.labels[Self.databaseLabel] ?? volumeName }
     var isServer: Bool { container.labels[Self.serverLabel] != nil }
+    var isCache: Bool { container.command == Self.cacheCommand }
     var hasDataPerSlot: Bool { volumeName?.hasSuffix(Self.slotPlaceholder) == true }
+    /// Whether each replica has volumes of its own, without `x-sticky`.
+    var isLooseReplica: Bool { hasDataPerSlot && isCache }
 
     func dataMounts(ofSlot slot: UInt64) -> [DataMount] {
         guard let database else { return [] }

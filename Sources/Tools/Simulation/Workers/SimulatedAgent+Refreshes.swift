@@ -7,7 +7,8 @@ extension SimulatedAgent {
     /// - Returns: the count for the round's copies.
     func countRound(of originals: [SimulatedVolumes.Folder], isFinal: Bool) -> UInt64 {
         let counts = originals.map(\.refreshes)
-        guard isFinal || !originals.contains(where: \.isLocked) else { return counts.min() ?? 0 }
+        // A full disk has no room for the count, and sends the round all the same.
+        guard fullDisk == nil, isFinal || !originals.contains(where: \.isLocked) else { return counts.min() ?? 0 }
         let next = (counts.max() ?? 0) + 1
         for original in originals { volumes.folders[original.volume.name]?.refreshes = next }
         return next

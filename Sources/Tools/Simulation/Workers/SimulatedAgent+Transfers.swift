@@ -9,6 +9,7 @@ struct SimulatedTransfers {
         /// When the last complete round began.
         var lastRound: Timestamp?
         var isFlushed = false
+        var fault = ""
     }
 
     var sendings: [TransferID: Sending] = [:]
@@ -67,6 +68,7 @@ extension SimulatedAgent {
 
     private func publishSender(of name: String, _ orders: [VolumeTransfer]) {
         var status: SenderStatus?
+        var fault: String?
         for order in orders {
             var sending = transfers.sendings[order.id] ?? .init(status: SenderStatus(run: UInt64(life)))
             sending.status.idleSince =
@@ -78,7 +80,9 @@ extension SimulatedAgent {
             }
             transfers.sendings[order.id] = sending
             if status == nil || order.phase == .standby { status = sending.status }
+            if fault == nil || order.phase.isMoving { fault = sending.fault }
         }
+        volumes.folders[name]?.volume.transferFault = fault ?? ""
         volumes.folders[name]?.volume.sender = status
     }
 
@@ -88,8 +92,11 @@ extension SimulatedAgent {
         if let order = handovers.first(where: { $0.phase != .switched }), !isUsed(name) {
             let isSealed = folder.seal.map { $0.run == order.sender?.run && $0.content == folder.content } ?? false
             let isCopied = order.phase == .takenOver ? isSealed && order.keptAs != nil : folder.isLocked
-            if !isCopied {
+            if !isCopied || fullDisk != nil && order.phase == .takenOver {
                 volumes.keepAside(name)
+            } else if fullDisk != nil, order.keptAs != nil {
+                // The manual lets a disk without room for the copy's marker delete the last copy but one.
+                delete(name, by: nil)
             } else if let copy = order.keptAs {
                 volumes.folders[name]?.volume.copy = copy
             } else {
@@ -105,7 +112,7 @@ extension SimulatedAgent {
     /// Copies all volumes of the transfer at one moment.
     private func send(_ order: VolumeTransfer) {
         guard let target = world.agent(order.target), reachesWorkers, target.reachesWorkers,
-            let sending = transfers.sendings[order.id]
+            let sending = transfers.sendings[order.id], findsRoom(for: order, on: target)
         else { return }
         let originals = order.volumes.compactMap { volumes.folders[$0] }.filter { $0.volume.copy == nil }
         guard originals.count == order.volumes.count, !originals.contains(where: \.volume.isReverted) else { return }
@@ -134,6 +141,20 @@ extension SimulatedAgent {
         for original in originals { target.store(original, as: copy) }
         transfers.sendings[order.id] = .init(
             status: sending.status, lastRound: wallClock, isFlushed: transfers.isFlushing)
+    }
+
+    /// Sets or clears the transfer's fault. A final copy needs no more room.
+    private func findsRoom(for order: VolumeTransfer, on target: SimulatedAgent) -> Bool {
+        let isRefused =
+            target.fullDisk != nil
+            && !order.volumes.allSatisfy { name in
+                target.volumes.folders[name]?.volume.copy.map { $0.transfer == order.id && $0.stage == .final } ?? false
+            }
+        if isRefused, transfers.sendings[order.id]?.fault == "" {
+            world.coverage.note(order.phase == .standby ? .refreshFoundFullDisk : .moveFoundFullDisk)
+        }
+        transfers.sendings[order.id]?.fault = isRefused ? RoomChecker.fault : ""
+        return !isRefused
     }
 
     // MARK: The target
@@ -200,6 +221,7 @@ extension SimulatedAgent {
             if !isUsed(name) { volumes.keepAside(name) }
         } else if order.phase.isHandedOver, folder.isComplete, let identity = folder.identity {
             world.checkPromotion(of: folder, by: order.id)
+            if name == order.volumes.first { world.noteHandover(order) }
             volumes.folders[name]?.volume.copy = nil
             volumes.folders[name]?.volume.data?.identity = identity.after(order.id)
         } else if order.phase.isHandedOver || order.phase == .cancelled && !order.keepsCopy, !isUsed(name) {
@@ -207,7 +229,7 @@ extension SimulatedAgent {
         }
     }
 
-    private func delete(_ name: String, by transfer: TransferID) {
+    private func delete(_ name: String, by transfer: TransferID?) {
         if let folder = volumes.folders.removeValue(forKey: name) {
             world.checkRemoval(of: folder, on: self, by: transfer)
         }

@@ -52,7 +52,12 @@ extension SimulatedAgent {
                 volumes.folders[name]?.content.writes.append(world.nextWrite())
                 volumes.folders[name]?.volume.data?.isWritten = true
             }
-            for writer in writers(of: task) { world.dataChecker.noteWrite(of: writer) }
+            let writers = writers(of: task)
+            world.instants.noteStep(in: writers.map(\.content))
+            for writer in writers {
+                world.dataChecker.noteWrite(of: writer)
+                world.replicas.noteWrite(of: writer)
+            }
         }
     }
 
@@ -147,6 +152,7 @@ extension SimulatedAgent {
             world.coverage.note(.agentRefusedOtherData)
             throw .refused(reason.message(volume: name), .volumeMissing)
         }
+        if volumes.folders[name] == nil, fullDisk != nil { throw .refused("no room for the volume \(name)", .other) }
         var folder = volumes.folders[name] ?? world.newFolder(name, for: database, target: target)
         (folder.volume.usedAt, folder.volume.usedBy) = (wallClock, user)
         folder.volume.data?.origin = .task

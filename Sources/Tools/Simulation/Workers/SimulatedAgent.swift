@@ -15,6 +15,8 @@ final class SimulatedAgent {
     private(set) var description: NodeDescription
     private var toldVolumes: [NodeVolume]?
     var volumes = SimulatedVolumes()
+    /// Set while the data disk is full.
+    var fullDisk: NodeCondition?
     var leases = SimulatedLeases()
     var transfers = SimulatedTransfers()
     /// Whether the daemon stops its tasks for a shutdown or to leave.
@@ -74,7 +76,10 @@ final class SimulatedAgent {
         world.trace("agent \(description.hostname) starts")
         daemon = Agent()
         (transfers, isEnding) = (SimulatedTransfers(), false)
-        for name in volumes.folders.keys { volumes.folders[name]?.volume.sender = nil }
+        for name in volumes.folders.keys {
+            volumes.folders[name]?.volume.sender = nil
+            volumes.folders[name]?.volume.transferFault = ""
+        }
         describeVolumes()
         restoreLeases()
         // Remove containers that have no task record.
@@ -381,7 +386,7 @@ extension SimulatedAgent {
         }
         containers[id]?.state = .running
         world.coverage.note(.containerStarted)
-        for writer in writers(of: id) { world.checkStart(of: writer) }
+        if let claim = volumes.claims[id] { world.checkStart(of: claim, on: self) }
         let image = records[id]?.task.spec.container.image
         let isBad = image == "bad"
         act { $0.onStarted(id, .success(ContainerStatus(containerID: "\(id)")), now: now, wallClock: wallClock) }

@@ -19,6 +19,8 @@ struct SimulatedVolumes {
 
         var identity: VolumeIdentity? { volume.data?.identity }
         var isAnonymous: Bool { volume.data?.target.isEmpty == false }
+        /// Whether it is neither a copy nor kept aside.
+        var isOriginal: Bool { volume.copy == nil && volume.data?.asideOf.isEmpty != false }
         /// Whether the data shows one moment.
         var isComplete: Bool { volume.copy.map { $0.stage >= .consistent } ?? true }
 

@@ -35,7 +35,7 @@ extension ClusterTables {
             service.spec.volumeTie == .firm || !service.volumeBindings.isEmpty || !proposals.isEmpty
             || task.spec.container.hasUnnamedDatabase
             || (users?.services.contains(service.id) ?? handsOnVolumes(service))
-        guard isTied else { return nil }
+        guard isTied, task.slot == 1 || !isMutant("ONLY_FIRST_REPLICA_STICKS") else { return nil }
         let isBound = !task.isOfJob && !isMutant("BINDING_IGNORED") && !isMutant("VOLUME_LEFT_BEHIND")
         guard isBound else { return SlotData(home: homeByName(of: task, service, users)) }
         var pass = SlotPass(rule: rule, users: users, node: node)

@@ -1,0 +1,209 @@
+import ClusterModel
+import ClusterState
+import Consensus
+import Orchestration
+import Primitives
+
+/// The facts that explain waits, besides those on the workers' disks.
+struct WaitFacts {
+    var checker = WaitChecker()
+    /// The leader whose time the checker counts.
+    weak var leader: SimulatedLeader?
+    var restoredAt: Timestamp?
+    /// The workers of the restored backup that have not been in touch since.
+    var unheard: Set<NodeID> = []
+    /// The databases that have started a task from after the restore.
+    var resumed: Set<String> = []
+}
+
+/// Tells ``WaitChecker`` what waits, and finds the reasons on the workers' disks. It calls none of the product's rules.
+extension Simulation {
+    private typealias Place = (node: NodeID, folder: SimulatedVolumes.Folder)
+
+    /// The manual's 25 s from the loss of a node, and the 55 s without a lease, each with the time for reports.
+    private static let leasedTakeover: Microseconds = 25_000_000 + WaitChecker.reportTime
+    private static let unleasedTakeover: Microseconds = 55_000_000 + WaitChecker.reportTime
+
+    func checkWaits(after elapsed: Microseconds) throws(Violation) {
+        guard let process = leader, let duties = process.duties, !duties.isOver else { return }
+        if waits.leader !== duties { waits.checker.reset() }
+        waits.leader = duties
+        waits.unheard = waits.unheard.filter { !isInTouch($0) }
+        let tables = process.tables
+        var pending: [ClusterTask] = []
+        tables.tasks.forEachUnordered { task in
+            guard task.nodeID == nil, task.desiredState <= .running, task.status.state == .pending else { return }
+            if task.spec.database != nil, tables.services[task.serviceID] != nil { pending.append(task) }
+        }
+        let found = pending.sorted { $0.id < $1.id }.map {
+            WaitChecker.Wait(
+                subject: "task \($0.id) of \($0.serviceName).\($0.slot)", text: $0.status.error,
+                reason: reason(toWait: $0, tables))
+        }
+        // A leader whose decisions are not committed yet is not to blame.
+        let isFree = process.pausedUntil <= now && process.node.lastIndex == tables.index
+        try waits.checker.check(
+            found + tables.transfers.compactMap { dueTakeover(by: $0, tables) }, elapsed: isFree ? elapsed : 0, coverage
+        )
+    }
+
+    private func isInTouch(_ node: NodeID) -> Bool {
+        guard let agent = agent(node), let session = agent.session, let duties = waits.leader else { return false }
+        return session.leads(to: duties) && !agent.isEnding && !agent.isParted(from: duties.manager)
+    }
+
+    private func isOpen(_ node: NodeID, _ tables: ClusterTables) -> Bool {
+        tables.nodes[node]?.spec.availability == .active && isInTouch(node)
+    }
+
+    /// Whether the node belongs to the cluster, and takes no task.
+    private func isAway(_ node: NodeID, _ tables: ClusterTables) -> Bool {
+        tables.nodes[node] != nil && !isOpen(node, tables)
+    }
+
+    // MARK: Tasks without a node
+
+    private func reason(toWait task: ClusterTask, _ tables: ClusterTables) -> WaitChecker.Reason? {
+        guard let service = tables.services[task.serviceID], agents.contains(where: { isOpen($0.id, tables) }) else {
+            return .noNode
+        }
+        for transfer in tables.transfers where transfer.phase != .cancelled && transfer.slots.contains(.init(of: task))
+        {
+            if transfer.phase != .standby, isAway(transfer.target, tables) { return .nodeAway }
+            if transfer.phase.isMoving, task.spec.isLooseReplica { return .moving }
+        }
+        if task.spec.isLooseReplica, service.spec.mode != .replicated(1) {
+            return reason(toWaitAsReplica: task, tables)
+        }
+        var homes: Set<NodeID> = []
+        for mount in task.dataMounts {
+            let places = places(of: mount.database)
+            if waits.restoredAt != nil, isInDoubt(mount, places, tables) { return .restored }
+            let latest = latest(among: places, of: mount, task).filter { tables.nodes[$0.node] != nil }
+            if let reason = reason(toWait: task, at: mount, latest: latest, among: places, tables) { return reason }
+            homes.formUnion(latest.map(\.node))
+        }
+        return homes.count > 1 && task.dataMounts.count > 1 && badDay.hasBegun ? .scattered : nil
+    }
+
+    /// A replica without `x-sticky` waits only for a node that has one of its volumes, and is away on purpose.
+    private func reason(toWaitAsReplica task: ClusterTask, _ tables: ClusterTables) -> WaitChecker.Reason? {
+        let holders = task.dataMounts.flatMap { places(of: $0.database) + lostPlaces(of: $0.database) }
+        let isAwaited = holders.compactMap { tables.nodes[$0.node] }.contains { node in
+            node.status.state == .down
+                ? node.status.cause == .shutDown && !isInTouch(node.id) : node.spec.availability == .drain
+        }
+        return isAwaited ? .nodeAway : nil
+    }
+
+    private func reason(
+        toWait task: ClusterTask, at mount: DataMount, latest: [Place], among places: [Place], _ tables: ClusterTables
+    ) -> WaitChecker.Reason? {
+        if latest.contains(where: { isAway($0.node, tables) }) { return .nodeAway }
+        let choice = tables.services[task.serviceID]?.volumeBindings.first { $0.slot == task.slot && $0.choice != nil }
+        if let choice, isAway(choice.node, tables) { return .nodeAway }
+        // A task that the managers cannot reach may create the volume, or write to the data that an operator has left.
+        if choice != nil || dueContent(of: mount, task)?.writes.isEmpty != false {
+            let isUnsettled = tables.tasks.sorted.contains { other in
+                guard let node = other.nodeID, other.dataMounts.contains(where: { $0.database == mount.database })
+                else { return false }
+                return isAway(node, tables)
+                    || choice != nil && tables.nodes[node] != nil
+                        && agent(node)?.containers[other.id]?.state == .running
+            }
+            if isUnsettled { return .nodeAway }
+        }
+        if latest.isEmpty { return isMissed(mount, by: task, besides: places, tables) ? .dataMissing : nil }
+        if latest.contains(where: \.folder.isFromSnapshot) { return .dataMissing }
+        let isRenamed = latest.contains { _, folder in
+            mount.name.map { !folder.isAnonymous && folder.volume.name != $0 }
+                ?? (folder.volume.service != task.serviceID)
+        }
+        if isRenamed, choice == nil { return .renamed }
+        let namesakes = places.filter { place in
+            place.folder.isOriginal && latest.contains { $0.folder.content.origin == place.folder.content.origin }
+        }
+        return namesakes.count > 1 && badDay.hasBegun ? .branches : nil
+    }
+
+    /// Whether a task may wait for data that no node has as a volume of its own.
+    private func isMissed(_ mount: DataMount, by task: ClusterTask, besides left: [Place], _ tables: ClusterTables)
+        -> Bool
+    {
+        if left.contains(where: { tables.nodes[$0.node] != nil }) { return true }
+        let origin = dueContent(of: mount, task)?.origin
+        let gone = (left + lostPlaces(of: mount.database)).filter {
+            $0.folder.content.origin == origin ?? $0.folder.content.origin
+        }
+        let isGivenUp = gone.contains { node, folder in
+            isInTouch(node) && agent(node)?.volumes.removed.contains { $0 == folder.identity } == true
+        }
+        // Except for caches, every store has had a database server, which protects its volumes.
+        let isProtected = task.spec.container.labels[TaskSpec.databaseLabel] != nil && !task.spec.isCache
+        return !isGivenUp && gone.contains { isProtected || tables.nodes[$0.node] != nil }
+    }
+
+    /// Whether a restored cluster has yet to hear from a node, or its backup may know other data than the latest.
+    private func isInDoubt(_ mount: DataMount, _ places: [Place], _ tables: ClusterTables) -> Bool {
+        if waits.unheard.contains(where: { tables.nodes[$0] != nil }) { return true }
+        if waits.resumed.contains(mount.database) { return false }
+        let creations = Set((places + lostPlaces(of: mount.database)).map(\.folder.creation))
+        return !waits.unheard.isEmpty || creations.count > 1
+    }
+
+    private func dueContent(of mount: DataMount, _ task: ClusterTask) -> WriteHistory? {
+        task.spec.isLooseReplica ? replicas.homes[mount.database]?.content : dataChecker.content(of: mount.database)
+    }
+
+    /// The volumes that have all of the database's writes, or were created, restored or chosen after the last one.
+    private func latest(among places: [Place], of mount: DataMount, _ task: ClusterTask) -> [Place] {
+        let due = dueContent(of: mount, task)
+        return places.filter { _, folder in
+            folder.isOriginal
+                && due.map { folder.content.contains($0) || folder.creation > $0.lastWrite.number } ?? true
+        }
+    }
+
+    /// The database's volumes, copies and aside volumes on all machines.
+    private func places(of database: String) -> [Place] {
+        agents.flatMap { agent in agent.volumes.sorted.map { (agent.id, $0) } }
+            .filter { facts.databases[$0.folder.content.origin] == database }
+    }
+
+    private func lostPlaces(of database: String) -> [Place] {
+        facts.lost.sorted { $0.key < $1.key }.flatMap { node, folders in folders.map { (node, $0) } }
+            .filter { facts.databases[$0.folder.content.origin] == database }
+    }
+
+    // MARK: Takeovers
+
+    /// A complete standby copy on a node in service, whose source has lost its network while its tasks ran.
+    private func dueTakeover(by transfer: VolumeTransfer, _ tables: ClusterTables) -> WaitChecker.Wait? {
+        guard transfer.phase == .standby, let source = agent(transfer.source), let target = agent(transfer.target),
+            source.cutOffUntil > now, !source.reachesWorkers, isOpen(target.id, tables),
+            let node = tables.nodes[source.id], node.spec.availability == .active,
+            node.status.state == .ready || node.status.cause == .heartbeatFailure, !waits.unheard.contains(source.id)
+        else { return nil }
+        let tasks = transfer.slots.flatMap { tables.tasks(in: $0) }.filter { $0.desiredState <= .running }
+        let isCopied = transfer.volumes.allSatisfy { name in
+            guard let copy = target.volumes.folders[name], let original = source.volumes.folders[name] else {
+                return false
+            }
+            return copy.volume.copy?.transfer == transfer.id && copy.isComplete && !copy.isFromSnapshot
+                && copy.creation == original.creation && original.content.contains(copy.content)
+        }
+        let isCovered = tasks.allSatisfy { task in
+            task.nodeID == source.id && task.status.state == .running
+                && source.volumes.claims[task.id]?.names.allSatisfy(transfer.volumes.contains) == true
+        }
+        guard isCopied, isCovered, tasks.contains(where: { tables.services[$0.serviceID]?.spec.standbyInterval != nil })
+        else { return nil }
+        let isLeased = transfer.slots.allSatisfy { slot in
+            tables.cluster?.leases.contains { $0.slot == slot && $0.node == source.id && $0.isAcknowledged } == true
+        }
+        coverage.note(.takeoverAwaited)
+        return WaitChecker.Wait(
+            subject: "the takeover of \(transfer.volumes) by node \(target.id)", text: transfer.fault, reason: nil,
+            limit: isLeased ? Self.leasedTakeover : Self.unleasedTakeover)
+    }
+}
