@@ -296,12 +296,12 @@ import Testing
         (source.previewOf, source.host) = ("shop", "x.example.com")
         try teams.record(of: "shop--x") { $0.source = source }
         let preview = TwoTeams.spec("shop--x").with { $0.route("x.example.com") }
-        let guarded = preview.with { $0.labels["swarm.http.forward-auth"] = "http://login_gate:80/verify" }
-        let gate = Allowance(.service, "login_gate")
+        let guarded = preview.with { $0.labels["swarm.http.forward-auth"] = "http://blog_db:80/verify" }
+        let gate = Allowance(.service, "blog_db")
         #expect(teams.lifts(guarded) == [gate])
         try teams.allow(gate)
         #expect(teams.lifts(guarded) == [])
-        #expect(teams.lifts(preview.with { $0.labels[Affinity.labelPrefix + "with"] = "login_gate" }) == [gate])
+        #expect(teams.lifts(preview.with { $0.labels[Affinity.labelPrefix + "with"] = "blog_db" }) == [gate])
     }
 
     // MARK: Stamps

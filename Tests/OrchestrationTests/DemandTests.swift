@@ -26,7 +26,7 @@ import Testing
 
     @Test(arguments: [false, true]) func onlyAPreviewSleepsAndWakesAsOne(isPreview: Bool) throws {
         let labels = [Sleep.label: "10s", ClusterTask.stackLabel: "p"]
-        var door = try DoorWorld(replicas: 1, labels.merging([ServiceSpec.dependenciesLabel: "api"]) { $1 })
+        var door = try DoorWorld(replicas: 1, labels.merging([ServiceSpec.dependenciesLabel: "p_api"]) { $1 })
         var record = StackRecord(id: StackID(value: 900), name: "p")
         record.source = StackSource()
         record.source?.previewOf = isPreview ? "shop" : ""
