@@ -64,8 +64,13 @@ import Testing
 
     @Test func networksWorkWithDockersForwardDropPolicy() throws {
         let lab = try lab()
-        for node in lab.nodes { try expectRepair(node, "foreign chain", becomeDockerHosts) }
-        // The last of these changes affected all nodes.
+        try becomeDockerHosts()
+        for node in lab.nodes {
+            // The repair takes only a second or two, so nothing else may run between the change and the check.
+            try expectRepair(node, "foreign chain") {
+                try lab.exec(node, ["sh", "-c", DockerHostTests.chains]).succeed()
+            }
+        }
         for node in lab.nodes {
             try lab.waitUntil("\(node) lets its own traffic pass and drops the rest") {
                 let rules = try lab.exec(node, ["iptables", "-S"]).output
