@@ -109,6 +109,18 @@ class Turns(DeploymentCase):
         self.deploy({"services": {"api": service(2, **NEVER_READY)}}, "--detach", "--timeout=2s")
         self.assertEqual(self.swarmctl("stack", "wait", self.name, must_succeed=False).status, 3)
 
+    def test_exported_stack_runs_its_hook(self) -> None:
+        hook = {"x-pre-deploy": {"command": ["sh", "-c", "echo $$V >>/test/runs"], "timeout": "90s"}}
+        needs = {"db": {"condition": "service_started", "restart": True, "required": False}}
+        web = service(1, volumes=[f"{self.folder}:/test"], depends_on=needs) | hook
+        self.deploy({"services": {"db": service(0), "web": web}})
+        exported = self.swarmctl("stack", "export", self.name).stdout
+        self.assertRegex(exported, r"restart: true\s+required: false")
+        self.assertNotIn("Updating", self.deploy(exported).stdout)
+        self.assertEqual(self.swarmctl("stack", "export", self.name).stdout, exported)
+        self.deploy(exported.replace("V=1", "V=2"))
+        self.assertEqual((self.folder / "runs").read_text(), "1\n2\n")
+
     def test_record_has_no_secret_and_viewers_get_no_text(self) -> None:
         hook = {"x-pre-deploy": ["sh", "-c", "cat /run/secrets/key; echo; echo $$V; false"]}
         file = {"services": {"api": service("private", secrets=["key"]) | hook}}
