@@ -117,7 +117,7 @@ import Testing
                 """
             #expect(try await folder.stack("deploy", first, "-d", on: engine).status == 0)
             let exported = try await export()
-            for part in ["x-pre-deploy", "$$ALL", "A=1", "timeout", "restart: true", "required: false"] {
+            for part in ["x-pre-deploy", "$$ALL", "A=1", "timeout", #"restart: "true""#, "required: false"] {
                 #expect(exported.contains(part), "\(exported)")
             }
             #expect(try await folder.stack("deploy", exported, "-d", on: engine).status == 0)

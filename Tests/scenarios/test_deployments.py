@@ -115,7 +115,7 @@ class Turns(DeploymentCase):
         web = service(1, volumes=[f"{self.folder}:/test"], depends_on=needs) | hook
         self.deploy({"services": {"db": service(0), "web": web}})
         exported = self.swarmctl("stack", "export", self.name).stdout
-        self.assertRegex(exported, r"restart: true\s+required: false")
+        self.assertRegex(exported, r'restart: "true"\s+required: false')
         self.assertNotIn("Updating", self.deploy(exported).stdout)
         self.assertEqual(self.swarmctl("stack", "export", self.name).stdout, exported)
         self.deploy(exported.replace("V=1", "V=2"))
