@@ -100,7 +100,10 @@ extension Simulation {
         toWait task: ClusterTask, at mount: DataMount, latest: [Place], among places: [Place], _ tables: ClusterTables
     ) -> WaitChecker.Reason? {
         if latest.contains(where: { isAway($0.node, tables) }) { return .nodeAway }
-        let choice = tables.services[task.serviceID]?.volumeBindings.first { $0.slot == task.slot && $0.choice != nil }
+        let choices = (tables.services[task.serviceID]?.volumeBindings ?? []).filter {
+            $0.slot == task.slot && $0.choice != nil
+        }
+        let choice = choices.first
         if let choice, isAway(choice.node, tables) { return .nodeAway }
         // A task that the managers cannot reach may create the volume, or write to the data that an operator has left.
         if choice != nil || dueContent(of: mount, task)?.writes.isEmpty != false {
@@ -116,10 +119,9 @@ extension Simulation {
         if latest.isEmpty { return isMissed(mount, by: task, besides: places, tables) ? .dataMissing : nil }
         if latest.contains(where: \.folder.isFromSnapshot) { return .dataMissing }
         let isRenamed = latest.contains { _, folder in
-            mount.name.map { !folder.isAnonymous && folder.volume.name != $0 }
-                ?? (folder.volume.service != task.serviceID)
+            folder.isAnonymous ? folder.volume.service != task.serviceID : folder.volume.name != mount.name
         }
-        if isRenamed, choice == nil { return .renamed }
+        if isRenamed, !choices.contains(where: { $0.target == mount.target }) { return .renamed }
         let namesakes = places.filter { place in
             place.folder.isOriginal && latest.contains { $0.folder.content.origin == place.folder.content.origin }
         }

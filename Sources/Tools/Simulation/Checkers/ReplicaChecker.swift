@@ -14,6 +14,8 @@ struct ReplicaChecker {
         var placedAt: Microseconds
         /// The raft index from which the data has been on the node; nil after the restore of an earlier backup.
         var since: UInt64?
+        /// A task was sent elsewhere for a reason, so the replica's next start is there, even if another task makes it.
+        var isLeft = false
     }
 
     private struct Placement {
@@ -81,10 +83,16 @@ struct ReplicaChecker {
             placement.kept = Set(own.filter { !mayLeave($0, task, tables) }.map(\.content.origin))
         }
         placements[task.id] = placement
+        for mount in task.dataMounts {
+            guard let home = homes[mount.database], home.node != task.nodeID,
+                !placement.kept.contains(home.content.origin)
+            else { continue }
+            homes[mount.database]?.isLeft = true
+        }
     }
 
     private func mayLeave(_ home: Home, _ task: ClusterTask, _ tables: ClusterTables) -> Bool {
-        guard home.since != nil, let node = tables.nodes[home.node],
+        guard home.since != nil, !home.isLeft, let node = tables.nodes[home.node],
             node.description?.volumes?.named(home.volume) != nil,
             task.volumeBindings.allSatisfy({ $0.choice == nil })
         else { return true }
