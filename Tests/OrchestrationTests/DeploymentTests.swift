@@ -107,7 +107,8 @@ private struct Shop {
 
     @Test mutating func `The state refuses a second holder of the turn`() throws {
         _ = try shop.submit()
-        var second = try #require(shop[try shop.submit()])
+        let id = try shop.submit()
+        var second = try #require(shop[id])
         second.turn = .held
         #expect(throws: TransactionRefusal.self) { try shop.world.apply([.update(second)]) }
     }

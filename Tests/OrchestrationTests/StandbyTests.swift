@@ -89,7 +89,11 @@ import Testing
         if isSourceLost { try test.set(0, isDown: true) }
         test.silent = []
         try test.play(for: 45, step: 15)
-        #expect(test.places(db) == [isSourceLost ? 1 : 0] && standbyNodes == [2] && test.keptAside == [])
+        #expect(test.places(db) == [isSourceLost ? 1 : 0])
+        // After a takeover, the worker first deletes its incomplete copy of the lost node's volume.
+        if isSourceLost { try test.play(for: 90, step: 15) }
+        #expect(standbyNodes == [2])
+        #expect(test.keptAside == [])
     }
 
     @Test mutating func aCopyFollowsConstraintsThatLeaveItsTaskRunning() throws {
