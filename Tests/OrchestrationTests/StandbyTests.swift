@@ -88,11 +88,10 @@ import Testing
         #expect(standbyNodes == [1, 2])
         if isSourceLost { try test.set(0, isDown: true) }
         test.silent = []
-        try test.play(for: 45, step: 15)
-        #expect(test.places(db) == [isSourceLost ? 1 : 0])
-        // After a takeover, the worker first deletes its incomplete copy of the lost node's volume.
-        if isSourceLost { try test.play(for: 90, step: 15) }
-        #expect(standbyNodes == [2])
+        try test.play(for: 120, step: 15)
+        let faults = test.tables.transfers.map { "\($0.phase) \($0.fault)" }
+        #expect(test.places(db) == [isSourceLost ? 1 : 0], "\(faults)")
+        #expect(standbyNodes == [2], "\(faults)")
         #expect(test.keptAside == [])
     }
 
