@@ -75,7 +75,8 @@ struct StackWaitCommand: WaitingCommand {
             Exits with 0 if it has succeeded, with 1 if it was refused, with 3 after a timeout, and otherwise with 2.
 
             EXAMPLES
-              swarmctl stack deploy --detach -c compose.yml shop && swarmctl stack wait shop
+              swarmctl stack deploy --detach -c compose.yml shop
+              swarmctl stack wait shop
             """)
 
     @OptionGroup var connection: ConnectionOptions
