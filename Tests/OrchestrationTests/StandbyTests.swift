@@ -86,7 +86,10 @@ import Testing
         #expect(standbyNodes == [1])
         try test.play(for: 60, step: 30)
         #expect(standbyNodes == [1, 2])
-        if isSourceLost { try test.set(0, isDown: true) }
+        // Without this cause the node would count as shut down, and its copy as lacking the last writes.
+        var status = NodeStatus(state: .down, since: test.world.now)
+        status.cause = .heartbeatFailure
+        if isSourceLost { try test.apply([.observeNode(test.ids[0], status, nil)]) }
         test.silent = []
         try test.play(for: 120, step: 15)
         let faults = test.tables.transfers.map { "\($0.phase) \($0.fault)" }
