@@ -59,8 +59,9 @@ extension ClusterTables {
                 // Another service may have been the last to use them. Their names suffice if no other slot has these.
                 let isAlone = spec.mode == .replicated(1) || names.allSatisfy { $0.contains(".Task.Slot") }
                 if isAlone, let place = placeOfVolumes(of: task, among: nil) { return place }
-                // A container without mounts has left no data that is worth waiting for without end.
-                let isBare = last?.spec.container.mounts.isEmpty == true && home.description?.volumes != nil
+                // A container without writable mounts has left no data that is worth waiting for without end.
+                let isBare =
+                    last?.spec.container.mounts.allSatisfy(\.readOnly) == true && home.description?.volumes != nil
                 return isBare && isBarred(task, from: home) ? nil : home.id
             }
         }
