@@ -20,7 +20,12 @@ let language: [SwiftSetting] = [
     // `Tests/scripts/isolation.py` shows when it can be re-enabled. https://github.com/swiftlang/swift/issues/86083
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=optimize-hop-to-executor"]),
 ]
-let settings = language + [.treatAllWarnings(as: .error)]
+#if compiler(>=6.3)
+    let settings = language + [.treatAllWarnings(as: .error)]
+#else
+    // Debian's Swift 6.2, which builds for ARM64, crashes if a field is moved out of a type of an internal import.
+    let settings = language + [.unsafeFlags(["-disable-upcoming-feature", "InternalImportsByDefault"])]
+#endif
 
 /// How a release build optimizes a target. Optimization is most of a compilation's time.
 enum Optimization: String {

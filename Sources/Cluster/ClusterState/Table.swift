@@ -37,8 +37,8 @@ extension ClusterTask: TableObject {
 
 /// One kind of object by id: a persistent map, so a copy costs O(1) and is a consistent snapshot.
 ///
-/// Accessors that other modules call are `@specialized` for the numerous kinds, since generic code takes several times
-/// as long to read a task.
+/// Accessors that other modules call are specialized for the numerous kinds, since generic code takes several times
+/// as long to read a task. `@_specialize` is the spelling of `@specialized` that Swift 6.2 knows too.
 public struct Table<Tag: Sendable, Object: TableObject>: Sendable {
     private var entries: TreeDictionary<Identifier<Tag>, Object.Entry> = [:]
 
@@ -47,9 +47,9 @@ public struct Table<Tag: Sendable, Object: TableObject>: Sendable {
     public var count: Int { entries.count }
 
     public subscript(id: Identifier<Tag>) -> Object? {
-        @specialized(where Tag == TaskTag, Object == ClusterTask)
-        @specialized(where Tag == ServiceTag, Object == Service)
-        @specialized(where Tag == NodeTag, Object == Node)
+        @_specialize(where Tag == TaskTag, Object == ClusterTask)
+        @_specialize(where Tag == ServiceTag, Object == Service)
+        @_specialize(where Tag == NodeTag, Object == Node)
         get { entries[id].map(Object.init(entry:)) }
     }
 
@@ -57,9 +57,9 @@ public struct Table<Tag: Sendable, Object: TableObject>: Sendable {
 
     /// Every object, ordered by id: the map's own order differs from process to process.
     public var sorted: [Object] {
-        @specialized(where Tag == TaskTag, Object == ClusterTask)
-        @specialized(where Tag == ServiceTag, Object == Service)
-        @specialized(where Tag == NodeTag, Object == Node)
+        @_specialize(where Tag == TaskTag, Object == ClusterTask)
+        @_specialize(where Tag == ServiceTag, Object == Service)
+        @_specialize(where Tag == NodeTag, Object == Node)
         get { Array(IteratorSequence(inOrder)) }
     }
 
@@ -89,9 +89,9 @@ public struct Table<Tag: Sendable, Object: TableObject>: Sendable {
     }
 
     /// Visits every object in an unspecified order. Use only where order does not matter (counts, sets, lookups).
-    @specialized(where Tag == TaskTag, Object == ClusterTask)
-    @specialized(where Tag == ServiceTag, Object == Service)
-    @specialized(where Tag == NodeTag, Object == Node)
+    @_specialize(where Tag == TaskTag, Object == ClusterTask)
+    @_specialize(where Tag == ServiceTag, Object == Service)
+    @_specialize(where Tag == NodeTag, Object == Node)
     public func forEachUnordered(_ body: (Object) throws -> Void) rethrows {
         for entry in entries { try body(Object(entry: entry.value)) }
     }

@@ -16,10 +16,11 @@ struct JSONFileLog: ~Copyable {
         case stderr
     }
 
-    private let path: String
+    // No field is a `let`: Swift 6.2 would refuse the mutating call in the initializer.
+    private var path: String
     /// Per file; 0 means unlimited.
-    private let maximumBytes: UInt64
-    private let maximumFiles: Int
+    private var maximumBytes: UInt64
+    private var maximumFiles: Int
     private var file: OwnedDescriptor?
     /// Bytes in the current file, the buffer not included.
     private var fileBytes: UInt64 = 0
