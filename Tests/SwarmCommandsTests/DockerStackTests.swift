@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import EngineFakes
 import Foundation
@@ -124,7 +125,7 @@ private struct StackAnswers {
             }
         }
         for service in plan.services {
-            let spec = try objects.spec(of: service, existing: nil, resolution: .never)
+            let spec = try objects.wanted(service, resolution: .never).spec
             try add(spec, "services", objects)
             guard updates else { continue }
             // Simulate the stored service after some time: a pinned image and forced updates.

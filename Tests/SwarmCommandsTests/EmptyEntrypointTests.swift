@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Deploying
 import Testing
 
 @testable import SwarmCommands
@@ -17,7 +18,7 @@ import Testing
         #expect(plan.fillEntrypoints().isEmpty)
         let web = plan.services[0]
         #expect(web.spec.task.container.command == ["serve", "-v"] && web.spec.task.container.arguments.isEmpty)
-        let job = try #require(web.preDeploy).job(for: web.spec, hasTasks: false)
+        let job = try #require(web.procedure.hook).job(for: web.spec, hasTasks: false)
         #expect(job.task.container.command == ["migrate", "up"] && job.task.container.arguments.isEmpty)
     }
 

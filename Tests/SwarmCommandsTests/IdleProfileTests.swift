@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import Primitives
 import Testing
@@ -19,7 +20,7 @@ import Testing
         var objects = StackObjects()
         let (old, new) = (try service(stored), try service(keys))
         for network in old.networks { objects.expect("networks", network.network) }
-        let spec = try objects.spec(of: old, existing: nil, resolution: .never)
+        let spec = try objects.wanted(old, resolution: .never).spec
         objects.services = [Docker.Service(ClusterModel.Service(id: ServiceID(value: 1), spec: spec))]
         objects.idleProfiles = idle
         guard case .update(_, let desired) = try objects.step(for: new, resolution: .never, restarts: false) else {

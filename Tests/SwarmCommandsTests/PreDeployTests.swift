@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterState
 import Compose
+import Deploying
 import DockerSchema
 import EngineFakes
 import Primitives
@@ -121,7 +122,8 @@ import Testing
         ]
         spec.task.reservations.memoryBytes = 1 << 30
         spec.ports = [PortConfig(targetPort: 80, publishedPort: 80)]
-        var hook = PreDeploy(command: ["migrate"])
+        var hook = ServiceProcedure.Hook()
+        hook.command = ["migrate"]
         hook.environment = ["B=3"]
         let job = hook.job(for: spec, hasTasks: true)
         #expect(job.name == "app_web_pre-deploy" && job.mode == .replicatedJob(completions: 1, concurrent: 1))

@@ -18,8 +18,8 @@ def service(version: object, **more: object) -> dict:
 
 
 class DeploymentCase(LabCase):
-    def begin(self, services: dict, *words: object, node: str = "n1") -> subprocess.Popen:
-        path = self.write("running.yml", {"services": services})
+    def begin(self, services: dict, *words: object, node: str = "n1", **sections: dict) -> subprocess.Popen:
+        path = self.write("running.yml", {"services": services} | sections)
         words = ("stack", "deploy", "--resolve-image=never", "-c", path, *words, self.name)
         return self.spawn(self.command("swarmctl", *words, node=node), text=True)
 
@@ -149,6 +149,64 @@ class Turns(DeploymentCase):
         self.assertEqual(json.loads(seen)[0]["Cause"], "tasks-failed")
         self.assertNotIn("private", seen)
         self.assertNotIn("_key", seen)
+
+
+@slow
+class WithoutClient(DeploymentCase):
+    at_once, budget_seconds = 4, 150
+
+    def objects(self) -> set[str]:
+        filters = {"label": [f"com.docker.stack.namespace={self.name}"]}
+        paths = ("/networks", "/secrets", "/configs")
+        found = [each for path in paths for each in self.bed.get(path, filters=filters)]
+        return {each.get("Spec", each)["Name"].removeprefix(f"{self.name}_").split("-")[0] for each in found}
+
+    def abandon(self, web: dict, *words: object, **sections: dict) -> int:
+        """Kills the client before `web` is written, and returns the status of `stack wait`."""
+        hook = ["sh", "-c", "echo >>/test/runs; until [ -e /test/go ]; do sleep 0.2; done"]
+        first = service(2, volumes=[f"{self.folder}:/test"]) | {"x-pre-deploy": hook}
+        client = self.begin({"api": first, "web": web}, *words, **sections)
+        self.becomes((self.folder / "runs").exists, True)
+        client.kill()
+        self.end_hook()
+        return self.swarmctl("stack", "wait", self.name, must_succeed=False).status
+
+    def prune(self, *words: object) -> None:
+        secrets = {"former": {"content": "a"}, "unused": {"content": "b"}}
+        services = {"web": service(1, secrets=["former"])}
+        self.deploy({"services": services, "secrets": secrets, "configs": {"page": {"content": "c"}}})
+        label = f"--label=com.docker.stack.namespace={self.name}"
+        self.swarmctl("secret", "create", label, f"{self.name}_handmade", "-", input="d")
+        self.swarmctl("network", "create", "-d", "overlay", label, f"{self.name}_back")
+        self.assertEqual(self.objects(), {"default", "former", "unused", "page", "handmade", "back"})
+        self.assertEqual(self.abandon(service(2), "--prune", *words), 0)
+        self.assertEqual(self.objects(), {"default", "former", "handmade"})
+
+    def test_leader_prunes(self) -> None:
+        self.prune()
+
+    def test_leader_prunes_after_its_watch(self) -> None:
+        self.prune(*ROLLBACK)
+
+    def test_rollback_removes_new_objects(self) -> None:
+        self.deploy({"services": {"web": service(1)}})
+        web = service(2, command="missing", secrets=["key"], networks=["back"])
+        self.assertEqual(self.abandon(web, *ROLLBACK, secrets={"key": {"content": "a"}}, networks={"back": {}}), 2)
+        self.assertEqual((self.versions(), self.objects()), ({"web": "1"}, {"default"}))
+        self.becomes(lambda: len(self.tasks(f"{self.name}_web")), 1)
+
+    def test_renamed_volume_starts_empty_if_asked(self) -> None:
+        def web(number: int) -> dict:
+            command = ["sh", "-c", "echo $$V >>/data/log; sleep 999"]
+            return service(number, command=command, volumes=[f"v{number}:/data"]) | {"x-sticky": True}
+
+        self.deploy({"services": {"web": web(1)}, "volumes": {"v1": {}}})
+        second = self.write("second.yml", {"services": {"web": web(2)}, "volumes": {"v2": {}}})
+        preview = ("stack", "deploy", "--dry-run", "--resolve-image=never", "-c", second, self.name)
+        self.becomes(lambda: "volume use" in self.swarmctl(*preview).stderr, True)
+        self.assertEqual(self.abandon(web(2), "--new-volumes", "--timeout=60s", volumes={"v2": {}}), 0)
+        self.assertEqual(self.swarmctl("exec", f"{self.name}_web.1", "cat", "/data/log").text, "2")
+        self.swarmctl("volume", "inspect", f"{self.name}_v1")
 
 
 class Commits(DeploymentCase):

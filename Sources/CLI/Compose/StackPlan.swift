@@ -83,14 +83,14 @@ public enum StackLabels {
     /// The stack name, on every object of the stack.
     public static let namespace = "com.docker.stack.namespace"
     /// On a service: its image as the file has it, without a digest.
-    public static let image = "com.docker.stack.image"
+    public static let image = ServiceSpec.imageLabel
     /// On a service: the keys of its `depends_on`, separated by commas. Not a Docker label.
-    public static let dependencies = "swarm.depends-on"
+    public static let dependencies = ServiceSpec.dependenciesLabel
     /// On a service: ``StackPlan/folder``. Not a Docker label.
     public static let folder = ServiceSpec.folderLabel
     /// On a service and its containers: the settings that hold values of encrypted files, separated by commas. Not a
     /// Docker label.
-    public static let encrypted = "swarm.stack.encrypted"
+    public static let encrypted = ServiceSpec.encryptedLabel
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
     /// cannot be read back. Also on one whose name has a salted hash, to show that a deployment has made it. Not a
     /// Docker label.

@@ -132,16 +132,16 @@ extension DashboardObjects {
     ///   - local: the images of the daemon's node.
     ///   - pushed: the names in the cluster's registry, such as `web:1`.
     init(images local: [Docker.ImageSummary], pushed: [String], services: [Docker.Service], gaps: [String]) {
-        func image(_ service: Docker.Service) -> StackImage? {
-            service.Spec.TaskTemplate?.ContainerSpec?.Image.map(StackImage.init)
+        func image(_ service: Docker.Service) -> TaggedImage? {
+            service.Spec.TaskTemplate?.ContainerSpec?.Image.map(TaggedImage.init)
         }
         let users = Self.users(services) { Set([image($0)?.name].compactMap { $0 }) }
         let used = Dictionary(grouping: services.compactMap(image), by: \.name)
-        let pushed = Set(pushed.map { StackImage($0).name })
-        let tagged = local.flatMap { image in image.RepoTags.map { (StackImage($0).name, image.Size) } }
+        let pushed = Set(pushed.map { TaggedImage($0).name })
+        let tagged = local.flatMap { image in image.RepoTags.map { (TaggedImage($0).name, image.Size) } }
         // An image that was pulled for a task has a digest but no tag.
         let pulled = local.flatMap { image in
-            image.RepoDigests.map { (String(StackImage($0).digest ?? ""), image.Size) }
+            image.RepoDigests.map { (String(TaggedImage($0).digest ?? ""), image.Size) }
         }
         let sizes = Dictionary(tagged + pulled) { first, _ in first }
         let items = pushed.union(used.keys).union(tagged.map(\.0)).sorted().map { name in

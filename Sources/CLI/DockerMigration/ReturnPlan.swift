@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 import SwarmCommands
 
@@ -89,7 +90,7 @@ struct ReturnPlan {
         func settings(_ spec: Docker.ServiceSpec) -> [(name: String, values: [String])] {
             let container = spec.TaskTemplate?.ContainerSpec
             return [
-                ("image", [StackImage(spec.imageName).name]),
+                ("image", [TaggedImage(spec.imageName).name]),
                 ("command", (container?.Command ?? []) + (container?.Args ?? [])),
                 ("variables", (container?.Env ?? []).sorted()),
                 ("volumes", spec.namedVolumes.compactMap(\.Source).sorted()),
@@ -98,7 +99,7 @@ struct ReturnPlan {
             ]
         }
         var changed = zip(settings(former), settings(current)).filter { $0.values != $1.values }.map(\.0.name)
-        let digests = [former, current].compactMap { StackImage($0.imageName).digest }
+        let digests = [former, current].compactMap { TaggedImage($0.imageName).digest }
         if Set(digests).count > 1, !changed.contains("image") { changed.insert("image", at: 0) }
         return changed
     }

@@ -5,7 +5,7 @@ public import ClusterModel
 /// The service's label lists all. The container's repeats those that a node has to hide, because workers do not know
 /// services.
 public struct DecryptedSettings: Hashable, Sendable {
-    public static let label = "swarm.stack.encrypted"
+    public static let label = ServiceSpec.encryptedLabel
 
     /// Labels that the cluster, proxies and scrapers work by. Hiding a host name in one would take its site down.
     private static let publicLabels = ["com.docker.", "swarm.", "traefik.", "caddy", "prometheus"]

@@ -14,4 +14,9 @@ public struct TaggedImage: Sendable {
         self.name = hasTag ? String(name) : name + ":latest"
         digest = parts.count > 1 ? parts[1] : nil
     }
+
+    /// Whether this image matches the reference in a file, whichever digest its tag resolved to.
+    public func isMeant(by written: TaggedImage) -> Bool {
+        name == written.name && (written.digest == nil || digest == written.digest)
+    }
 }

@@ -57,6 +57,10 @@ public struct PlanRequest: Codable, Sendable {
     public var GainedVolumes: [String]?
     public var Sharers: [String]?
     public var CountsAllFailures: Bool?
+    /// Each is `networks/ID`, `secrets/ID` or `configs/ID`.
+    public var SurplusObjects: [String]?
+    public var CreatedObjects: [String]?
+    public var StartsEmpty: Bool?
     /// The steps, warnings and log so far, which the leader continues.
     public var Report: DeploymentReport?
 
@@ -64,6 +68,9 @@ public struct PlanRequest: Codable, Sendable {
         Services = plan.services.map(Step.init)
         (SkipsConditions, CountsAllFailures) = (plan.skipsConditions, plan.countsAllFailures)
         (GainedVolumes, Sharers) = (plan.gainedVolumes, plan.sharers.map(\.description))
+        SurplusObjects = plan.surplusObjects.compactMap(\.plannedPath)
+        CreatedObjects = plan.createdObjects.compactMap(\.plannedPath)
+        StartsEmpty = plan.startsEmpty
     }
 
     /// The plan without its specs and hooks, which need the cluster's state.
@@ -93,7 +100,43 @@ public struct PlanRequest: Codable, Sendable {
             guard let id = ServiceID(text) else { throw Failure(.invalidArgument, "Sharers: \"\(text)\" is not an ID") }
             plan.sharers.append(id)
         }
+        plan.surplusObjects = try keys(SurplusObjects ?? [], "SurplusObjects")
+        plan.createdObjects = try keys(CreatedObjects ?? [], "CreatedObjects")
+        plan.startsEmpty = StartsEmpty == true
         return plan
+    }
+
+    private func keys(_ paths: [String], _ field: String) throws(Failure) -> [ObjectKey] {
+        guard paths.count <= DeploymentLimits.plannedObjects else {
+            throw Failure(.invalidArgument, "\(field): a plan has at most \(DeploymentLimits.plannedObjects)")
+        }
+        let keys = paths.compactMap(ObjectKey.init(plannedPath:))
+        guard keys.count == paths.count else {
+            throw Failure(.invalidArgument, "\(field): each must be networks/ID, secrets/ID or configs/ID")
+        }
+        return keys
+    }
+}
+
+extension ObjectKey {
+    /// See ``PlanRequest/SurplusObjects``.
+    public init?(plannedPath path: String) {
+        guard let value = Identifier<Never>(String(path.drop { $0 != "/" }.dropFirst()))?.value else { return nil }
+        switch path.prefix(while: { $0 != "/" }) {
+        case "networks": self = .network(NetworkID(value: value))
+        case "secrets": self = .secret(SecretID(value: value))
+        case "configs": self = .config(ConfigID(value: value))
+        default: return nil
+        }
+    }
+
+    fileprivate var plannedPath: String? {
+        switch self {
+        case .network(let id): "networks/\(id)"
+        case .secret(let id): "secrets/\(id)"
+        case .config(let id): "configs/\(id)"
+        default: nil
+        }
     }
 }
 

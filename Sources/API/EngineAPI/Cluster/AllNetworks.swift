@@ -4,6 +4,7 @@ import ClusterState
 import DockerSchema
 import HTTPTypes
 import HummingbirdCore
+import Orchestration
 import Primitives
 
 extension ClusterModel.Network: ObjectKind {
@@ -106,7 +107,7 @@ extension EngineAPI {
                 isPredefined: isPredefined)
         }
         if !onlyLocal, let tables = try await clusterTables() {
-            let used = Self.users(of: tables)
+            let used = tables.networkUsers
             found += tables.networks.sorted.filter { !$0.isRemoved }.map { network in
                 Entry(network: Docker.Network(network), isUsed: used[network.id] != nil, isPredefined: false)
             }

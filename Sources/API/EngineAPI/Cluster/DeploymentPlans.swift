@@ -212,26 +212,6 @@ private struct PlanDraft {
     }
 }
 
-extension DeploymentPlan {
-    /// The positions of the services in the order of an execution without waits.
-    fileprivate var order: [Int] {
-        var ordered = services.indices.filter { services[$0].action == .remove }
-        var open = services.indices.filter { services[$0].action != .remove }
-        var names = Set(open.map { services[$0].name })
-        while case let count = open.count, count > 0 {
-            open.removeAll { index in
-                if services[index].dependencies.contains(where: { names.contains($0.service) }) { return false }
-                ordered.append(index)
-                names.remove(services[index].name)
-                return true
-            }
-            // A cycle, which fails the execution.
-            if open.count == count { break }
-        }
-        return ordered + open
-    }
-}
-
 extension Exchange {
     /// The request that a step of a plan stands for.
     fileprivate func standIn(for write: PlanRequest.Write, query: [(String, String)]) throws

@@ -104,7 +104,7 @@ extension EngineAPI {
         try await write { tables in
             let network = try Lookup.network(name, in: tables)
             try require(.whole, of: network.spec.labels[ClusterTask.stackLabel], "DELETE /networks/\(name)")
-            if let user = Self.users(of: tables)[network.id] {
+            if let user = tables.networkUsers[network.id] {
                 throw Failure(.failedPrecondition, "network \(network.spec.name) is in use by \(user)")
             }
             return [network.removal]
@@ -118,25 +118,4 @@ extension EngineAPI {
         return try Reply.json(check)
     }
 
-    /// Names one service or plain container for each network in use. An ingress port counts as a use of the ingress
-    /// network.
-    static func users(of tables: ClusterTables) -> [NetworkID: String] {
-        let ingress = tables.ingressNetwork
-        var users: [NetworkID: String] = [:]
-        for node in tables.nodes.sorted {
-            for attachment in node.attachments where attachment.address != nil {
-                let name = attachment.names.first ?? "\(attachment.container)"
-                users[attachment.network] = "container \(name) on node \(node.hostname)"
-            }
-        }
-        for service in tables.services.sorted {
-            for attachment in service.spec.task.networks {
-                users[attachment.network] = "service \(service.spec.name)"
-            }
-            if let ingress, service.spec.needsIngress {
-                users[ingress.id] = "service \(service.spec.name)"
-            }
-        }
-        return users
-    }
 }

@@ -9,7 +9,7 @@ import Dockerfile
 /// A service's label has a digest of all that its build reads from the commit, and of the resulting image. It is the
 /// same on every manager, which the builder's cache is not.
 enum CommitBuilds {
-    static let label = "swarm.stack.build"
+    static let label = ServiceSpec.buildLabel
 
     /// The files of one build context.
     struct Context {
@@ -59,7 +59,7 @@ enum CommitBuilds {
         /// The different builds of each name in the files.
         var built: [String: [Built]] = [:]
         func image(_ text: String, for build: BuildDefinition?) -> Built? {
-            built[StackImage(text).name]?.first { build?.makesSameImage(as: $0.build) ?? true }
+            built[TaggedImage(text).name]?.first { build?.makesSameImage(as: $0.build) ?? true }
         }
         for service in plan.services {
             let written = service.spec.task.container.image
@@ -71,14 +71,16 @@ enum CommitBuilds {
                         at: build.place))
             }
             (build.tags, build.cacheTargets, build.isDue) = ([], [], true)
-            built[StackImage(written).name, default: []].append(
+            built[TaggedImage(written).name, default: []].append(
                 ("\(plan.name)/\(service.key):latest".lowercased(), build, service.key))
         }
         for index in plan.services.indices {
             var service = plan.services[index]
-            let (written, key, build) = (StackImage(service.spec.task.container.image).name, service.key, service.build)
+            let (written, key, build) = (
+                TaggedImage(service.spec.task.container.image).name, service.key, service.build
+            )
             func choose(_ text: String) -> Built? {
-                let name = StackImage(text).name
+                let name = TaggedImage(text).name
                 let own = name == written ? build : nil
                 guard let chosen = image(text, for: own) else { return nil }
                 if own == nil, built[name, default: []].count > 1 {

@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import FoundationEssentials
 import SourceSchema
@@ -72,7 +73,9 @@ extension CommitDeployment {
     /// Whether a commit that asks for the same as the deployed one has nothing to do: the stack exists, the cluster has
     /// its built images and shipped files, and no tag has moved.
     func isCurrent(_ review: CommitReview) async -> Bool {
-        guard review.running.contains(where: { $0.Labels?[PreDeploy.label] == nil }) || review.plan.services.isEmpty,
+        guard
+            review.running.contains(where: { $0.Labels?[ServiceSpec.hookLabel] == nil })
+                || review.plan.services.isEmpty,
             await engine.withoutLostImages(review.running).count == review.running.count
         else { return false }
         let repository = ShippedFiles.repository(ofStack: job.Stack)
@@ -89,7 +92,8 @@ extension CommitDeployment {
         return tagged.allSatisfy { service in
             guard case .found(let pinned)? = answers[service.spec.task.container.image] else { return true }
             let former = (review.committed ?? review.running).first { $0.Name == service.spec.name }
-            return StackImage(former?.TaskTemplate?.ContainerSpec?.Image ?? "").digest == StackImage(pinned.name).digest
+            return TaggedImage(former?.TaskTemplate?.ContainerSpec?.Image ?? "").digest
+                == TaggedImage(pinned.name).digest
         }
     }
 

@@ -247,9 +247,9 @@ struct CommitDeployment {
     ///
     /// - Throws: ``MissingImage`` for an image that the stack does not run yet, and that cannot be found.
     private func checkImages(of plan: StackPlan, deployed: [Docker.ServiceSpec]) async throws {
-        let running = deployed.compactMap { $0.TaskTemplate?.ContainerSpec?.Image }.map(StackImage.init)
+        let running = deployed.compactMap { $0.TaskTemplate?.ContainerSpec?.Image }.map(TaggedImage.init)
         let named = Set(plan.services.filter { $0.build == nil }.map(\.spec.task.container.image))
-        let questions = named.sorted().filter { name in !running.contains { $0.isMeant(by: StackImage(name)) } }
+        let questions = named.sorted().filter { name in !running.contains { $0.isMeant(by: TaggedImage(name)) } }
             .map { ImageLookup.Question(image: $0, headers: []) }
         for (image, answer) in await ImageLookup(engine: engine).answers(to: questions).sorted(by: { $0.key < $1.key })
         {
@@ -278,7 +278,7 @@ extension EngineClient {
     func withoutLostImages(_ services: [Docker.ServiceSpec]) async -> [Docker.ServiceSpec] {
         var kept: [Docker.ServiceSpec] = []
         for service in services {
-            let image = StackImage(service.TaskTemplate?.ContainerSpec?.Image ?? "")
+            let image = TaggedImage(service.TaskTemplate?.ContainerSpec?.Image ?? "")
             if service.Labels?[CommitBuilds.label] != nil, let digest = image.digest {
                 do {
                     try await send("GET", ["v2", ImageList.split(image.name).repository, "manifests", String(digest)])

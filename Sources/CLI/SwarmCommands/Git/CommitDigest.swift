@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import Crypto
+import Deploying
 import Primitives
 
 /// Digests all that a commit asks of its stack. Two commits with the same digest differ only in files that the stack
@@ -35,7 +36,7 @@ enum CommitDigest {
             for other in service.dependencies {
                 add("dependency", other.service, "\(other.condition) \(other.restarts) \(other.isRequired)")
             }
-            if let hook = service.preDeploy { add(hook.job(for: rest.spec, hasTasks: false).serialized()) }
+            if let hook = service.procedure.hook { add(hook.job(for: rest.spec, hasTasks: false).serialized()) }
             for bind in service.relativeBinds {
                 guard let entries = shipped(bind), !bind.asksToWrite else { return nil }
                 let isReadOnly = service.spec.task.container.mounts.contains { $0.target == bind.target && $0.readOnly }

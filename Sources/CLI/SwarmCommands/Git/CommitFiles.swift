@@ -94,7 +94,7 @@ enum CommitFiles {
     /// Refuses to deploy only the Dockerfile over a stack that has more: its compose file was renamed, or has an unusual
     /// name, and pruning would remove the database.
     static func checkOnlyService(replacing deployed: [Docker.ServiceSpec], of stack: String) throws {
-        let losses = deployed.filter { $0.Labels?[PreDeploy.label] == nil }.flatMap { spec -> [String] in
+        let losses = deployed.filter { $0.Labels?[ServiceSpec.hookLabel] == nil }.flatMap { spec -> [String] in
             guard spec.Name == "\(stack)_\(onlyService)" else { return ["service \(spec.Name ?? "")"] }
             let mounts = spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
             return mounts.filter { $0.mountType == "volume" }.compactMap(\.Source).filter { !$0.isEmpty }

@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import SwarmClient
 
@@ -14,7 +15,7 @@ struct ImageLookup {
     }
 
     enum Answer {
-        case found(StackDeployment.PinnedImage)
+        case found(PinnedImage)
         /// The registry does not have the image or denies access, or the lookup failed for another reason than
         /// `silent`.
         case refused(String)
@@ -77,7 +78,7 @@ struct ImageLookup {
                 within: CommandLimits.imageAnswerSeconds)
             let found = try await engine.decoded(response, as: Docker.Distribution.self)
             return .found(
-                StackDeployment.PinnedImage(
+                PinnedImage(
                     name: "\(question.image)@\(found.Descriptor.digest)",
                     // Skip entries with the OS `unknown`, such as attestations, as the managers do.
                     platforms: found.Platforms.filter { $0.os != "unknown" }.map {

@@ -126,13 +126,6 @@ extension StackObjects {
         service.networks.contains { lacksContainerName(service, in: $0) }
     }
 
-    /// Removes the aliases of `container_name` that the deployed service lacks from the spec that was made of the plan.
-    func removeNewContainerName(of service: ServicePlan, from spec: inout ServiceSpec) {
-        for (index, use) in service.networks.enumerated() where lacksContainerName(service, in: use) {
-            spec.task.networks[index].aliases.removeLast()
-        }
-    }
-
     fileprivate func hasAlias(_ name: String, _ service: ServicePlan, in network: String) -> Bool {
         services.contains { $0.Spec.Name == service.spec.name && aliases(of: $0, in: network)?.contains(name) == true }
     }

@@ -9,7 +9,11 @@ import SwarmClient
 extension StackDeployment {
     /// The stack's objects that pruning removes; see ``StackObjects/unused(_:remembered:)``.
     func prunable(among objects: StackObjects, remembered: [Docker.ServiceSpec]) async throws -> [StackObjects.Unused] {
-        var unused = objects.unused(plan, remembered: remembered)
+        try await withoutHandmade(objects.unused(plan, remembered: remembered))
+    }
+
+    func withoutHandmade(_ candidates: [StackObjects.Unused]) async throws -> [StackObjects.Unused] {
+        var unused = candidates
         for kind in [StackObjects.PayloadKind.secrets, .configs] {
             let ids = Set(unused.filter { $0.kind == kind.rawValue }.map(\.id))
             let spared = Set(try await unproven(objects[kind].filter { ids.contains($0.ID) }, kind).map(\.ID))

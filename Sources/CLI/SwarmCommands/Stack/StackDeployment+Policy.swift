@@ -2,6 +2,7 @@ import Access
 import AccessSchema
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import Primitives
 import SwarmClient
@@ -98,7 +99,7 @@ extension StackDeployment {
         spec.task.container.configs = service.configs.map {
             FileReference(id: ConfigID(value: 0), name: $0.name, target: $0.name)
         }
-        let jobs = service.preDeploy.map { [$0.job(for: spec, hasTasks: false)] } ?? []
+        let jobs = service.procedure.hook.map { [$0.job(for: spec, hasTasks: false)] } ?? []
         return ([spec] + jobs).map { spec in
             var docker = Docker.ServiceSpec(spec)
             for (index, use) in service.networks.enumerated() {

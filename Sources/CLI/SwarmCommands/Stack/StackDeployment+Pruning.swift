@@ -21,20 +21,6 @@ extension StackDeployment {
         )
     }
 
-    /// Whether a service has a name, port, host or volume that the plan needs. A deployment that may be rolled back
-    /// removes only these surplus services first, and the others after it succeeds. Otherwise a database would be down
-    /// until the rollback, and a migration would run again.
-    func isInTheWay(_ service: Docker.Service) -> Bool {
-        if succession.isFormerWriter(service) { return true }
-        let name = service.Spec.Name?.lowercased()
-        if plan.services.contains(where: { $0.spec.name.lowercased() == name }) { return true }
-        let routes = ServiceSpec(routesOf: service.Spec)
-        if plan.services.contains(where: { $0.spec.httpConflict(with: routes) != nil }) { return true }
-        return plan.services.contains { wanted in
-            wanted.spec.ports.contains { port in service.publishedPorts.contains { $0.isInTheWay(of: port) } }
-        }
-    }
-
     mutating func prune(_ services: [Docker.Service]) async throws {
         for service in services where !isOvertaken(service.Spec.Name ?? "") {
             try await remove(service)
@@ -67,6 +53,8 @@ extension StackDeployment {
             do {
                 try await engine.send("DELETE", [object.kind, object.id])
                 say("Removing \(object.singular) \(object.name)")
+            } catch let failure as CommandFailure where failure.httpStatus == 404 {
+                // The leader has removed it while this client was out of touch.
             } catch let failure as CommandFailure where failure.status == .refused {
                 Console.warning("\(object.name) was not removed: \(failure.message)")
             }

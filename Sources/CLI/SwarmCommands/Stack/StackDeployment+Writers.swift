@@ -10,20 +10,6 @@ extension StackDeployment {
             of: plan.name, from: objects.services(of: plan.name), to: plan.services.map { Docker.ServiceSpec($0.spec) })
     }
 
-    /// The names of the services which stay in the files, and hand a volume over to this one.
-    func volumeGivers(for spec: ServiceSpec) -> [String] {
-        let sources = Set(spec.task.writtenStores.map(\.source))
-        if sources.isEmpty { return [] }
-        return objects.services(of: plan.name).compactMap { service -> String? in
-            let mounts = service.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
-            guard mounts.contains(where: { sources.contains($0.Source ?? "") }),
-                let next = plan.services.first(where: { $0.spec.name == service.Spec.Name })?.spec,
-                next.task.stores(sharedWith: spec.task).isEmpty
-            else { return nil }
-            return next.name
-        }
-    }
-
     /// Removes the services whose volumes the revision gives to others, and waits for their tasks. The managers'
     /// rollback would start the new writers while these still stop.
     func removeWriters(beforeReturningTo number: UInt64) async throws {

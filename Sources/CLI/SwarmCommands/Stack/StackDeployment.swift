@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import Primitives
 import SwarmClient
@@ -110,7 +111,7 @@ struct StackDeployment {
             try await recordOrigins(of: plan.secrets, .secrets)
             try await recordOrigins(of: plan.configs, .configs)
             try await addContainerNames()
-            try await deployServices(removing: undoes ? removals.filter(isInTheWay) : removals, sharers: review.sharers)
+            try await deployServices(pruning: removals, sharers: review.sharers)
             try await recordFolder()
         } catch var failure as CommandFailure where !made.isEmpty && !undoes && !failure.isLeftToLeader {
             let names = made.map { "\($0.singular) \($0.name)" }.joined(separator: ", ")

@@ -73,7 +73,7 @@ package struct StackText: Codable, Hashable {
             }
             // A deployment keeps the digest only if the text names the image as the last deployment did.
             if let named = spec.labels[StackLabels.image],
-                StackImage(spec.task.container.image).isMeant(by: StackImage(named))
+                TaggedImage(spec.task.container.image).isMeant(by: TaggedImage(named))
             {
                 spec.task.container.image = named
             } else if case let tagged = TaskListing.withoutDigest(spec.task.container.image),
@@ -209,11 +209,11 @@ extension StackDeployment {
         for service in plan.services where changed.contains(service.spec.name) {
             let name = service.spec.name
             guard let existing = objects.services.first(where: { $0.Spec.Name == name }) else { continue }
-            let old = StackImage(existing.Spec.TaskTemplate?.ContainerSpec?.Image ?? "")
-            let new = StackImage(service.spec.task.container.image)
+            let old = TaggedImage(existing.Spec.TaskTemplate?.ContainerSpec?.Image ?? "")
+            let new = TaggedImage(service.spec.task.container.image)
             // A digest that the deployment has looked up is not in the label.
             if new.name != old.name, let digest = old.digest,
-                StackImage(service.spec.labels[StackLabels.image] ?? "").digest == digest
+                TaggedImage(service.spec.labels[StackLabels.image] ?? "").digest == digest
             {
                 lines.append("WARNING: \(name) keeps running the same image: remove @sha256:… to get \(new.name)")
             }

@@ -1,6 +1,7 @@
 import ArgumentParser
 package import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import Primitives
 import SwarmClient
@@ -115,7 +116,8 @@ package struct ExportedStack {
         plan.labelDependencies()
         for service in plan.services {
             guard let existing = objects.services.first(where: { $0.Spec.Name == service.spec.name }) else { continue }
-            let written = try objects.spec(of: service, existing: existing, resolution: .always)
+            let written = try objects.wanted(service, resolution: .always).spec(
+                continuing: objects.present(existing).spec)
             notes += differences(existing.Spec, from: written, objects).map {
                 "service \(service.spec.name): deploying the file changes \($0)"
             }

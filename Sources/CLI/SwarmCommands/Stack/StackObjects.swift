@@ -1,10 +1,12 @@
+import AccessSchema
 import ClusterModel
 import Compose
+import Deploying
 package import DockerSchema
 import Primitives
 package import SwarmClient
 
-/// A snapshot of the cluster's objects, and the steps that a plan requires for them. Only ``look(_:)`` does I/O.
+/// A snapshot of the cluster's objects, and their translation for the planner. Only ``look(_:)`` does I/O.
 package struct StackObjects {
     package enum PayloadKind: String {
         case secrets
@@ -19,6 +21,8 @@ package struct StackObjects {
         var id: String
         var name: String
         var singular: Substring { kind.dropLast() }
+        /// Nil for a service.
+        var key: ObjectKey? { ObjectKey(plannedPath: "\(kind)/\(id)") }
     }
 
     package var networks: [Docker.Network] = []
@@ -110,14 +114,8 @@ package struct StackObjects {
 
     // MARK: Services
 
-    /// Returns a service's spec with object names resolved to IDs.
-    ///
-    /// - Parameter existing: supplies the digest and platforms of an unchanged image, the spelling of mount paths, the
-    ///   force update counter, the replica count of an autoscaled service, and the endpoint mode unless the file sets
-    ///   it.
-    func spec(
-        of service: ServicePlan, existing: Docker.Service?, resolution: ImageResolution
-    ) throws -> ServiceSpec {
+    /// A service of the files, with the names of its objects resolved to IDs.
+    func wanted(_ service: ServicePlan, resolution: ImageResolution) throws -> WantedService {
         var spec = service.spec
         spec.task.networks = try service.networks.map { use in
             NetworkAttachmentSpec(
@@ -129,22 +127,28 @@ package struct StackObjects {
         spec.task.container.configs = try service.configs.map { use in
             try FileReference(use, id: try id(of: use.name, .configs))
         }
-        if let existing {
-            spec.task.forceUpdate = existing.Spec.TaskTemplate?.ForceUpdate ?? 0
-            // The file only sets the initial replica count.
-            if spec.isAutoscaled, let count = existing.Spec.Mode?.Replicated?.Replicas, count > 0 {
-                spec.mode = .replicated(count)
-            }
-            // Keep the endpoint mode: clients may know the virtual IP, or rely on the tasks' addresses.
-            if !service.choosesEndpointMode, let mode = existing.Spec.EndpointSpec?.Mode, !mode.isEmpty {
-                spec.endpointMode = mode == "vip" ? .vip : .dnsrr
-                spec.labels[StableNames.label] = existing.Spec.Labels?[StableNames.label]
-            }
-            spec.keepImage(of: existing.Spec, resolution: resolution)
-            let mounts = existing.Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []
-            spec.task.container.mounts = spec.task.container.mounts.spelled(as: mounts)
+        var wanted = WantedService(spec)
+        (wanted.procedure, wanted.setsMonitor) = (service.procedure, service.setsMonitor)
+        (wanted.isImageLookedUp, wanted.choosesEndpointMode) = (resolution == .always, service.choosesEndpointMode)
+        wanted.addressPlaces = service.networks.compactMap(\.addressPlace).map(\.lineDescription)
+        for (use, place) in zip(service.networks, spec.task.networks) where use.hasContainerName {
+            wanted.containerNameNetworks.insert(place.network)
         }
-        return spec
+        return wanted
+    }
+
+    func present(_ service: Docker.Service) -> PresentService {
+        let spec = read(service.Spec)
+        var present = PresentService(spec ?? ServiceSpec(salvaging: service.Spec))
+        (present.isWhole, present.ports) = (spec != nil, service.claimedPorts)
+        (present.isPaused, present.isExhausted) = (service.isPaused, service.isExhausted)
+        return present
+    }
+
+    var comparison: SpecComparison {
+        var comparison = SpecComparison { read(Docker.ServiceSpec($0)) }
+        comparison.idleProfiles = idleProfiles
+        return comparison
     }
 
     /// The action that a deployment takes for a service.
@@ -160,66 +164,20 @@ package struct StackObjects {
         }
     }
 
-    /// The service without its static addresses; nil if it requests none, or already has one.
-    func withoutAddresses(_ service: ServicePlan) -> ServicePlan? {
-        let existing = services.first { $0.Spec.Name == service.spec.name }
-        if service.networks.allSatisfy({ $0.addressPlace == nil }) || existing?.Spec.hasOwnAddress == true {
-            return nil
-        }
-        var plain = service
-        for index in plain.networks.indices { plain.networks[index].address = nil }
-        return plain
-    }
-
+    /// Compares one service again, after it may have changed.
+    ///
     /// - Parameter restarts: whether to replace its tasks even if nothing changed.
     func step(for service: ServicePlan, resolution: ImageResolution, restarts: Bool) throws -> Step {
-        let existing = services.first { $0.Spec.Name == service.spec.name }
-        var desired = try spec(of: service, existing: existing, resolution: resolution)
-        guard let existing else { return .create(desired) }
-        if restarts { desired.task.forceUpdate += 1 }
-        // The folder label alone causes no update, which would run jobs and x-pre-deploy again.
-        var kept = desired
-        kept.labels[StackLabels.folder] = existing.Spec.Labels?[StackLabels.folder]
-        // Nor does the group's, which only places new tasks.
-        kept.labels[SharingGroup.label] = existing.Spec.Labels?[SharingGroup.label]
-        // Nor does a new `container_name`, which running tasks get without one.
-        removeNewContainerName(of: service, from: &kept)
-        // Nor do other inputs of a build that led to the same image.
-        if kept.task.container.image == existing.Spec.TaskTemplate?.ContainerSpec?.Image {
-            kept.labels[CommitBuilds.label] = existing.Spec.Labels?[CommitBuilds.label]
+        let wanted = try wanted(service, resolution: resolution)
+        guard let existing = services.first(where: { $0.Spec.Name == service.spec.name }) else {
+            return .create(wanted.spec)
         }
-        // Nor does a profile without effect, which older versions did not store.
-        if existing.Spec.TaskTemplate?.ContainerSpec?.Privileges?.AppArmor == nil,
-            idleProfiles.contains(kept.task.container.host.appArmorProfile)
-        {
-            kept.task.container.host.appArmorProfile = ""
-        }
-        // The containers' list of decrypted settings, which 0.5.0 did not store, waits until they are replaced anyway.
-        if !restarts, existing.Spec.TaskTemplate?.ContainerSpec?.Labels?[StackLabels.encrypted] == nil,
-            kept.task.container.labels.removeValue(forKey: StackLabels.encrypted) != nil,
-            read(existing.Spec)?.task.container == read(Docker.ServiceSpec(kept))?.task.container
-        {
-            desired.task.container.labels[StackLabels.encrypted] = nil
-        }
-        return existing.isPaused || !holds(existing, kept)
-            ? .update(existing, desired) : .keep(existing, kept)
+        let (spec, isChange) = comparison.compare(wanted, with: present(existing), restarts: restarts)
+        return isChange ? .update(existing, spec) : .keep(existing, spec)
     }
 
     /// Specs are compared after a conversion from Docker's types, so that they get the same defaults.
     private func read(_ spec: Docker.ServiceSpec) -> ServiceSpec? { try? ServiceSpec(spec, resolving: references) }
-
-    /// Whether a service already matches the desired spec.
-    private func holds(_ service: Docker.Service, _ desired: ServiceSpec) -> Bool {
-        guard let current = read(service.Spec), var wanted = read(Docker.ServiceSpec(desired)) else { return false }
-        // Services from older versions lack the dependencies label. It is added with the next real change.
-        let label = StackPlan.dependenciesLabel
-        if current.labels[label] == nil { wanted.labels[label] = nil }
-        if current == wanted { return true }
-        // Services from older versions lack volume labels. That alone does not cause an update.
-        let hasLabels = current.task.container.mounts.contains { $0.volume?.labels.isEmpty == false }
-        let hasPolicies = wanted.task.container.mounts.contains { $0.volume?.policyLabels.isEmpty == false }
-        return !hasLabels && !hasPolicies && wanted.task.removeVolumeLabels() && current == wanted
-    }
 
     package var references: References {
         let (secrets, configs) = (secrets, configs)
@@ -268,10 +226,15 @@ package struct StackObjects {
     func unused(_ plan: StackPlan, remembered: [Docker.ServiceSpec]) -> [Unused] {
         let used = Set(
             (services.map(\.Spec) + services.compactMap(\.PreviousSpec) + remembered).flatMap(self.used(by:)))
+        return unplanned(plan).filter { !used.contains($0.id) }
+    }
+
+    /// The stack's objects that its files lack.
+    func unplanned(_ plan: StackPlan) -> [Unused] {
         var planned = Set(plan.networks.map { "networks/" + $0.name })
         planned.formUnion(plan.secrets.map { "secrets/" + $0.name })
         planned.formUnion(plan.configs.map { "configs/" + $0.name })
-        return all(of: plan.name).filter { !used.contains($0.id) && !planned.contains("\($0.kind)/\($0.name)") }
+        return all(of: plan.name).filter { !planned.contains("\($0.kind)/\($0.name)") }
     }
 
     /// The IDs of the networks, secrets and configs that a spec needs, also for its routes.
@@ -293,30 +256,6 @@ package struct StackObjects {
         return [PayloadKind.secrets, .configs].reduce(into: found) { found, kind in
             found += self[kind].filter { $0.Spec.Labels?[StackLabels.namespace] == stack }
                 .map { Unused(kind: kind.rawValue, id: $0.ID, name: $0.Spec.Name ?? $0.ID) }
-        }
-    }
-}
-
-extension ServiceSpec {
-    /// Keeps the existing service's image, digest and platforms if they match the requested image.
-    fileprivate mutating func keepImage(of existing: Docker.ServiceSpec, resolution: ImageResolution) {
-        guard let stored = existing.TaskTemplate?.ContainerSpec?.Image else { return }
-        let (current, asked) = (StackImage(stored), StackImage(task.container.image))
-        guard current.isMeant(by: asked) else {
-            // The tag has moved: take the new digest, but keep the stored spelling of the name.
-            if current.name == asked.name, let digest = asked.digest {
-                task.container.image = "\(TaskListing.withoutDigest(stored))@\(digest)"
-            }
-            return
-        }
-        // The stored image matches. Keep it if the digest is known, or with `always`, where a missing digest means that
-        // the lookup failed. Otherwise keep it only if the label shows that the files named the same image last time:
-        // another command may have changed the service's image since.
-        let isKnown = asked.digest != nil || resolution == .always
-        guard isKnown || existing.Labels?[StackLabels.image] == task.container.image else { return }
-        task.container.image = stored
-        task.placement.platforms = (existing.TaskTemplate?.Placement?.Platforms ?? []).map {
-            Platform(architecture: $0.Architecture ?? "", os: $0.OS ?? "")
         }
     }
 }

@@ -57,8 +57,6 @@ struct VolumeSuccession {
         }
     }
 
-    func isFormerWriter(_ service: Docker.Service) -> Bool { handovers.contains { $0.former.ID == service.ID } }
-
     /// The handovers whose former service runs, or will run again by itself.
     func conflicts(_ engine: EngineClient) async throws -> [Handover] {
         if handovers.isEmpty { return [] }

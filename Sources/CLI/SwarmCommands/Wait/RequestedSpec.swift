@@ -1,3 +1,4 @@
+import ClusterModel
 import DockerSchema
 package import SwarmClient
 
@@ -62,7 +63,7 @@ package struct RequestedSpec: Hashable {
             if change.field == "deploy.replicas", service.AutoscaleStatus != nil { return false }
             // The managers have added the digest.
             if change.field == "image", let old = change.old, let new = change.new {
-                return !StackImage(new).isMeant(by: StackImage(old))
+                return !TaggedImage(new).isMeant(by: TaggedImage(old))
             }
             return true
         }

@@ -14,6 +14,12 @@ public struct DeploymentPlan: Hashable, Sendable {
     public var sharers: [ServiceID] = []
     /// Whether a new service fails as soon as its program keeps exiting. Otherwise it has until the timeout.
     public var countsAllFailures = false
+    /// `--prune`: the networks, secrets and configs of earlier deployments that the files lack. Unused ones go last.
+    public var surplusObjects: [ObjectKey] = []
+    /// The networks, secrets and configs that the client has created for this plan. A rollback removes them.
+    public var createdObjects: [ObjectKey] = []
+    /// `--new-volumes`: a renamed volume starts empty, instead of waiting for a choice.
+    public var startsEmpty = false
     /// The client's address and the manager that took the plan, for the audit log.
     public var origin = ""
     public var manager = ""
@@ -22,6 +28,26 @@ public struct DeploymentPlan: Hashable, Sendable {
 
     /// The specs of its services and hooks.
     public var specs: [ServiceSpec] { services.flatMap { [$0.spec, $0.hook?.job].compactMap(\.self) } }
+}
+
+extension DeploymentPlan {
+    /// The positions of the services in the order of an execution without waits.
+    public var order: [Int] {
+        var ordered = services.indices.filter { services[$0].action == .remove }
+        var open = services.indices.filter { services[$0].action != .remove }
+        var names = Set(open.map { services[$0].name })
+        while case let count = open.count, count > 0 {
+            open.removeAll { index in
+                if services[index].dependencies.contains(where: { names.contains($0.service) }) { return false }
+                ordered.append(index)
+                names.remove(services[index].name)
+                return true
+            }
+            // A cycle, which fails the execution.
+            if open.count == count { break }
+        }
+        return ordered + open
+    }
 }
 
 /// One service of a ``DeploymentPlan``.
@@ -101,6 +127,15 @@ public struct PlannedService: Hashable, Sendable {
 }
 
 extension ServiceSpec {
+    /// The label with the image as the files name it. Docker's client sets it too.
+    public static let imageLabel = "com.docker.stack.image"
+    /// The label with the keys of `depends_on`, separated by commas.
+    public static let dependenciesLabel = "swarm.depends-on"
+    /// The label with the digest of the inputs of a commit's build.
+    public static let buildLabel = "swarm.stack.build"
+    /// The label, also of containers, with the settings that hold values of encrypted files.
+    public static let encryptedLabel = "swarm.stack.encrypted"
+
     public var withoutStaticAddresses: ServiceSpec {
         var spec = self
         for index in spec.task.networks.indices { spec.task.networks[index].address = nil }
@@ -119,6 +154,9 @@ extension DeploymentPlan: StructMessage {
         try coder.field(5, "counts_all_failures", &countsAllFailures)
         try coder.field(6, "origin", &origin)
         try coder.field(7, "manager", &manager)
+        try coder.list(8, "surplus_objects", &surplusObjects)
+        try coder.list(9, "created_objects", &createdObjects)
+        try coder.field(10, "starts_empty", &startsEmpty)
         coder.uses(.deployment, if: true)
     }
 }

@@ -203,6 +203,7 @@ public enum DeploymentLimits {
     public static let changedServices = 2000
     /// The client executes a larger plan itself.
     public static let plannedServices = 1000
+    public static let plannedObjects = 5000
     public static let planRequestBytes = 16 << 20
     /// For each list of names or texts in a plan.
     public static let planListBytes = 32 << 10

@@ -38,6 +38,10 @@ struct AuthorRights {
         return admitted + extras.prefix(max(0, StateLimits.changesPerTransaction - admitted.count))
     }
 
+    func requireAdministrator() throws(Failure) {
+        guard try caller().isAdministrator else { throw Failure(.permissionDenied, "only administrators may do that") }
+    }
+
     private func caller() throws(Failure) -> Caller {
         var rights: Rights =
             deployment.isOfAdministrator ? .administrator : .limited(deploy: [deployment.stack], view: [])

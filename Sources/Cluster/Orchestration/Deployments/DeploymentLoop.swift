@@ -93,6 +93,9 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
             if !deployment.isExecuting { silent.turn = .released }
             return [.update(silent)]
         }
+        if case let choice = deployment.emptyStart(in: tables, now: now, random: &random), !choice.isEmpty {
+            return choice
+        }
         let isDropped = isMutant("PLAN_ENDS_WITH_CLIENT") && deployment.client == .detached
         if deployment.isExecuting, !isDropped { return execute(deployment, &own, tables, now: now, random: &random) }
         guard
@@ -103,7 +106,8 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
             defer { own.watch = watch }
             return watch.verdict(on: deployment, in: tables, now: now)
         }
-        return DeploymentEnding(deployment, in: tables, now: now).step(verdict: verdict, random: &random)
+        let step = DeploymentEnding(deployment, in: tables, now: now).step(verdict: verdict, random: &random)
+        return PlanCleanup(deployment: deployment, tables: tables, now: now).completing(step, random: &random)
     }
 
     private func execute(

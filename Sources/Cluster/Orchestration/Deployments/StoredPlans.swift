@@ -106,6 +106,8 @@ extension DeploymentQueue {
         report.steps = former.steps.filter { [.service, .removal].contains($0.kind) }
             .map { StoredDeployment.Step($0.kind, $0.subject) }
         for index in plan.services.indices { try plan.services[index].rebase(on: tables) }
+        // The retry has not created them, and a further retry needs them.
+        plan.createdObjects = []
         return (report, plan)
     }
 }
@@ -141,8 +143,9 @@ extension PlannedService {
 extension DeploymentPlan {
     /// Each fits into a transaction. The first has the settings, also if there is no service.
     fileprivate var parts: [DeploymentPlan] {
-        var (parts, bytes) = ([self], 0)
+        var parts = [self]
         parts[0].services = []
+        var bytes = parts[0].estimatedBytes
         for service in services {
             let size = service.estimatedBytes
             if bytes > 0, bytes + size > StateLimits.estimatedTransactionBytes {

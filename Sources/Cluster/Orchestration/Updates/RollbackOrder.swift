@@ -3,9 +3,6 @@ import ClusterState
 import Primitives
 
 extension ServiceSpec {
-    /// Set by `swarmctl stack deploy`: a comma-separated list of the stack's services that this one waits for.
-    static let dependenciesLabel = "swarm.depends-on"
-
     /// The names as written; resolve them with ``namesakes(of:)``.
     fileprivate var dependencies: [Substring] {
         labels[ServiceSpec.dependenciesLabel]?.split(separator: ",") ?? []

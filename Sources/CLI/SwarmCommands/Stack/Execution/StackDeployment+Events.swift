@@ -17,7 +17,7 @@ struct Execution {
     /// The managers' warnings, by the name of a service that is yet to be written.
     var warnings: [String: [DaemonWarning]] = [:]
     /// The images that the hooks of the client's own execution ran with, by the names of their services.
-    var images: [String: StackDeployment.PinnedImage] = [:]
+    var images: [String: PinnedImage] = [:]
 
     func step(_ name: String) -> PlannedService? { machine.plan.services.first { $0.name == name } }
 
@@ -27,9 +27,9 @@ struct Execution {
 /// Prints the events and the waits of an execution, and explains its failure.
 extension StackDeployment {
     /// Plans the services, and has the leader execute the plan. If the cluster takes none, this client does.
-    mutating func deployServices(removing removals: [Docker.Service], sharers: Set<String>) async throws {
-        execution = try executionPlan(removing: removals, sharers: sharers)
-        await warnOfVolumes(in: execution, removing: removals)
+    mutating func deployServices(pruning surplus: [Docker.Service], sharers: Set<String>) async throws {
+        execution = try await executionPlan(pruning: surplus, sharers: sharers)
+        await warnOfVolumes(in: execution)
         var run = Execution(
             machine: DeploymentMachine(execution, stack: plan.name, timeout: try wait.limit()),
             printer: ProgressPrinter(isQuiet: wait.quiet))
@@ -130,7 +130,7 @@ extension StackDeployment {
             run.printer.show(
                 "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first)
             guard var failure = await run.data.failure(among: tasks, engine) else { return }
-            let service = job.Spec.Labels?[PreDeploy.label] ?? name
+            let service = job.Spec.Labels?[ServiceSpec.hookLabel] ?? name
             failure.message = "x-pre-deploy failed, so service \(service) was not changed: \(failure.message)"
             throw await endHook(job.ID, name, after: failure)
         case .dependencies(let lines, _):

@@ -77,10 +77,12 @@ extension StackDeployment {
         }
         request.Report = recorder.draftReport
         guard execution.services.count <= DeploymentLimits.plannedServices,
+            execution.surplusObjects.count + execution.createdObjects.count <= DeploymentLimits.plannedObjects,
             try DockerJSON.encode(request).count <= DeploymentLimits.planRequestBytes
         else {
             let limits =
-                "\(DeploymentLimits.plannedServices) services or \(DeploymentLimits.planRequestBytes >> 20) MiB"
+                "\(DeploymentLimits.plannedServices) services, \(DeploymentLimits.plannedObjects) other objects or "
+                + "\(DeploymentLimits.planRequestBytes >> 20) MiB"
             Console.warning(Self.withoutLeader("its plan has more than \(limits)"))
             return nil
         }

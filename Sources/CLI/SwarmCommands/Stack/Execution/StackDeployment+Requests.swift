@@ -7,12 +7,6 @@ import SwarmClient
 
 /// The client's shell of the ``DeploymentMachine``, for managers that take no plan: one request for each effect.
 extension StackDeployment {
-    /// An image pinned to the digest that a registry returned, or that a job ran with.
-    struct PinnedImage {
-        var name: String
-        var platforms: [Platform]
-    }
-
     mutating func executeHere(_ run: inout Execution) async throws {
         var conflicts = 0
         while true {
@@ -50,10 +44,24 @@ extension StackDeployment {
 
     /// The planner's decision on the service as it is now.
     private func decision(for step: PlannedService, isPlain: Bool) throws -> StackObjects.Step? {
-        guard let service = servicePlan(step.name) else { return nil }
-        return try objects.step(
-            for: isPlain ? objects.withoutAddresses(service) ?? service : service, resolution: resolution(for: service),
-            restarts: step.action == .restart)
+        guard var service = servicePlan(step.name) else { return nil }
+        for index in service.networks.indices where isPlain { service.networks[index].address = nil }
+        return try objects.step(for: service, resolution: resolution(for: service), restarts: step.action == .restart)
+    }
+
+    /// The planned givers that have not released their ports by an update of their own since.
+    private func portGivers(of step: PlannedService) throws -> [Docker.Service] {
+        guard let spec = step.spec, !step.portGivers.isEmpty else { return [] }
+        return try planner().portGivers(for: spec).names.compactMap(existing)
+    }
+
+    private mutating func refresh(_ services: [Docker.Service]) async throws {
+        for id in services.map(\.ID) {
+            guard let index = objects.services.firstIndex(where: { $0.ID == id }) else { continue }
+            let service = try await engine.get(["services", id], as: Docker.Service.self)
+            objects.services[index] = service
+            if requested[id] != nil { requested[id] = RequestedSpec(service) }
+        }
     }
 
     /// Returns if the machine can go on: after a concurrent change, or without static addresses.
@@ -110,8 +118,9 @@ extension StackDeployment {
 
     private func startHook(of step: PlannedService) async throws -> ServiceID? {
         guard let spec = step.spec, let job = step.hook?.job else { return nil }
+        let givers = try portGivers(of: step).compactMap { servicePlan($0.Spec.Name ?? "")?.spec }
         // Do not run the job if the managers would then reject the service.
-        if let refusal = await trial([spec] + portGivers(for: spec).specs, [])[spec.name]?.Refusal {
+        if let refusal = await trial([spec] + givers, [])[spec.name]?.Refusal {
             var failure = CommandFailure(refusal)
             failure.httpStatus = 400
             throw failure
@@ -150,8 +159,8 @@ extension StackDeployment {
         if let image = run.images[name] { spec = spec.running(image) }
         try await remember()
         attempted.insert(name)
-        let givers = portGivers(for: spec)
-        var query = givers.query + step.volumeGivers.map { ("volumesFrom", $0) }
+        let givers = try portGivers(of: step)
+        var query = givers.map { ("portsFrom", $0.ID) } + step.volumeGivers.map { ("volumesFrom", $0) }
         if !spec.task.writtenStores.isEmpty { query.append(("writersReviewed", "true")) }
         if leavesImageToManagers(name), spec.task.container.image != former?.Spec.TaskTemplate?.ContainerSpec?.Image {
             query.append(("resolveImage", "true"))
@@ -178,20 +187,11 @@ extension StackDeployment {
     }
 }
 
-extension StackDeployment.PinnedImage {
+extension PinnedImage {
     fileprivate init?(of service: Docker.Service) {
         guard let name = service.Spec.TaskTemplate?.ContainerSpec?.Image else { return nil }
         let platforms = service.Spec.TaskTemplate?.Placement?.Platforms ?? []
         self.init(
             name: name, platforms: platforms.map { Platform(architecture: $0.Architecture ?? "", os: $0.OS ?? "") })
-    }
-}
-
-extension ServiceSpec {
-    func running(_ image: StackDeployment.PinnedImage) -> ServiceSpec {
-        var spec = self
-        spec.task.container.image = image.name
-        spec.task.placement.platforms = image.platforms
-        return spec
     }
 }

@@ -30,7 +30,7 @@ struct VolumeRenaming: Hashable {
     ) -> [VolumeRenaming] {
         let added = wanted.filter { spec in !deployed.contains { $0.Name == spec.name } }
         func repository(_ image: String?) -> Substring {
-            (StackImage(image ?? "").name.split(separator: "/").last ?? "").prefix { $0 != ":" }
+            (TaggedImage(image ?? "").name.split(separator: "/").last ?? "").prefix { $0 != ":" }
         }
         return mounts.filter(\.Written).flatMap { former -> [VolumeRenaming] in
             let image = deployed.first { $0.Name == former.Service }?.TaskTemplate?.ContainerSpec?.Image

@@ -7,7 +7,7 @@ extension VolumeWriter {
     /// - Parameter volume: as ``VolumeSuccession`` names it.
     init(_ spec: Docker.ServiceSpec, of volume: String) {
         let sent = spec.TaskTemplate?.ContainerSpec
-        var container = ContainerSpec(image: StackImage(sent?.Image ?? "").name)
+        var container = ContainerSpec(image: TaggedImage(sent?.Image ?? "").name)
         (container.command, container.arguments) = (sent?.Command ?? [], sent?.Args ?? [])
         container.environment = sent?.Env ?? []
         let runsOnce = spec.Mode?.ReplicatedJob != nil || spec.Mode?.GlobalJob != nil

@@ -1,3 +1,4 @@
+import ClusterModel
 import Compose
 import Deploying
 import DockerSchema
@@ -38,7 +39,7 @@ extension StackDeployment {
                 guard clock.now - end >= .seconds(CommandLimits.jobRemovalSeconds) else { continue }
                 await removeJob(job.ID, job.Spec.Name ?? job.ID)
             }
-            let service = job.Spec.Labels?[PreDeploy.label] ?? ""
+            let service = job.Spec.Labels?[ServiceSpec.hookLabel] ?? ""
             printer.show(ConcurrentHook.progress(of: service), problems: [])
             if let limit, clock.now - start >= limit {
                 throw CommandFailure(
@@ -60,7 +61,7 @@ extension StackDeployment {
 
 extension Docker.Service {
     /// Whether this is an x-pre-deploy job.
-    var isPreDeploy: Bool { Spec.Labels?[PreDeploy.label] != nil }
+    var isPreDeploy: Bool { Spec.Labels?[ServiceSpec.hookLabel] != nil }
 }
 
 extension StackSnapshot {

@@ -1,9 +1,10 @@
 import ClusterModel
 import Compose
+import Deploying
 import DockerSchema
 import SwarmClient
 
-/// Previews a deployment: makes the same decisions, but changes nothing.
+/// Previews a deployment: describes the planner's steps, and changes nothing.
 extension StackDeployment {
     mutating func preview(prunes: Bool) async throws -> StackPreview {
         prunesServices = prunes
@@ -24,23 +25,21 @@ extension StackDeployment {
         preview.hasChangedPayload = !changedPayloads.isEmpty
         let removed = prunes ? surplusServices : []
         objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
-        var services = plan.inOrderOfDependencies
-        var (found, specs) = try previewServices(services)
-        var outcomes = await trial(specs, removed)
+        var planner = try planner()
+        var steps = planner.steps()
+        var outcomes = await trial(steps.changedSpecs, removed)
         // Like a deployment, retry without static addresses if the cluster rejects the service.
         var ignored: [String: String] = [:]
-        for index in services.indices {
-            let name = services[index].spec.name
-            guard let reason = outcomes[name]?.Refusal, let plain = objects.withoutAddresses(services[index]) else {
-                continue
-            }
-            services[index] = plain
+        for name in steps.map(\.name) {
+            guard let reason = outcomes[name]?.Refusal, planner.dropAddresses(of: name) else { continue }
             ignored[name] = "ipv4_address is ignored: \(reason)"
         }
         if !ignored.isEmpty {
-            (found, specs) = try previewServices(services)
-            outcomes = await trial(specs, removed)
+            steps = planner.steps()
+            outcomes = await trial(steps.changedSpecs, removed)
         }
+        let changed = Set(steps.changedSpecs.map(\.name))
+        var found = steps.map { describe($0, changed: changed) }
         for index in found.indices {
             found[index].trial = outcomes[found[index].name]
             if let note = ignored[found[index].name] { found[index].notes.append(note) }
@@ -54,7 +53,7 @@ extension StackDeployment {
         preview.note(review.handovers, prunes: prunes)
         // The trial reports most of these conflicts itself.
         if !preview.isRefused, let conflict = routeConflict(prunes: prunes) { preview.refusals.append(conflict) }
-        if prunes { preview.objects += try await previewRemovals(specs) }
+        if prunes { preview.objects += try await previewRemovals(steps.changedSpecs) }
         return preview
     }
 
@@ -63,10 +62,10 @@ extension StackDeployment {
         var future = self
         _ = future.previewObjects()
         let removed = prunes ? surplusServices : []
-        future.objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
+        var planner = try future.planner()
         // A static address is no obstacle where the deployment would go on without it.
-        let services = plan.inOrderOfDependencies.map { objects.withoutAddresses($0) ?? $0 }
-        let specs = try future.previewServices(services).specs.map(Docker.ServiceSpec.init)
+        for service in plan.services { planner.dropAddresses(of: service.spec.name) }
+        let specs = planner.steps().changedSpecs.map(Docker.ServiceSpec.init)
         let refused = try await engine.refusals(of: specs, removing: removed, before: "nothing was deployed")
         let refusals = refused.map { name, reason in
             let modes = [objects.services.first { $0.Spec.Name == name }?.Spec, specs.first { $0.Name == name }]
@@ -149,43 +148,30 @@ extension StackDeployment {
 
     // MARK: Services
 
-    /// - Returns: the preview of each service, and the specs of those that would be created or updated.
-    private func previewServices(
-        _ services: [ServicePlan]
-    ) throws -> (services: [StackPreview.Service], specs: [ServiceSpec]) {
-        var found: [StackPreview.Service] = []
-        var specs: [ServiceSpec] = []
-        func fields(_ spec: Docker.ServiceSpec) -> SpecFields { SpecFields(spec, network: objects.networkName) }
-        for decision in try decisions(for: services) {
-            let service = decision.service
-            var preview = StackPreview.Service(name: service.spec.name, action: .none)
-            switch decision.step {
-            case .create(let spec):
-                preview.action = .create
-                preview.changes = fields(Docker.ServiceSpec(spec)).chosen
-                if let notice = StandbyNotice.text(of: spec, nil) { preview.notes.append(notice) }
-                specs.append(spec)
-            case .update(let existing, let spec):
-                preview.action = .update
-                preview.changes = fields(existing.Spec).changes(to: fields(Docker.ServiceSpec(spec)))
-                if let notice = StandbyNotice.text(of: spec, existing.Spec) { preview.notes.append(notice) }
-                if existing.isPaused { preview.notes.append("its paused update continues") }
-                if decision.restarts {
-                    preview.notes.append(
-                        decision.restartedBy.map { "restarted, because \($0) changes" } ?? "runs again (--run-jobs)")
-                }
-                specs.append(spec)
-            case .keep(let existing, _):
-                if existing.isExhausted {
-                    preview.notes.append("replicas that have used up their restarts start again")
-                }
+    /// - Parameter changed: the names of the services that the plan changes.
+    private func describe(_ step: PlannedService, changed: Set<String>) -> StackPreview.Service {
+        var preview = StackPreview.Service(name: step.name, action: .none)
+        let former = existing(step.name)
+        guard step.action.isChange, let spec = step.spec else {
+            if former?.isExhausted == true {
+                preview.notes.append("replicas that have used up their restarts start again")
             }
-            if preview.action != .none, let hook = service.preDeploy {
-                preview.notes.append("x-pre-deploy runs first: \(hook.title)")
-            }
-            found.append(preview)
+            return preview
         }
-        return (found, specs)
+        let fields = SpecFields(Docker.ServiceSpec(spec), network: objects.networkName)
+        preview.action = step.action == .create ? .create : .update
+        preview.changes =
+            former.map { SpecFields($0.Spec, network: objects.networkName).changes(to: fields) } ?? fields.chosen
+        if let notice = StandbyNotice.text(of: spec, former?.Spec) { preview.notes.append(notice) }
+        if former?.isPaused == true { preview.notes.append("its paused update continues") }
+        if step.action == .restart {
+            let cause = step.procedure?.dependencies.first {
+                $0.restarts && changed.contains("\(plan.name)_\($0.service)")
+            }
+            preview.notes.append(cause.map { "restarted, because \($0.service) changes" } ?? "runs again (--run-jobs)")
+        }
+        if let hook = step.hook { preview.notes.append("x-pre-deploy runs first: \(hook.title)") }
+        return preview
     }
 
     /// Asks the managers for a trial placement. Returns the outcomes by service name; empty if the request fails.
@@ -205,20 +191,6 @@ extension StackDeployment {
     }
 }
 
-extension StackPlan {
-    /// The services sorted after their dependencies, otherwise by name.
-    var inOrderOfDependencies: [ServicePlan] {
-        var ordered: [ServicePlan] = []
-        var done: Set<String> = []
-        var left = services
-        while !left.isEmpty {
-            let ready = left.filter { $0.dependencies.allSatisfy { done.contains($0.service) } }
-            // Unreachable, because plans have no cycles.
-            guard !ready.isEmpty else { return ordered + left }
-            ordered += ready
-            done.formUnion(ready.map(\.key))
-            left.removeAll { done.contains($0.key) }
-        }
-        return ordered
-    }
+extension [PlannedService] {
+    fileprivate var changedSpecs: [ServiceSpec] { filter(\.action.isChange).compactMap(\.spec) }
 }

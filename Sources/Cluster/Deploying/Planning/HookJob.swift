@@ -1,18 +1,15 @@
-import ClusterModel
-import Compose
+public import ClusterModel
+import Primitives
 
-extension PreDeploy {
-    /// The label of the job's service. Its value is the name of the service that the job runs for.
-    static let label = ServiceSpec.hookLabel
-
+extension ServiceProcedure.Hook {
     /// Returns the job to run before `spec` is applied. It has the tasks' configuration, but no ports or aliases, and
     /// does not take a task's reservations or place on a node.
     ///
     /// - Parameter hasTasks: whether the service already runs, so that its volumes are on its tasks' nodes.
-    func job(for spec: ServiceSpec, hasTasks: Bool) -> ServiceSpec {
-        var labels = [PreDeploy.label: spec.name]
-        labels[StackLabels.namespace] = spec.stack
-        labels[StackLabels.encrypted] = spec.labels[StackLabels.encrypted]
+    public func job(for spec: ServiceSpec, hasTasks: Bool) -> ServiceSpec {
+        var labels = [ServiceSpec.hookLabel: spec.name]
+        labels[ClusterTask.stackLabel] = spec.stack
+        labels[ServiceSpec.encryptedLabel] = spec.labels[ServiceSpec.encryptedLabel]
         labels[SharingGroup.label] = spec.labels[SharingGroup.label]
         if spec.isSticky, hasTasks { labels[Affinity.with.label] = spec.name }
         var task = spec.task
@@ -20,7 +17,7 @@ extension PreDeploy {
         task.reservations = Resources()
         task.restart = RestartPolicy(condition: .none)
         task.placement.maxReplicasPerNode = 0
-        if image != nil { task.placement.platforms = [] }
+        if !image.isEmpty { task.placement.platforms = [] }
         task.networks = task.networks.map { NetworkAttachmentSpec(network: $0.network) }
         // The job needs a log, whose last lines are shown if it fails.
         if task.logDriver?.name == "none" { task.logDriver = nil }
@@ -36,14 +33,14 @@ extension PreDeploy {
     private func container(for service: ContainerSpec) -> ContainerSpec {
         var container = service
         container.arguments = command
-        if let image {
+        if !image.isEmpty {
             container.image = image
             // The entrypoint, user and working directory were meant for the service's own image.
             (container.command, container.user, container.workingDirectory) = ([], "", "")
         }
         if !entrypoint.isEmpty { container.command = entrypoint }
-        let added = Set(environment.map(PreDeploy.key))
-        container.environment = container.environment.filter { !added.contains(PreDeploy.key($0)) } + environment
+        let added = Set(environment.map(Self.key))
+        container.environment = container.environment.filter { !added.contains(Self.key($0)) } + environment
         // Backups and standby copies belong to the service, not to its job.
         for index in container.mounts.indices {
             guard case .volume(let name, let copies, var definition) = container.mounts[index].source else { continue }

@@ -1,0 +1,106 @@
+public import ClusterModel
+import Primitives
+
+/// Decides whether a service already is as the files describe it.
+public struct SpecComparison {
+    /// The AppArmor profiles that would have no effect in the cluster as it is now.
+    public var idleProfiles: Set<String> = []
+    private let stored: (ServiceSpec) -> ServiceSpec?
+
+    /// - Parameter stored: gives a spec the defaults that the API gives it; nil if the API would refuse it.
+    public init(stored: @escaping (ServiceSpec) -> ServiceSpec? = { $0 }) { self.stored = stored }
+
+    /// - Parameter restarts: whether to replace its tasks even if nothing has changed.
+    /// - Returns: the spec to send, and whether it is an update.
+    public func compare(_ wanted: WantedService, with present: PresentService, restarts: Bool)
+        -> (spec: ServiceSpec, isChange: Bool)
+    {
+        let former = present.spec
+        var desired = wanted.spec(continuing: former)
+        if restarts { desired.task.forceUpdate += 1 }
+        var kept = withoutMinorChanges(desired, of: wanted, from: former)
+        // The containers' list of decrypted settings, which 0.5.0 did not store, waits until they are replaced anyway.
+        let label = ServiceSpec.encryptedLabel
+        if !restarts, former.task.container.labels[label] == nil,
+            kept.task.container.labels.removeValue(forKey: label) != nil,
+            former.task.container == stored(kept)?.task.container
+        {
+            desired.task.container.labels[label] = nil
+        }
+        return present.isPaused || !present.isWhole || !holds(former, kept) ? (desired, true) : (kept, false)
+    }
+
+    /// Takes back the differences that alone cause no update, which would run jobs and hooks again.
+    private func withoutMinorChanges(_ spec: ServiceSpec, of wanted: WantedService, from former: ServiceSpec)
+        -> ServiceSpec
+    {
+        var kept = spec
+        // The group's label only places new tasks.
+        for label in [ServiceSpec.folderLabel, SharingGroup.label] { kept.labels[label] = former.labels[label] }
+        // Running tasks get a new `container_name` without an update.
+        for (index, place) in spec.task.networks.enumerated() where wanted.containerNameNetworks.contains(place.network)
+        {
+            let known = former.task.networks.first { $0.network == place.network }
+            if let name = place.aliases.last, known?.aliases.contains(name) == false {
+                kept.task.networks[index].aliases.removeLast()
+            }
+        }
+        // Other inputs of a build have led to the same image.
+        if kept.task.container.image == former.task.container.image {
+            kept.labels[ServiceSpec.buildLabel] = former.labels[ServiceSpec.buildLabel]
+        }
+        // Older versions did not store a profile without effect.
+        if former.task.container.host.appArmorProfile.isEmpty,
+            idleProfiles.contains(kept.task.container.host.appArmorProfile)
+        {
+            kept.task.container.host.appArmorProfile = ""
+        }
+        return kept
+    }
+
+    /// Services from older versions lack the labels of dependencies and volumes, and get them with their next change.
+    private func holds(_ current: ServiceSpec, _ desired: ServiceSpec) -> Bool {
+        guard var wanted = stored(desired) else { return false }
+        if current.labels[ServiceSpec.dependenciesLabel] == nil { wanted.labels[ServiceSpec.dependenciesLabel] = nil }
+        if current == wanted { return true }
+        let hasLabels = current.task.container.mounts.contains { $0.volume?.labels.isEmpty == false }
+        let hasPolicies = wanted.task.container.mounts.contains { $0.volume?.policyLabels.isEmpty == false }
+        return !hasLabels && !hasPolicies && wanted.task.removeVolumeLabels() && current == wanted
+    }
+}
+
+extension WantedService {
+    /// The spec with the settings of the running service that the files leave open.
+    public func spec(continuing former: ServiceSpec) -> ServiceSpec {
+        var spec = spec
+        spec.task.forceUpdate = former.task.forceUpdate
+        // The file only sets the initial replica count.
+        if spec.isAutoscaled, case .replicated(let count) = former.mode, count > 0 { spec.mode = former.mode }
+        // Clients may know the virtual IP, or rely on the tasks' addresses.
+        if !choosesEndpointMode {
+            spec.endpointMode = former.endpointMode
+            spec.labels[StableNames.label] = former.labels[StableNames.label]
+        }
+        spec.task.container.mounts = spec.task.container.mounts.spelled(as: former.task.container.mounts)
+        return spec.running(image(continuing: former))
+    }
+
+    private func image(continuing former: ServiceSpec) -> PinnedImage {
+        var own = PinnedImage(name: spec.task.container.image, platforms: spec.task.placement.platforms)
+        let stored = former.task.container.image
+        let (current, asked) = (TaggedImage(stored), TaggedImage(own.name))
+        guard current.isMeant(by: asked) else {
+            // The tag has moved: take the new digest, but keep the stored spelling of the name.
+            if current.name == asked.name, let digest = asked.digest {
+                own.name = "\(stored.prefix { $0 != "@" })@\(digest)"
+            }
+            return own
+        }
+        // Without a lookup, the label must show that the files named the same image last time: another command may have
+        // changed the service's image since.
+        guard asked.digest != nil || isImageLookedUp || former.labels[ServiceSpec.imageLabel] == own.name else {
+            return own
+        }
+        return PinnedImage(name: stored, platforms: former.task.placement.platforms)
+    }
+}
