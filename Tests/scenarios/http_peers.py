@@ -12,6 +12,7 @@ DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
 END_STREAM, ACK, END_HEADERS = 1, 1, 4
 INITIAL_WINDOW_SIZE, DEFAULT_WINDOW, FRAME_BYTES = 4, 65535, 16384
 STATUS_200 = b"\x88"
+GRPC_STATUS = b"\0\x0bgrpc-status\x015"
 LARGE_BYTES = 4_000_000
 
 
@@ -24,6 +25,8 @@ class Connection:
         # The window updates less the bytes sent, by stream. Stream 0 is the connection.
         self.balance: dict[int, int] = collections.defaultdict(int)
         self.received: dict[int, asyncio.Queue[bytes | None]] = collections.defaultdict(asyncio.Queue)
+        # Each stream's headers and trailers, and whether they end it.
+        self.blocks: dict[int, list[tuple[bytes, bool]]] = collections.defaultdict(list)
         self.changed = asyncio.Event()
         self.stream_ids = itertools.count(1, 2)
         self.frame(SETTINGS, 0, 0)
@@ -46,6 +49,7 @@ class Connection:
                 self.frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", len(payload)))
                 self.received[stream].put_nowait(payload)
             elif kind == HEADERS:
+                self.blocks[stream].append((payload, bool(flags & END_STREAM)))
                 yield stream, payload
             if kind in (DATA, HEADERS) and flags & END_STREAM:
                 self.received[stream].put_nowait(None)
@@ -85,9 +89,22 @@ class Connection:
 
 
 async def serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Echoes at /echo, and sends LARGE_BYTES at /large. Other paths get the port that identifies the connection."""
+    """Echoes at /echo, and sends LARGE_BYTES at /large. Other paths get the port that identifies the connection.
+
+    /failed answers with headers only, /sized with the request's headers, their length and trailers, and /silent never.
+    """
 
     async def answer(stream: int, block: bytes) -> None:
+        if b"/silent" in block:
+            return
+        if b"/failed" in block:
+            connection.frame(HEADERS, END_HEADERS | END_STREAM, stream, STATUS_200 + GRPC_STATUS)
+            return
+        if b"/sized" in block:
+            connection.frame(HEADERS, END_HEADERS, stream, STATUS_200 + b"\0\x0econtent-length\x03999")
+            await connection.send(stream, block.ljust(999), ends=False)
+            connection.frame(HEADERS, END_HEADERS | END_STREAM, stream, GRPC_STATUS)
+            return
         connection.frame(HEADERS, END_HEADERS, stream, STATUS_200)
         if b"/echo" in block:
             async for chunk in connection.chunks(stream):

@@ -25,7 +25,7 @@ ROUTES = [
     {"host": "api.test", "path": "/api"},
     *({"host": "guarded.test", "path": path, "allow": OFFICE} for path in GUARDED),
 ]
-STREAM_ROUTES = [{"host": "grpc.test", "certificate": "own"}, {"host": "h2c.test"}]
+STREAM_ROUTES = [{"host": "grpc.test", "certificate": "own"}, {"host": "h2c.test"}, {"host": "shut.test", "allow": OFFICE}]
 FILES = [".#draft", ".?x", ".;x", ". ", "...", ".git/config", "a;b/c", "100%", "%41", "a b", "café", "a\\b", "a;b\\c"]
 # Some program reads these as `..`.
 CLIMBING_FILES = ["..#x", "..;x", ".. ", "%2e%2e", "a/../b"]
@@ -117,17 +117,57 @@ class FrontDoor(LabCase):
 
         asyncio.run(call())
 
-    def test_other_hosts_keep_their_window_for_uploads(self) -> None:
-        async def window() -> int:
-            async with self.connect("https", "tls.test") as connection:
-                stream = connection.request("https", "tls.test", "/", has_body=True)
+    def test_an_unread_request_holds_up_no_other_stream(self) -> None:
+        async def call() -> None:
+            async with self.connect("https", "grpc.test") as connection:
+                await connection.send(connection.request("https", "grpc.test", "/silent", True), bytes(2_000_000))
+                other = connection.request("https", "grpc.test", "/large")
+                self.assertEqual(len(await connection.read(other)), LARGE_BYTES)
+
+        asyncio.run(call())
+
+    async def open_call(self, host: str, path: str) -> tuple[bytes, list[tuple[bytes, bool]]]:
+        """The body and the header blocks of the answer to a request that has not ended."""
+        async with self.connect("http", host) as connection:
+            stream = connection.request("http", host, path, has_body=True)
+            return await connection.read(stream), connection.blocks[stream]
+
+    def test_a_stream_keeps_its_guards_headers_and_trailers(self) -> None:
+        self.assertIn(b"403", asyncio.run(self.open_call("shut.test", "/sized"))[0])
+        _, ((head, ends),) = asyncio.run(self.open_call("h2c.test", "/failed"))
+        self.assertEqual((head, ends), (http_peers.STATUS_200 + http_peers.GRPC_STATUS, True))
+        seen, ((head, _), (trailers, _)) = asyncio.run(self.open_call("h2c.test", "/sized?a=%20"))
+        self.assertEqual((head[-3:], trailers), (b"999", http_peers.GRPC_STATUS))
+        self.assertNotIn(b"spool", seen + head)
+        self.assertEqual((seen.count(b"/sized?a=%20"), seen.count(self.host_address.encode())), (1, 2))
+
+    def test_scaling_to_and_from_zero_needs_no_reload(self) -> None:
+        def configuration() -> str:
+            return self.on("n1", "sh", "-c", "ls -d /run/swarm/network/http/files-*").text
+
+        before = configuration()
+        self.swarmctl("service", "scale", "door_web=0")
+        self.assertIn(" 503 ", self.curl("http://site.test/", "--max-time", "20"))
+        stopped = configuration()
+        # A proxy that is loaded meanwhile must hold requests later too.
+        self.swarmctl("service", "update", "--label-add=swarm.http.headers=A: b", "door_tls")
+        eventually(lambda: self.assertIn("a: b", self.curl("https://tls.test/")))
+        self.swarmctl("service", "scale", "door_web=1")
+        self.assertEqual((self.get("site.test", "/")[0], stopped), (200, before))
+        self.assertNotIn("WARNING", self.swarmctl("http", "ls").output.upper())
+
+    def test_all_hosts_have_a_large_window_for_uploads(self) -> None:
+        async def window(host: str) -> int:
+            async with self.connect("https", host) as connection:
+                stream = connection.request("https", host, "/silent", has_body=True)
                 await connection.send(stream, b"x", ends=False)
                 while connection.balance[stream] < 0:
                     connection.changed.clear()
                     await connection.changed.wait()
                 return connection.peer_window + connection.balance[stream]
 
-        self.assertGreaterEqual(asyncio.run(window()), 1 << 20)
+        for host in ("tls.test", "grpc.test"):
+            self.assertGreaterEqual(asyncio.run(window(host)), 1 << 20, host)
 
     def test_many_and_large_headers_pass(self) -> None:
         headers = self.write("headers", "".join(f"Cookie: {number}=x\nX-{number}: x\n" for number in range(500)))
@@ -182,6 +222,8 @@ class FrontDoor(LabCase):
             return sorted(tuple(map(line.get, fields)) for line in lines() if line["host"] != "site.test")
 
         self.becomes(logged, [(version, "tls.test", "/logged", 200, self.host_address) for version in ("1.1", "2.0")])
+        asyncio.run(self.open_call("h2c.test", "/failed"))
+        self.becomes(lambda: [str(line["task"])[-5:] for line in lines() if line["path"] == "/failed"], [f":{HTTP2_PORT}"])
 
     def test_streams_reuse_connections_without_sharing_them(self) -> None:
         async def count_connections() -> int:
@@ -199,3 +241,11 @@ class FrontDoor(LabCase):
         )
         self.assertLess(asyncio.run(count_connections()), 25)
         self.test_an_unread_response_holds_up_no_other_stream()
+
+    def test_the_search_for_the_client_ends_at_an_entry_that_is_no_address(self) -> None:
+        def answer(entries: str) -> str:
+            return self.curl("http://guarded.test/admin/", f"-HX-Forwarded-For: {entries}")
+
+        self.swarmctl("http", "set", "--trusted-proxy", self.host_address)
+        eventually(lambda: self.assertIn(" 200 ", answer(f"192.0.2.7, {self.host_address}")))
+        self.assertIn(" 403 ", answer("192.0.2.7, unknown"))

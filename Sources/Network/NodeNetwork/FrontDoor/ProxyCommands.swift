@@ -4,7 +4,7 @@ import Primitives
 enum ProxyCommands {
     static let showServers = "show servers state"
     static let showNodes = "show acl \(ProxyConfiguration.nodesFile)"
-    static let showProxies = "show stat -1 3 -1"
+    static let showProxies = "show stat"
     static let showServerCounters = "show stat -1 4 -1"
     static let showFailedCalls = "show table \(ProxyConfiguration.failedCallsTable)"
     static let showHold = "show table \(ProxyConfiguration.holdTable)"
@@ -13,20 +13,26 @@ enum ProxyCommands {
     /// call deletes it, and tries again if it still has connections.
     ///
     /// - Parameter state: the answer to ``showServers``.
-    static func changes(from state: String, to servers: [String: [ProxyPlan.Server]]) -> (
-        needed: [String], tidying: [String]
-    ) {
+    static func changes(from state: String, to plan: ProxyPlan) -> (needed: [String], tidying: [String]) {
+        let holds = Dictionary(plan.routes.map { ($0.backend, $0.holds) }) { first, _ in first }
+        var needed: [String] = []
         var isEnabled: [String: Bool] = [:]
         var retired: Set<String> = []
         for line in state.split(separator: "\n") where !line.hasPrefix("#") {
             let fields = line.split(separator: " ")
-            guard fields.count > 9, fields[3] != ProxyConfiguration.holdServer else { continue }
+            guard fields.count > 9, fields[3] != ProxyConfiguration.spoolServer else { continue }
             let name = "\(fields[1])/\(fields[3])"
+            if fields[3] == ProxyConfiguration.holdServer {
+                // The operational state, because the administrative one remembers `disabled` from the configuration.
+                if let wanted = holds[String(fields[1])], wanted == (fields[5] == "0") {
+                    needed.append("\(wanted ? "enable" : "disable") server \(name)")
+                }
+                continue
+            }
             isEnabled[name] = fields[6] == "0"
             if fields[6] != "0", Int(fields[9]) ?? 0 >= ProxyLimits.deletionSeconds { retired.insert(name) }
         }
-        var needed: [String] = []
-        for (backend, servers) in servers.sorted(by: { $0.key < $1.key }) {
+        for (backend, servers) in plan.servers.sorted(by: { $0.key < $1.key }) {
             for server in servers {
                 let name = "\(backend)/\(server)"
                 let known = isEnabled.removeValue(forKey: name)
@@ -45,7 +51,7 @@ enum ProxyCommands {
     /// - Parameter servers: the answer to ``showServerCounters``.
     /// - Returns: nil if no disabled server has a connection left.
     static func sweep(_ servers: ProxyStatistics) -> [String]? {
-        let disabled = servers.rows.filter(\.isDisabled)
+        let disabled = servers.rows.filter { $0.isDisabled && $0.server != ProxyConfiguration.holdServer }
         let idle = disabled.filter { $0["idle_conn_cur"] > 0 || $0["safe_conn_cur"] > 0 }
         guard !idle.isEmpty || disabled.contains(where: { $0["scur"] > 0 }) else { return nil }
         return idle.flatMap { row in ["drain", "maint"].map { "set server \(row.proxy)/\(row.server) state \($0)" } }

@@ -47,10 +47,7 @@ extension ProxyConfiguration {
         let reuse = settings.usesHTTP2 ? " max-reuse 0" : ""
         let hold = "server \(Self.holdServer) \(holdAddress(of: route))\(reuse) backup"
         section("backend \(route.backend)")
-        if route.holds {
-            add(hold)
-            add(Self.releaseRules)
-        }
+        lines.append(.switched(hold, isEnabled: route.holds))
         if let rate = settings.rate {
             add(
                 "stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s "
@@ -61,7 +58,7 @@ extension ProxyConfiguration {
         if route.canary != nil {
             section("backend \(route.canaryBackend)")
             // A request whose canary has vanished reaches the other tasks this way.
-            if route.holds { add("\(hold) maxconn \(ProxyLimits.descriptors)") }
+            add("\(hold) maxconn \(ProxyLimits.descriptors)")
             addRules(of: route)
             lines.append(.servers(route.canaryBackend))
         }
@@ -72,6 +69,8 @@ extension ProxyConfiguration {
 
     private mutating func addRules(of route: ProxyPlan.Route) {
         let settings = route.settings
+        if settings.usesHTTP2 { addDirectCallRules() }
+        add(Self.releaseRules)
         confinePath(to: route)
         addSlashRule(of: route)
         confineTargetHeaders(to: route)
@@ -92,6 +91,8 @@ extension ProxyConfiguration {
                 add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
             }
         }
-        if settings.usesHTTP2 { addSlotRules(of: route) }
+        guard settings.usesHTTP2 else { return }
+        addSlotRules(of: route)
+        addSpoolRules()
     }
 }

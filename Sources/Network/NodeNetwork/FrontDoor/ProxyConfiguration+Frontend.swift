@@ -27,8 +27,7 @@ extension ProxyConfiguration {
         ambiguity = RouteOverlaps(plan.routes, backends)
         section("frontend door")
         addListeners()
-        addWindowRules(backends)
-        if plan.door.settings.hasAccessLog { add(hasHTTP2Tasks ? AccessLogFormat.tcpModeRules : AccessLogFormat.rules) }
+        if plan.door.settings.hasAccessLog { add(AccessLogFormat.rules) }
         addClient()
         add(
             """
@@ -99,9 +98,11 @@ extension ProxyConfiguration {
             http-request set-var(txn.scheme) str(https) if { src \(trusted) } { req.hdr(x-forwarded-proto) -i https }
             """)
         for hop in 1...ProxyLimits.trustedHops {
+            // An entry that is no address ends the search: the client may have written those before it.
+            let senders = ["src"] + (1..<hop).map { "req.hdr_ip(x-forwarded-for,-\($0))" }
             add(
-                "http-request set-var(txn.client) req.hdr_ip(x-forwarded-for,-\(hop)) "
-                    + "if { var(txn.client) -m ip \(trusted) }")
+                "http-request set-var(txn.client) req.hdr_ip(x-forwarded-for,-\(hop)) if "
+                    + senders.map { "{ \($0) \(trusted) }" }.joined(separator: " "))
         }
     }
 
@@ -196,7 +197,7 @@ extension ProxyConfiguration {
     }
 
     /// The converter from a host to the wildcard that covers it.
-    static let toWildcard = #"regsub("^[^.]+",*)"#
+    private static let toWildcard = #"regsub("^[^.]+",*)"#
 
     /// Routes the paths that have no other reading than in another letter case.
     private mutating func addPlainPathRules(_ paths: String) {

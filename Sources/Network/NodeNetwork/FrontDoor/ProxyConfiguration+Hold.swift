@@ -3,15 +3,16 @@ import ClusterModel
 /// The frontends in which requests wait for a task.
 ///
 /// A backend without tasks sends its requests to its hold frontend, and gets them back when their wait ends. The
-/// frontend is a backup server, so that this includes requests that the last task has refused.
+/// frontend is a backup server, so that this includes requests that the last task has refused. It is disabled
+/// while the service has 0 replicas.
 extension ProxyConfiguration {
     /// The table whose only entry counts the held requests of all routes: the open ones, and the total in `gpc0`.
     static let holdTable = "hold"
     /// Part of the alert that HAProxy prints when a client's disconnect interrupts a script.
     static let scriptAlert = "Lua function '"
 
-    /// Releases a request once its backend has a server. A worker that is being replaced learns of none, so it passes
-    /// the request on to its successor.
+    /// Releases a request once its backend has a server, or holds no more. A worker that is being replaced learns of
+    /// neither, so it passes the request on to its successor.
     ///
     /// HAProxy 2.6 cannot wake a Lua action, so requests poll. They take turns, which limits the polls of all together,
     /// and share the backend's statistics, which are the expensive part.
@@ -21,12 +22,13 @@ extension ProxyConfiguration {
           return now.sec * 1000 + now.usec // 1000
         end
         local polls = {}
-        local function has_server(name, now)
+        local function has_ended(name, now)
           local tick = now // \(ProxyLimits.firstHoldPollMilliseconds)
           if not polls[name] or polls[name].tick ~= tick then
-            polls[name] = { tick = tick, has_server = core.backends[name]:get_stats()["act"] > 0 }
+            local servers = core.backends[name]:get_stats()
+            polls[name] = { tick = tick, has_ended = servers["act"] > 0 or servers["bck"] == 0 }
           end
-          return polls[name].has_server
+          return polls[name].has_ended
         end
         local gap, turn = 1000 / \(ProxyLimits.holdPollsPerSecond), 0
         core.register_action("hold", { "http-req" }, function(txn, name)
@@ -37,7 +39,7 @@ extension ProxyConfiguration {
             turn = math.min(math.max(turn, now) + gap, now + gap * \(ProxyLimits.heldRequests))
             core.msleep(math.floor(math.min(math.max(pause, turn - now), deadline - now)))
             now, pause = milliseconds(), math.min(pause + 0.5, \(ProxyLimits.holdPollMilliseconds))
-            if has_server(name, now) or txn.f:stopping() == 1 then return txn:set_var("txn.held", "released") end
+            if has_ended(name, now) or txn.f:stopping() == 1 then return txn:set_var("txn.held", "released") end
           end
         end, 1)
         """
@@ -46,7 +48,7 @@ extension ProxyConfiguration {
     mutating func addHoldFrontends() {
         section("backend \(Self.holdTable)")
         add("stick-table type integer size 1 store conn_cur,gpc0")
-        for route in plan.routes where route.holds {
+        for route in plan.routes {
             section("frontend \(route.holdFrontend)")
             add(
                 """

@@ -9,6 +9,8 @@ struct ProxyConfiguration: Sendable {
         case text(String)
         /// The servers of a backend.
         case servers(String)
+        /// A server that is enabled and disabled without a reload.
+        case switched(String, isEnabled: Bool)
     }
 
     /// The variables that name the listening sockets of ports 80 and 443.
@@ -40,6 +42,7 @@ struct ProxyConfiguration: Sendable {
         }
         addFrontend()
         addHoldFrontends()
+        addSpoolFrontend()
         addAuthListeners()
         addFailedCalls()
         addSlotTable()
@@ -52,6 +55,8 @@ struct ProxyConfiguration: Sendable {
         lines.flatMap { line -> [String] in
             switch line {
             case .text(let text): [text]
+            case .switched(let server, let isEnabled):
+                ["    " + server + (withServers && !isEnabled ? " disabled" : "")]
             case .servers(let backend):
                 (withServers ? plan.servers[backend] ?? [] : []).map { "    server \($0) \($0) \($0.options)" }
             }

@@ -234,14 +234,14 @@ final class ProxyControl: Sendable {
 
     private func changeServers(to plan: ProxyPlan) throws {
         let (needed, tidying) = ProxyCommands.changes(
-            from: try process.ask([ProxyCommands.showServers]), to: plan.servers)
+            from: try process.ask([ProxyCommands.showServers]), to: plan)
         let answers = try process.ask(needed + tidying)
         process.clearLog()
         if plan.door.isEntry {
             try process.ask(ProxyCommands.changes(from: try process.ask([ProxyCommands.showNodes]), to: plan.nodes))
         }
         if needed.isEmpty { return }
-        let left = ProxyCommands.changes(from: try process.ask([ProxyCommands.showServers]), to: plan.servers).needed
+        let left = ProxyCommands.changes(from: try process.ask([ProxyCommands.showServers]), to: plan).needed
         if let command = left.first {
             throw Failure(.internal, "the proxy has not executed `\(command)`: \(answers.stripped)")
         }
