@@ -201,6 +201,18 @@ import Testing
         #expect(lifts("web", alias: "web", hostname: "example.com") == [Allowance(.alias, "example.com")])
     }
 
+    @Test func aGuestGetsNoHostNameOfTheOwnersReplicas() throws {
+        var teams = try TwoTeams()
+        try teams.allow(Allowance(.network, "blog_net"))
+        for (key, hostname) in [("members", "M{{.Task.Slot}}"), ("agent", "{{.Node.Hostname}}")] {
+            let spec = TwoTeams.spec("blog", key).joining(TwoTeams.foreign, as: key)
+            try teams.write(spec.with { ($0.mode, $0.task.container.hostname) = (.replicated(3), hostname) }, by: .root)
+        }
+        func guest(_ key: String) -> ServiceSpec { TwoTeams.spec("shop", key).joining(TwoTeams.foreign, as: key) }
+        #expect(teams.lifts(guest("m3")) == [Allowance(.alias, "m3")])
+        #expect(teams.lifts(guest("mail")) == [])
+    }
+
     @Test func aHostNameIsCheckedForAllTasks() throws {
         var teams = try TwoTeams()
         try teams.allow(Allowance(.network, "blog_net"))

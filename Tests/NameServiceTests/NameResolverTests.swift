@@ -167,6 +167,16 @@ import Testing
         #expect(try found("kafka.other", in: [table]) == nil)
     }
 
+    @Test(arguments: [("pg", 1), ("team", 2), ("", 2)] as [(String, UInt8)])
+    func `A host name of the client's stack wins over another stack's service`(stack: String, host: UInt8) throws {
+        let member = NameTable.Entry(
+            address: IPv4Address(10, 0, 0, 1), service: "pg_db", task: "pg_db.1.x", aliases: [], isServing: true,
+            ownNames: ["db1"], stack: "pg")
+        let other = NameTable.Service(
+            name: "team_db1", aliases: ["db1"], stack: "team", virtualIPs: [IPv4Address(10, 0, 0, 2)])
+        #expect(try found("db1", in: [NameTable([member], services: [other])], stack: stack) == [host])
+    }
+
     /// A task that bootstraps from its peers' names, and is ready only after reaching them, must be able to start.
     @Test func `r41 An unready task is in the tasks name of its service, but not in the service name`() throws {
         func entry(_ host: UInt8, isServing: Bool) -> NameTable.Entry {

@@ -43,7 +43,7 @@ extension StackReader {
         var holders: [String: [String: String]] = [:]
         for service in services {
             for use in service.networks {
-                for name in use.aliases + [service.spec.name, service.spec.task.container.hostname] {
+                for name in use.aliases + [service.spec.name] + service.spec.replicaHostnames {
                     holders[use.network, default: [:]][name.lowercased()] = service.key
                 }
             }

@@ -138,17 +138,36 @@ extension StackObjects {
         let isAdded = lacksContainerName(service, in: use)
         // A stack's tasks prefer its own names, so running ones would lose a service in any of their networks.
         let networks = isAdded ? plan.networks.map(\.name) : [use.network]
+        let neighbours = others.filter { aliases(of: $0, in: use.network) != nil }
         let holder = others.first { other in
-            let shared = networks.compactMap { aliases(of: other, in: $0) }
-            if shared.isEmpty { return false }
-            let own: [String?] = [other.Spec.Name, other.Spec.TaskTemplate?.ContainerSpec?.Hostname]
-            let names: [String] = shared.flatMap { $0 } + own.compactMap { $0 }
-            return names.contains { $0.lowercased() == name.lowercased() }
+            // A neighbour would lose a service in any of its networks, except for one of its own stack.
+            let stack = other.Spec.Labels?[ClusterTask.stackLabel]
+            let places = (other.Spec.TaskTemplate?.Networks ?? []).filter { place in
+                (other.ownNames + (place.Aliases ?? [])).contains { $0.lowercased() == name.lowercased() }
+            }
+            return places.contains { place in
+                if networks.contains(where: { $0 == networkName(place.Target ?? "") }) { return true }
+                return neighbours.contains { client in
+                    (stack == nil || client.Spec.Labels?[ClusterTask.stackLabel] != stack)
+                        && (client.Spec.TaskTemplate?.Networks ?? []).contains { $0.Target == place.Target }
+                }
+            }
         }
         if let holder { return "the service \(holder.Spec.Name ?? holder.ID) has that name" }
         guard isAdded else { return nil }
         let advice = "; to have the name now, write it under the network's aliases"
         if hasOlderNode { return "a manager before 0.6.0 would replace the service's tasks for it" + advice }
         return name.contains(".") ? "running tasks may know that name from the internet" + advice : nil
+    }
+}
+
+extension Docker.Service {
+    /// The names that it has in all of its networks.
+    fileprivate var ownNames: [String] {
+        var spec = ServiceSpec(name: Spec.Name ?? "", task: TaskSpec(container: ContainerSpec(image: "")))
+        spec.labels = Spec.Labels ?? [:]
+        spec.mode = .replicated(Spec.Mode?.Replicated?.Replicas ?? 1)
+        spec.task.container.hostname = Spec.TaskTemplate?.ContainerSpec?.Hostname ?? ""
+        return [spec.name] + spec.replicaHostnames
     }
 }

@@ -111,7 +111,8 @@ extension Confinement {
 
     /// The names, in lower case, that others rely on in the network; nil if the stack is alone there.
     ///
-    /// The aliases of other guests are left out: their own stack finds them first, and all others use full names.
+    /// The aliases and host names of other guests are left out: their own stack finds them first, and all others use
+    /// full names.
     private func names(ofOthersIn network: Network) -> Set<String>? {
         var names: [String] = []
         tables.services.forEachUnordered { service in
@@ -120,7 +121,7 @@ extension Confinement {
             else { return }
             names.append(service.spec.name)
             if service.spec.stack == nil || service.spec.stack == network.spec.labels[ClusterTask.stackLabel] {
-                names += attachment.aliases
+                names += attachment.aliases + service.spec.replicaHostnames
             }
         }
         tables.nodes.forEachUnordered { node in
