@@ -36,6 +36,7 @@ import Testing
         [
             free { $0.labels["team"] = "red" },
             free { $0.labels["swarm.sticky"] = "true" },
+            free { $0.labels["swarm.quorum"] = "etcd" },
             needs(.label, "swarm.future") { $0.labels["swarm.future"] = "1" },
             free { $0.labels[Affinity.without.label] = "db" },
             needs(.service, "blog_db") { $0.labels[Affinity.without.label] = "blog_db" },

@@ -208,6 +208,33 @@ import Testing
         #expect(serving(db) == 3)
     }
 
+    @Test mutating func `A replica that is released after a long wait takes no other one along`() throws {
+        let db = try members()
+        let starting = try #require(world.active(db).first { $0.nodeID == world.nodeIDs[0] })
+        try world.observe(starting, .running, isServing: false)
+        try set([1, 2], .drain)
+        let waiting = world.active(db).filter { $0.id != starting.id }
+        var budget = DrainBudget()
+        let before = waiting.map { budget.delays($0, world.tables, now: world.now) }
+        world.wait(DrainDelay.timeout + .seconds(1))
+        try world.observe(starting, .running)
+        let after = waiting.map { budget.delays($0, world.tables, now: world.now) }
+        #expect(before == [true, true] && after == [false, true])
+    }
+
+    @Test mutating func `A group's update waits for an absent member, and then pauses`() throws {
+        let db = try members { $0.labels[MemberGroup.label] = "db" }
+        try set([0], .drain)
+        try settle()
+        try world.update(db) { $0.task.forceUpdate = 1 }
+        try settle()
+        #expect(try world.stored(db).update?.message.contains("waiting for the other members") == true)
+        world.wait(DrainDelay.startTimeout)
+        try settle()
+        #expect(try world.stored(db).update?.state == .paused)
+        #expect(world.active(db).filter(\.status.isServing).map(\.spec.forceUpdate) == [0, 0])
+    }
+
     @Test mutating func `Replicas without data of their own leave together`() throws {
         let web = try members("web") { $0.labels = [:] }
         try set([1, 2], .drain)

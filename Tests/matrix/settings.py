@@ -296,6 +296,7 @@ ORCHESTRATION = [
     Setting("affinity", "swarm.affinity", {"x-affinity": {"without": "absent", "prefer-with": "bystander"}},
             modes=SCALABLE),
     Setting("sticky", "swarm.sticky", {"x-sticky": True}, modes=SCALABLE, needs="volume", traits=Trait.STICKY),
+    Setting("quorum", "swarm.quorum", {"x-quorum": "members"}, modes=SCALABLE),
     Setting("disconnect", "swarm.disconnect", {"x-disconnect": {"replace-after": "1h", "stop-after": "30m"}},
             modes=SERVICES, traits=Trait.OUTLASTS_LOSS),
     Setting("rebalance", "swarm.rebalance", {"x-rebalance": "1h"}, modes=SCALABLE, excludes="volume"),

@@ -127,6 +127,52 @@ class StickyMembers(MemberCase):
         assert_peers_answer()
 
 
+class Quorums(MemberCase):
+    budget_seconds = 90
+
+    def message(self, key: str) -> str:
+        return self.bed.get(f"/services/{self.name}_{key}").get("UpdateStatus", {}).get("Message", "")
+
+    def test_members_that_are_a_service_each_stop_one_at_a_time(self) -> None:
+        def file(check: str) -> dict[str, Any]:
+            place = {"placement": {"constraints": ["node.role==worker"], "max_replicas_per_node": 1}}
+            keys = {"x-quorum": "trio", "x-sticky": True}
+            return {"services": {key: member(check, deploy=place, **keys) for key in "abc"}}
+
+        def serving() -> int:
+            return sum(len(self.ids(key)) for key in "abc")
+
+        self.deploy(file("true"))
+        self.deploy(file("test -e /tmp/ready"), "--detach")
+        for waiting in (2, 1, 0):
+            self.becomes(lambda: sum("other members of trio" in self.message(key) for key in "abc"), waiting)
+            self.becomes(serving, 2)
+            (key,) = [key for key in "abc" if not self.ids(key)]
+            self.becomes(lambda key=key: self.inside(f"{key}.1", "touch /tmp/ready") or len(self.ids(key)), 1)
+
+        self.addCleanup(self.swarmctl, "node", "activate", "n2")
+        self.assertRegex(self.swarmctl("node", "drain", "n2").stderr, rf"delayed, .*: {self.name}_a \(1 of 3\)")
+        self.becomes(lambda: len(self.bed.get("/containers/json", "n2")), 2)
+        self.assertEqual(serving(), 2)
+
+    def test_an_update_during_a_drain_warns_or_waits(self) -> None:
+        service = f"{self.name}_db"
+        place = {"replicas": 2, "placement": {"max_replicas_per_node": 1}}
+        self.deploy({"services": {"db": member(deploy=place, **{"x-sticky": True})}})
+        self.swarmctl("node", "drain", "n2")
+        self.becomes(lambda: len(self.ids("db")), 1)
+        self.becomes(lambda: "Pending" in self.swarmctl("service", "ps", service).stdout, True)
+        self.assertIn("x-quorum", self.swarmctl("service", "update", "--detach", "--force", service).output)
+        self.becomes(lambda: "completed" in self.message("db"), True)
+
+        last = self.ids("db")
+        self.swarmctl("service", "update", "--detach", "--force", "--label-add=swarm.quorum=pair", service)
+        self.becomes(lambda: "other members of pair" in self.message("db"), True)
+        self.assertEqual(self.ids("db"), last)
+        self.swarmctl("node", "activate", "n2")
+        self.becomes(lambda: len(self.ids("db") - last), 2)
+
+
 class ContainerNames(MemberCase):
     workers, budget_seconds = 0, 40
 
@@ -161,3 +207,16 @@ class ContainerNames(MemberCase):
         third = run(*ann, *deploy, "team", **folder)
         self.assertIn("stack allow team --alias a-cache", third.stdout)
         self.assertEqual(aliases("team_acache"), [["acache"], ["acache", "a-cache"]])
+
+    def test_no_other_stack_takes_the_host_name_of_a_member(self) -> None:
+        self.swarmctl("network", "create", "proxy")
+        networks = {"proxy": {"external": True}}
+        services = {"db": member(hostname="m{{.Task.Slot}}"), "app": member(networks=["default", "proxy"])}
+        self.deploy({"services": services, "networks": networks})
+        self.deploy({"services": {"m1": member(hostname="other", networks=["proxy"])}, "networks": networks}, stack="x")
+        self.becomes(lambda: self.inside("app.1", "wget -qO- x_m1"), "other")
+        self.assertEqual(self.inside("app.1", "wget -qO- m1"), "m1")
+
+        guest = {"default": {"external": True, "name": f"{self.name}_default"}}
+        file = {"services": {"web": member(container_name="m1")}, "networks": guest}
+        self.assertRegex(self.deploy(file, "--detach", stack="y").stderr, "the service .* has that name")

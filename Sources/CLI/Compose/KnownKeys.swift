@@ -87,7 +87,8 @@ enum KnownKeys {
 
     /// The keys of a service that Compose does not have.
     fileprivate static let extensions = [
-        "x-affinity", "x-autoscale", "x-canary", "x-disconnect", "x-http", "x-pre-deploy", "x-readiness", "x-rebalance",
+        "x-affinity", "x-autoscale", "x-canary", "x-disconnect", "x-http", "x-pre-deploy", "x-quorum", "x-readiness",
+        "x-rebalance",
         "x-schedule", "x-sleep", "x-sticky",
     ]
 

@@ -94,6 +94,7 @@ public actor Daemon {
                 guard let existing else { return warnings }
                 return warnings + tables.warningsOfUnheardNodes(updating: existing)
                     + tables.warningsOfPlacement(updating: existing, to: spec)
+                    + tables.warningsOfMajority(updating: existing, to: spec)
             })
         let buildKit = BuildKitServer(
             builds: machine.builds, images: machine.images, networks: machine.networks,

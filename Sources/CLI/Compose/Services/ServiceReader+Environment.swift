@@ -122,7 +122,7 @@ extension ServiceReader {
     /// Warns about a container label that the managers read only from the service's labels.
     private mutating func warnIfServiceLabel(_ name: String, in key: String, at place: Place) {
         let prefixes = [Affinity.labelPrefix, AutoscaleRule.labelPrefix, Disconnect.labelPrefix]
-        let names = [ClientAddress.label, Rebalance.label, SlotHomes.label, StableNames.label]
+        let names = [ClientAddress.label, MemberGroup.label, Rebalance.label, SlotHomes.label, StableNames.label]
         let hasPrefix = prefixes.contains { name.hasPrefix($0) }
         guard
             hasPrefix || names.contains(name) || JobSchedule.isLabel(name) || Readiness.isLabel(name)

@@ -13,6 +13,7 @@ extension ServiceReader {
         if let sticky = service["x-sticky"], !sticky.element.isNull {
             spec.labels[SlotHomes.label] = try sticky.bool() ? "true" : "false"
         }
+        if let group = service["x-quorum"], !group.element.isNull { spec.labels[MemberGroup.label] = try group.text() }
         for member in try service["x-disconnect"]?.members() ?? [] {
             guard let disconnect = Disconnect(rawValue: member.key) else {
                 let names = Disconnect.allCases.map(\.rawValue).joined(separator: ", ")

@@ -40,11 +40,16 @@ enum MajorityNotice {
         let byService = Dictionary(grouping: ready, by: \.ServiceID)
         var (delayed, weakened): ([String], [String]) = ([], [])
         for service in services {
-            guard let wanted = service.Spec.Mode?.Replicated?.Replicas.map(Int.init(clamping:)),
-                let serving = service.ServiceStatus.map({ Int(clamping: $0.RunningTasks) }),
+            guard service.wantedReplicas > 0, service.ServiceStatus != nil,
                 let leaving = byService[service.ID], leaving.contains(where: { nodes.contains($0.NodeID ?? "") })
             else { continue }
-            let away = min(wanted, wanted - serving + leaving.count)
+            let members = service.members(among: services)
+            let wanted = members.reduce(0) { $0 + $1.wantedReplicas }
+            let away = members.reduce(0) { sum, member in
+                let staying =
+                    Int(clamping: member.ServiceStatus?.RunningTasks ?? 0) - (byService[member.ID]?.count ?? 0)
+                return sum + max(0, member.wantedReplicas - max(0, staying))
+            }
             let name = service.Spec.Name ?? service.ID
             if hasBudgets, let budget = service.disruptionBudget, away > budget {
                 delayed.append("\(name) (\(budget) of \(wanted))")
@@ -71,5 +76,17 @@ enum MajorityNotice {
                     + " (drain one node at a time if they need a majority)")
         }
         return lines
+    }
+}
+
+extension Docker.Service {
+    fileprivate var wantedReplicas: Int { Int(clamping: Spec.Mode?.Replicated?.Replicas ?? 0) }
+
+    /// The services of its ``MemberGroup``, or only itself.
+    fileprivate func members(among services: [Docker.Service]) -> [Docker.Service] {
+        guard Spec.Labels?[MemberGroup.label] != nil else { return [self] }
+        return services.filter { other in
+            [MemberGroup.label, ClusterTask.stackLabel].allSatisfy { other.Spec.Labels?[$0] == Spec.Labels?[$0] }
+        }
     }
 }

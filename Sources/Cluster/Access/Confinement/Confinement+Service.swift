@@ -8,7 +8,7 @@ extension Confinement {
     private static let decidedLabels = [
         "swarm.affinity.", "swarm.autoscale.", "swarm.canary", "swarm.canary.", "swarm.depends-on", "swarm.disconnect.",
         "swarm.job.", "swarm.migration.origin", "swarm.names", "swarm.ports.client-address", "swarm.pre-deploy",
-        "swarm.readiness.", "swarm.rebalance", "swarm.shared-volumes", "swarm.sleep", "swarm.stack.",
+        "swarm.quorum", "swarm.readiness.", "swarm.rebalance", "swarm.shared-volumes", "swarm.sleep", "swarm.stack.",
         "swarm.sticky",
     ]
     private static let decidedRouteKeys: Set<HTTPRoute.Key> = [

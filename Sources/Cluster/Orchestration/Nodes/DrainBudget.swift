@@ -1,5 +1,5 @@
-import ClusterModel
-import ClusterState
+public import ClusterModel
+public import ClusterState
 import Primitives
 
 /// Keeps a drain from stopping a replica while its service's ``ServiceSpec/disruptionBudget`` is used up, so that
@@ -32,9 +32,10 @@ struct DrainBudget: Sendable {
             let start = min(since[task.id] ?? now, now)
             since[task.id] = start
             // Each replica that moves gets the whole time.
+            let members = tables.members(with: service).map(\.id)
             let moves = tables.transfers.filter { move in
                 [.switching, .switched, .finished].contains(move.phase)
-                    && move.slots.contains { $0.service == service.id }
+                    && move.slots.contains { members.contains($0.service) }
             }
             let limit = away.isReturning ? DrainDelay.startTimeout : DrainDelay.timeout
             if moves.reduce(start, { max($0, $1.since.past(at: now)) }) + limit > now { return true }
@@ -45,27 +46,66 @@ struct DrainBudget: Sendable {
 }
 
 extension ClusterTables {
-    /// The replicas that do not serve or are about to stop, and whether any of them is on its way back.
+    /// The services of this one's ``MemberGroup``, or only itself.
+    fileprivate func members(with service: Service) -> [Service] {
+        guard let group = service.spec.memberGroup else { return [service] }
+        return services.sorted.filter { $0.spec.memberGroup == group && $0.spec.stack == service.spec.stack }
+    }
+
+    /// The replicas of a service or its ``MemberGroup`` that do not serve or are about to stop, and whether any of them is
+    /// on its way back.
     ///
-    /// - Parameter leaving: further slots that are about to stop.
+    /// - Parameters:
+    ///   - leaving: further slots that are about to stop.
+    ///   - successor: the prepared task of `own`. Slots with a younger one wait for it, and so count as present.
     func absentReplicas(
-        of service: Service, besides own: TaskSlot, leaving: Set<TaskSlot> = []
+        of service: Service, besides own: TaskSlot?, leaving: Set<TaskSlot> = [], before successor: ClusterTask? = nil
     ) -> (count: Int, isReturning: Bool) {
-        guard case .replicated(let replicas) = service.spec.mode else { return (0, false) }
-        let moving = switchingSlots(of: service.id)
-        var (present, isReturning) = (1, false)
-        for (slot, tasks) in Dictionary(grouping: activeTasks(of: service.id), by: TaskSlot.init) where slot != own {
-            let serving = tasks.filter(isUp)
-            // An update or a rebalance stops the task as soon as its successor is prepared. On a drained node, the
-            // successor is the drain's, and waits for this budget itself.
-            let isClaimed = tasks.contains(where: \.awaitsPredecessor) && !serving.contains(where: isDrained)
-            if !serving.isEmpty, !isClaimed, !moving.contains(slot.key), !leaving.contains(slot) {
-                present += 1
-            } else if moving.contains(slot.key) || tasks.contains(where: isOnItsWay) {
-                isReturning = true
-            }
+        func goesFirst(_ task: ClusterTask) -> Bool {
+            guard task.awaitsPredecessor else { return false }
+            guard let successor else { return true }
+            return (task.meta.createdAt, task.id) < (successor.meta.createdAt, successor.id)
         }
-        return (max(0, Int(clamping: replicas) - present), isReturning)
+        var (count, isReturning) = (0, false)
+        for member in members(with: service) where !member.isAsleep {
+            guard case .replicated(let replicas) = member.spec.mode else { continue }
+            let moving = switchingSlots(of: member.id)
+            var present = member.id == service.id && own != nil ? 1 : 0
+            for (slot, tasks) in Dictionary(grouping: activeTasks(of: member.id), by: TaskSlot.init) where slot != own {
+                let serving = tasks.filter(isUp)
+                // An update or a rebalance stops the task as soon as its successor is prepared. On a drained node, the
+                // successor is the drain's, and waits for this budget itself.
+                let isClaimed = tasks.contains(where: goesFirst) && !serving.contains(where: isDrained)
+                let isLeaving = moving.contains(slot.key) || leaving.contains(slot)
+                if !serving.isEmpty, !isClaimed, !isLeaving {
+                    present += 1
+                } else if isLeaving || tasks.contains(where: isOnItsWay) {
+                    isReturning = true
+                }
+            }
+            count += max(0, Int(clamping: replicas) - present)
+        }
+        return (count, isReturning)
+    }
+
+    /// Whether a slot may stop serving for its prepared successor.
+    func isWithinBudget(_ successor: ClusterTask, of service: Service) -> Bool {
+        guard let budget = service.spec.disruptionBudget else { return true }
+        return absentReplicas(of: service, besides: TaskSlot(of: successor), before: successor).count < budget
+    }
+
+    /// Warns of an update that may cost members their majority. Only that of a ``MemberGroup`` waits for a replica without
+    /// a node, because other replicas with data of their own need not depend on each other.
+    public func warningsOfMajority(updating service: Service, to spec: ServiceSpec) -> [String] {
+        guard spec.memberGroup == nil, let budget = spec.disruptionBudget,
+            service.spec.task != spec.task, activeTasks(of: service.id).contains(where: isUp)
+        else { return [] }
+        let away = absentReplicas(of: service, besides: nil)
+        guard away.count >= budget, !away.isReturning else { return [] }
+        return [
+            "the update of \(spec.name) stops further replicas while some have no node: if they need a majority, set "
+                + "`x-quorum: NAME` (the label \(MemberGroup.label)), so that updates wait"
+        ]
     }
 
     /// The service's slots whose tasks are about to stop, or have stopped, for the last copy of their volumes.

@@ -112,8 +112,12 @@ struct RebalancePass {
         var proven = task.status.timestamp.past(at: now)
         if !task.status.state.isTerminal {
             guard task.status.isServing else {
-                if task.awaitsPredecessor, tables.canTakeOver(task, from: former, now: now), isWithinBudget(task) {
-                    stop(former)
+                if task.awaitsPredecessor, tables.canTakeOver(task, from: former, now: now) {
+                    if tables.isWithinBudget(task, of: service) {
+                        stop(former)
+                    } else {
+                        wake(at: now + OrchestrationLimits.drainBudgetInterval)
+                    }
                 }
                 wake(at: patience(with: task))
                 return false
@@ -134,12 +138,6 @@ struct RebalancePass {
         guard isMoved(task), proven + config.delay > now else { return former.isEmpty }
         wake(at: proven + config.delay)
         return false
-    }
-
-    /// Whether the slot may stop serving. A drain may have taken another replica away since its move began.
-    private func isWithinBudget(_ task: ClusterTask) -> Bool {
-        guard let budget = service.spec.disruptionBudget else { return true }
-        return tables.absentReplicas(of: service, besides: TaskSlot(of: task)).count < budget
     }
 
     private mutating func stop(_ tasks: [ClusterTask]) {

@@ -85,6 +85,15 @@ extension ServiceValidation {
         if let refusal = StoredFeature.refusal(of: [.slotHome], in: tables) { throw refusal }
     }
 
+    static func checkMemberGroup(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
+        let label = MemberGroup.label
+        guard let name = spec.labels[label], name != former?.labels[label] else { return }
+        if name.isEmpty || Bool(name) != nil {
+            throw refuse("the label \(label) is \"\(name)\": it is a name that all members share, such as etcd")
+        }
+        if spec.memberGroup == nil { throw refuse("the label \(label) has no effect on a job or a global service") }
+    }
+
     static func checkNames(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
         let label = StableNames.label
         guard let value = spec.labels[label], value != former?.labels[label], value != StableNames.value else { return }
@@ -96,7 +105,8 @@ extension ServiceValidation {
         let labels = spec.task.container.labels.keys.filter { name in
             name.hasPrefix(Affinity.labelPrefix) || name.hasPrefix(Disconnect.labelPrefix)
                 || name.hasPrefix(AutoscaleRule.labelPrefix)
-                || [Rebalance.label, SlotHomes.label, StableNames.label].contains(name) || Readiness.isLabel(name)
+                || [MemberGroup.label, Rebalance.label, SlotHomes.label, StableNames.label].contains(name)
+                || Readiness.isLabel(name)
                 || HTTPRoute.isLabel(name) || CanaryRule.isLabel(name) || name == Sleep.label
         }
         guard let label = labels.filter({ former?.task.container.labels[$0] == nil }).min() else { return }

@@ -13,6 +13,10 @@ struct UpdatePass {
     private var heldBack = 0
     /// Whether an old task stays only for a round trip. The next slot waits too, because it may need that task's room.
     private var awaitsReach = false
+    /// A new task that could start, but whose old one stays until other members of its ``MemberGroup`` are back.
+    private var awaitingMembers: ClusterTask?
+    /// Whether this pass stops such a member, which ends that wait.
+    private var hasTakenTurn = false
 
     init(
         service: Service, tables: ClusterTables, progress: UpdateProgress, now: Timestamp, batch: consuming ChangeBatch
@@ -56,8 +60,24 @@ struct UpdatePass {
         if vacateHomes(&random) { return }
         relievePredecessors()
         finishTransitions(&reach, toleratingFailures: true, keepingFailed: isTooMuch(failures.count))
+        if let task = awaitingMembers { return awaitMembers(for: task) }
+        if hasTakenTurn, !service.isRollingBack { return write(.updating, "update in progress") }
         if !awaitsReach { startBatch(&random) }
         completeIfDone()
+    }
+
+    /// Unlike a drain, an update can be given up, so it pauses at the end of its wait.
+    private mutating func awaitMembers(for task: ClusterTask) {
+        let (kind, limit) = (service.isRollingBack ? "rollback" : "update", DrainDelay.startTimeout)
+        let members = "the other members of \(service.spec.memberGroup ?? "")"
+        guard task.meta.createdAt.past(at: now) + limit <= now else {
+            return write(.updating, "\(kind) in progress: waiting for \(members), for up to \(limit.inWords)")
+        }
+        write(
+            service.isRollingBack ? .rollbackPaused : .paused,
+            "\(kind) paused, because \(members) were not all ready within \(limit.inWords): bring them back and "
+                + "repeat it, or remove x-quorum (the label \(MemberGroup.label))",
+            cause: Cause(UpdateCause.other, subject: ""))
     }
 
     // MARK: Failure
@@ -177,7 +197,13 @@ struct UpdatePass {
                     heldBack += 1
                     continue
                 }
+                if service.spec.memberGroup != nil, !tables.isWithinBudget(task, of: service) {
+                    awaitingMembers = task
+                    progress.wake(at: now + OrchestrationLimits.drainBudgetInterval)
+                    continue
+                }
                 spare -= 1
+                hasTakenTurn = service.spec.memberGroup != nil
             }
             for task in slot.outdated { batch.add(.update(task.dropped)) }
         }
