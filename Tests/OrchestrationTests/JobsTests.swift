@@ -123,6 +123,40 @@ import Testing
         #expect(try progress(job).complete == 1)
     }
 
+    private mutating func hook() throws -> (job: Service, task: ClusterTask, node: Node) {
+        let job = try world.service("web_pre-deploy", mode: .replicatedJob(completions: 1, concurrent: 1)) {
+            ($0.labels[ServiceSpec.hookLabel], $0.task.restart) = ("web", RestartPolicy(condition: .none))
+        }
+        try settle()
+        let task = try #require(live(job).first)
+        return (job, task, try #require(task.nodeID.flatMap { world.tables.nodes[$0] }))
+    }
+
+    @Test mutating func aHookThatItsNodeHasNotPreparedGoesElsewhere() throws {
+        let (job, first, node) = try hook()
+        #expect(first.desiredState == .ready)
+        try world.apply([.delete(.node(node.id), version: nil)])
+        try settle()
+        let second = try #require(live(job).first)
+        #expect(second.nodeID != nil && second.nodeID != node.id)
+        try world.observe(second, .ready)
+        try settle()
+        #expect(live(job).map(\.desiredState) == [.running])
+    }
+
+    @Test mutating func aHookThatMayHaveStartedIsNeverReplaced() throws {
+        let (job, task, node) = try hook()
+        try world.observe(task, .ready)
+        try settle()
+        try world.update(node) { $0.spec.availability = .drain }
+        try settle()
+        #expect(live(job).map(\.id) == [task.id])
+        try world.apply([.delete(.node(node.id), version: nil)])
+        try settle()
+        #expect(world.tables.tasks(of: job.id).count == 1)
+        #expect(try progress(job).failure?.status.error.contains("may have run") == true)
+    }
+
     @Test mutating func aGlobalJobRunsOnceOnEachNodeThatWasThere() throws {
         let nodes = world.tables.nodes.sorted
         try world.update(nodes[1]) { $0.spec.availability = .pause }

@@ -166,6 +166,7 @@ struct JobPass {
 
     private func makeTask(in slot: SlotKey, of run: UInt64, _ random: inout SeededRandom) -> ClusterTask {
         var task = TaskFactory.task(of: service, slot: slot, now: now, random: &random)
+        if service.spec.awaitsPreparation(of: task) { task.desiredState = .ready }
         guard run != service.taskVersion else { return task }
         task.serviceVersion = run
         // `AllocationLoop` assigns ports only to tasks of the newest run.
@@ -174,6 +175,7 @@ struct JobPass {
     }
 
     private mutating func start(_ task: ClusterTask) {
+        if service.spec.awaitsPreparation(of: task) { return }
         let slot = tables.tasks(in: TaskSlot(of: task))
         if tables.hasPredecessor(in: slot, of: task.id, now: now) {
             if let end = tables.endOfFencing(in: slot, of: task.id, now: now) { wake(at: end) }

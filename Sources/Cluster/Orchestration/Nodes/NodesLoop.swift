@@ -74,9 +74,14 @@ public struct NodesLoop: HandoverLoop {
                 // Do not orphan it: its successor waits for the same node, and needs the report of this task's end.
                 // `hasVolumes` scans all nodes, and a new leader comes here for every task: ask it only for lost nodes.
                 let end = orphaning == nil || tables.hasVolumes(task) ? nil : orphaning
-                if let updated = NodesLoop.verdict(on: task, placement, node: node, orphaning: end, now: now) {
-                    batch.add(.update(updated))
+                guard var updated = NodesLoop.verdict(on: task, placement, node: node, orphaning: end, now: now) else {
+                    continue
                 }
+                if tables.isStartedHook(task) {
+                    guard updated.status.state == .orphaned else { continue }
+                    updated.abandonHook()
+                }
+                batch.add(.update(updated))
             }
             if isOccupied, let node, node.has(.overlay) || node.has(.networkProcess) {
                 tables.withdrawSuccessors(on: node, now: now, &batch)
