@@ -144,7 +144,9 @@ struct Diagnostics {
         case .scalar(let scalar):
             for name in scalar.unset { unset(name, in: path, at: element.place) }
             // A service's reader notes those of its environment, with each variable's name.
-            if !(path + ".").contains(".environment.") { noteMissingValues(in: element, path: path) }
+            if !(path + ".").contains(".environment.") || path.contains(".x-pre-deploy.") {
+                noteMissingValues(in: element, path: path)
+            }
             if let first = scalar.text.first, "“”„‘".contains(first), scalar.isPlain {
                 warn("\(path): \(first) is part of the value: write \" for quotes", at: element.place)
             }

@@ -26,7 +26,7 @@ import Testing
 
     private func baseline(after plan: StackPlan) -> CommitBaseline {
         var baseline = CommitBaseline()
-        (baseline.Revision, baseline.UnsetVariables) = (1, plan.missingValues.compactMap(\.id))
+        (baseline.Revision, baseline.UnsetVariables) = (1, CommitLosses.lacks(of: plan, hasDotEnv: true))
         return baseline
     }
 
@@ -34,7 +34,7 @@ import Testing
     private func losses(_ old: StackPlan, _ new: StackPlan, isTakeover: Bool) -> [CommitLosses.Loss] {
         CommitLosses(
             plan: new, running: specs(old), committed: isTakeover ? nil : specs(old),
-            baseline: isTakeover ? CommitBaseline() : baseline(after: old)
+            baseline: isTakeover ? CommitBaseline() : baseline(after: old), procedures: old.services.map(\.procedure)
         ).all { _ in true }
     }
 
@@ -45,7 +45,8 @@ import Testing
         ("environment: {A: 'db://u:${PW}@h'}", true), ("command: 'serve --password ${PW}'", true),
         ("healthcheck: {test: 'ping -a ${PW}'}", true), ("labels: ['key=${PW}']", true), ("user: '${PW}'", true),
         ("volumes: ['/srv/${PW}/db:/db']", true), ("environment: {A: '${PW:-}'}", false),
-        ("environment: {A: '${PW:-changeme}'}", false), ("env_file: [{path: .env, required: false}]", false),
+        ("environment: {A: '${PW:-changeme}'}", false), ("env_file: [{path: .env, required: false}]", true),
+        ("x-pre-deploy: {command: a, environment: {A: 'u:${PW}'}}", true), ("x-pre-deploy: 'a ${PW}'", true),
     ])
     func aMissingVariableHoldsATakeoverAndUnlessOptionalALaterCommit(settings: String, isRequired: Bool) throws {
         let (old, new) = (try plan(settings, [".env": "PW=hunter2"]), try plan(settings))
@@ -82,6 +83,18 @@ import Testing
         #expect(losses.all { _ in true }.map(\.summary) == ["environment.A of service shop_web would become empty"])
         losses.baseline.UnsetVariables = ["PW"]
         #expect(losses.all { _ in true } == [])
+    }
+
+    @Test(arguments: ["environment: {A: '${PW:-changeme}'}", "profiles: [prod]"])
+    func aRemovedDotEnvHoldsAndARemovedLineDoesNot(settings: String) throws {
+        let (old, new) = (try plan(settings, [".env": "PW=hunter2\nCOMPOSE_PROFILES=prod"]), try plan(settings))
+        #expect(losses(old, new, isTakeover: true).count == 1)
+        var later = CommitLosses(plan: new, running: specs(old), committed: specs(old), baseline: baseline(after: old))
+        #expect(later.all { _ in true } == [])
+        later.hasDotEnv = false
+        #expect(later.all { _ in true }.count == 1)
+        later.baseline.UnsetVariables = CommitLosses.lacks(of: old, hasDotEnv: false)
+        #expect(later.all { _ in true } == [])
     }
 
     @Test func aWrittenBindAndACutSecretHold() throws {

@@ -14,6 +14,11 @@ enum Profiles {
             guard let profiles = try service.written("profiles")?.texts(), !profiles.isEmpty else { continue }
             known.formUnion(profiles)
             if !active.contains("*"), profiles.allSatisfy({ !active.contains($0) }) { disabled.insert(service.key) }
+            guard active.isEmpty else { continue }
+            diagnostics.missingValues.append(
+                MissingValue(
+                    path: "services.\(service.key).profiles", cause: .optional("COMPOSE_PROFILES"),
+                    place: service.keyPlace))
         }
         for profile in asked where profile != "*" && !known.contains(profile) {
             diagnostics.warn("no service has the profile \(profile)", at: Place(file: root.place.file))

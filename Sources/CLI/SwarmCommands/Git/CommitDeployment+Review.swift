@@ -14,6 +14,7 @@ struct CommitReview {
     var running: [Docker.ServiceSpec]
     /// The services as the deployed commit has left them; nil if they are not known.
     var committed: [Docker.ServiceSpec]?
+    var hasDotEnv: Bool
 
     /// Git's entries for the source of a bind; nil if it is missing.
     func entries(of bind: RelativeBind) -> [CommitTree.Entry]? {
@@ -47,7 +48,7 @@ extension CommitDeployment {
     /// Warns of what the commit takes away.
     ///
     /// - Throws: ``Hold`` for a loss that is not approved.
-    func checkLosses(_ review: CommitReview) throws {
+    func checkLosses(_ review: CommitReview) async throws {
         for service in review.plan.services {
             guard let old = review.running.first(where: { $0.Name == service.spec.name }) else { continue }
             for bind in CommitLosses.replacedBinds(of: service, old) where !review.holdsData(bind) {
@@ -56,9 +57,11 @@ extension CommitDeployment {
                         + "service \(service.spec.name), and is read-only: add :ro, or mount a named volume for data")
             }
         }
+        let comparesHooks = !review.plan.missingValues.isEmpty && review.plan.services.contains { $0.preDeploy != nil }
+        let procedures = comparesHooks ? try await engine.procedures(ofStack: job.Stack) : []
         let losses = CommitLosses(
             plan: review.plan, running: review.running, committed: review.committed,
-            baseline: job.Baseline ?? CommitBaseline()
+            baseline: job.Baseline ?? CommitBaseline(), procedures: procedures, hasDotEnv: review.hasDotEnv
         ).all(holdsData: review.holdsData)
         guard let baseline = job.Baseline, baseline.Approved != commit.id, !losses.isEmpty else {
             for loss in losses { Console.warning("deployed although \(loss.summary)") }

@@ -100,7 +100,11 @@ struct CommitDeployment {
         let deployed = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
         ).map(\.Spec)
-        var (plan, isDockerfile) = try await plan(of: tree, in: checkout, deployed: deployed)
+        var (plan, files) = try await plan(of: tree, in: checkout, deployed: deployed)
+        let folders = files.prefix(1).map { $0 + "/.." } + (job.Files?.isEmpty != false ? ["/"] : [])
+        let hasDotEnv = folders.contains {
+            !bytes(String(UnixPath.joined($0, ".env").dropFirst()), in: checkout).isEmpty
+        }
         var digests: [String: String] = [:]
         var seen: Set<String> = []
         for service in plan.services where seen.insert(service.spec.task.container.image).inserted {
@@ -109,16 +113,17 @@ struct CommitDeployment {
             }
         }
         var review = CommitReview(
-            plan: plan, tree: tree, checkout: checkout, running: deployed, committed: try await committedServices())
+            plan: plan, tree: tree, checkout: checkout, running: deployed, committed: try await committedServices(),
+            hasDotEnv: hasDotEnv)
         report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
-        report.UnsetVariables = Set(plan.missingValues.compactMap(\.id)).sorted()
+        report.UnsetVariables = CommitLosses.lacks(of: plan, hasDotEnv: hasDotEnv)
         if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest, await isCurrent(review) {
             for service in plan.services { Console.line("Unchanged service \(service.spec.name)") }
             Console.line("The commit changes nothing of stack \(job.Stack), so changes by hand stay too")
             report.Addresses = await addresses(of: plan)
             return nil
         }
-        if isDockerfile, let own = deployed.first(where: { $0.Name == plan.services[0].spec.name }) {
+        if files.isEmpty, let own = deployed.first(where: { $0.Name == plan.services[0].spec.name }) {
             DockerfileService.keepSettings(
                 of: own, committed: review.committed?.first { $0.Name == own.Name }, isUnfinished: revision != nil,
                 in: &plan)
@@ -126,7 +131,7 @@ struct CommitDeployment {
         }
         // The differences from the deployed commit are those of the unfinished one, and no changes by hand.
         if revision != nil { review.committed = deployed }
-        try checkLosses(review)
+        try await checkLosses(review)
         warnOfChangesByHand(review)
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(deployed))
         try await checkImages(of: plan, deployed: deployed)
@@ -160,7 +165,7 @@ struct CommitDeployment {
     }
 
     private func plan(of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec]) async throws
-        -> (plan: StackPlan, isDockerfile: Bool)
+        -> (plan: StackPlan, composeFiles: [String])
     {
         if String(decoding: bytes(".gitattributes", in: checkout), as: UTF8.self).contains("filter=lfs") {
             Console.warning("files in Git LFS are not fetched: builds and containers get their pointer files")
@@ -197,7 +202,7 @@ struct CommitDeployment {
         guard !plan.isBlank else {
             throw CommandFailure("\(names.joined(separator: ", ")): no services to deploy: add some under services:")
         }
-        return (plan, names.isEmpty)
+        return (plan, names)
     }
 
     /// The host name of a repository that has only a Dockerfile.

@@ -18,16 +18,41 @@ struct CommitLosses {
     /// The services as the deployed commit has left them; nil if they are not known.
     var committed: [Docker.ServiceSpec]?
     var baseline: CommitBaseline
+    /// The hooks of the running services.
+    var procedures: [ServiceProcedure] = []
+    /// Whether the commit has a `.env` for its compose files.
+    var hasDotEnv = true
+
+    private static let dotEnvID = ".env"
+
+    /// The ``CommitReport/UnsetVariables``: the values and env files that a commit lacks. The list may be cut at its end.
+    static func lacks(of plan: StackPlan, hasDotEnv: Bool) -> [String] {
+        let paths = Set(plan.missingValues.filter { $0.cause == .missingFile }.map(\.path)).sorted()
+        return (hasDotEnv ? [] : [dotEnvID]) + paths.flatMap { missingFiles(at: $0, in: plan) }
+            + Set(plan.missingValues.compactMap(\.id)).sorted()
+    }
+
+    private static func missingFiles(at path: String, in plan: StackPlan) -> [String] {
+        plan.missingValues.filter { $0.cause == .missingFile && $0.path == path }.indices.map { "\(path) file \($0)" }
+    }
 
     /// - Parameter holdsData: whether the commit's file or folder for a bind is of a kind that programs write to.
     func all(holdsData: (RelativeBind) -> Bool) -> [Loss] {
         var seen: Set<String> = []
         let losses = plan.services.flatMap { service -> [Loss] in
-            guard let old = running.first(where: { $0.Name == service.spec.name }) else { return [] }
+            guard let old = running.first(where: { $0.Name == service.spec.name }) else {
+                // It may be a pruned service by another name.
+                return pruned.flatMap { cutSettings(of: service, $0) }
+            }
             return cutSettings(of: service, old) + reinterpretedLines(of: service, old)
                 + Self.replacedBinds(of: service, old).filter(holdsData).map { Self.loss(of: $0, in: service) }
         }
-        return (losses + cutPayloads).filter { seen.insert($0.summary).inserted }
+        return (losses + cutPayloads + disabledServices).filter { seen.insert($0.summary).inserted }
+    }
+
+    private var pruned: [Docker.ServiceSpec] {
+        let names = Set(plan.services.map(\.spec.name))
+        return running.filter { !names.contains($0.Name ?? "") && $0.Labels?[ServiceSpec.hookLabel] == nil }
     }
 
     static func message(of losses: [Loss], advice: String) -> String {
@@ -51,6 +76,36 @@ struct CommitLosses {
         (isTakeover || baseline.UnsetVariables != nil) && !isKnown(missing)
     }
 
+    /// Whether a value that the files allow to be missing has lost its whole source: a user's environment, or an env file
+    /// of the deployed commit. The removal of a single line asks for the default.
+    private func hasLostSource(_ missing: MissingValue) -> Bool {
+        guard !isTakeover, let known = baseline.UnsetVariables else { return isTakeover }
+        guard missing.cause == .missingFile else { return !hasDotEnv && !known.contains(Self.dotEnvID) }
+        return !Self.missingFiles(at: missing.path, in: plan).allSatisfy(known.contains)
+    }
+
+    /// The running services that the files still have, but behind a profile that nothing activates any more.
+    private var disabledServices: [Loss] {
+        pruned.compactMap(\.Name).sorted().compactMap { name in
+            let path = "services.\(name.trimmingPrefix(plan.name + "_")).profiles"
+            guard let missing = plan.missingValues.first(where: { $0.path == path }), hasLostSource(missing) else {
+                return nil
+            }
+            return Loss(summary: "service \(name) would be removed, as no profile is active", detail: missing.detail)
+        }
+    }
+
+    private static func texts(_ spec: Docker.ServiceSpec, _ hook: ServiceProcedure.Hook?) -> [String: String] {
+        var texts = SpecFields(spec) { $0 }.texts
+        texts["x-pre-deploy.command"] = hook?.command.joined(separator: " ")
+        texts["x-pre-deploy.entrypoint"] = hook?.entrypoint.joined(separator: " ")
+        for line in hook?.environment ?? [] {
+            let name = line.prefix { $0 != "=" }
+            texts["x-pre-deploy.environment.\(name)"] = String(line.dropFirst(name.count + 1))
+        }
+        return texts
+    }
+
     private func isRemovedOnPurpose(_ missing: MissingValue) -> Bool {
         guard case .unset(let name) = missing.cause else { return false }
         return baseline.UnsetVariables?.contains(name) == true
@@ -60,9 +115,9 @@ struct CommitLosses {
         let prefix = "services.\(service.key)."
         let missingValues = plan.missingValues.filter { $0.path.hasPrefix(prefix) && !isRemovedOnPurpose($0) }
         guard !missingValues.isEmpty else { return [] }
-        func texts(_ spec: Docker.ServiceSpec) -> [String: String] { SpecFields(spec) { $0 }.texts }
-        let (old, new) = (texts(spec), texts(Docker.ServiceSpec(service.spec)))
-        let deployed = committed?.first { $0.Name == spec.Name }.map(texts)
+        let hook = procedures.first { $0.service == spec.Name }?.hook
+        let (old, new) = (Self.texts(spec, hook), Self.texts(Docker.ServiceSpec(service.spec), service.procedure.hook))
+        let deployed = committed?.first { $0.Name == spec.Name }.map { Self.texts($0, hook) }
         return missingValues.flatMap { missing -> [Loss] in
             let setting = String(missing.path.dropFirst(prefix.count))
             // The plan has these by name, without ids and digests.
@@ -88,7 +143,7 @@ struct CommitLosses {
         guard !old.isEmpty, old != new else { return false }
         switch missing.cause {
         case .optional, .missingFile:
-            return isTakeover || isByHand == true && new.isEmpty && missing.cause != .missingFile
+            return hasLostSource(missing) || isByHand == true && new.isEmpty && missing.cause != .missingFile
         case .unset, .unsetInLine:
             if isKnown(missing), isByHand == false { return false }
             return old.includesInOrder(new)
