@@ -137,6 +137,9 @@ struct GitSync: EngineCommand {
     @Argument(help: "Name of the stack", transform: Pasted.name) var name: String
 
     func run(_ engine: EngineClient) async throws {
+        if deploy, try await engine.gitSource(ofStack: name)?.State == .held {
+            Console.warning("a held commit stays held until `swarmctl stack approve`, unless its cause is gone")
+        }
         let query = deploy ? [("deploy", "1")] : []
         _ = try await engine.newer { try await engine.send("POST", ["stacks", name, "source", "sync"], query) }
         Console.line(deploy ? "Stack \(name) is deployed again" : "The repository of stack \(name) is polled now")

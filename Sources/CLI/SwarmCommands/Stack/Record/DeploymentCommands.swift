@@ -11,8 +11,7 @@ struct DeploymentChoice: ParsableArguments {
     @Option(help: ArgumentHelp("ID of the deployment, or its beginning", valueName: "id")) var deployment: String?
 
     /// Newest first, and not empty.
-    func deployments(_ engine: EngineClient) async throws -> [DeploymentView] {
-        let name = try await stack.resolved(engine)
+    func deployments(of name: String, _ engine: EngineClient) async throws -> [DeploymentView] {
         let found = try await engine.deployments(ofStack: name, id: deployment)
         if found.isEmpty { throw CommandFailure("stack \(name) has no deployment \(deployment ?? "on record")") }
         if let deployment, found.count > 1 {
@@ -53,7 +52,11 @@ struct StackStatus: EngineCommand {
     @Flag(help: "Print JSON") var json = false
 
     func run(_ engine: EngineClient) async throws {
-        let found = try await choice.deployments(engine)
+        let name = try await choice.stack.resolved(engine)
+        if choice.deployment == nil, let text = try await engine.gitSource(ofStack: name)?.obstacle {
+            Console.warning(text)
+        }
+        let found = try await choice.deployments(of: name, engine)
         if json {
             return Console.data(
                 all ? try DockerJSON.text(found, pretty: true) : try DockerJSON.text(found.present, pretty: true))
@@ -72,7 +75,8 @@ struct StackWaitCommand: WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "wait", abstract: "Wait for the newest deployment of a stack to end",
         discussion: """
-            Exits with 0 if it has succeeded, with 1 if it was refused, with 3 after a timeout, and otherwise with 2.
+            Exits with 0 if it has succeeded, with 1 if it was refused or its commit is held, \
+            with 3 after a timeout, and otherwise with 2.
 
             EXAMPLES
               swarmctl stack deploy --detach -c compose.yml shop
@@ -90,15 +94,20 @@ struct StackWaitCommand: WaitingCommand {
 
     func run(_ engine: EngineClient) async throws {
         let limit = Duration.nanoseconds(try FlagValue.duration(timeout))
-        try await engine.awaitEnd(of: try await choice.deployments(engine)[0], within: limit, isQuiet: quiet)
+        let (name, start) = (try await choice.stack.resolved(engine), ContinuousClock.now)
+        if choice.deployment == nil { try await engine.awaitCommit(ofStack: name, within: limit, isQuiet: quiet) }
+        let newest = try await choice.deployments(of: name, engine)[0]
+        try await engine.awaitEnd(of: newest, within: limit, since: start, isQuiet: quiet)
     }
 }
 
 extension EngineClient {
     /// - Parameter limit: zero for none.
     /// - Throws: ``CommandFailure`` with the exit code of a deployment that has failed.
-    func awaitEnd(of first: DeploymentView, within limit: Duration, isQuiet quiet: Bool) async throws {
-        let start = ContinuousClock.now
+    func awaitEnd(
+        of first: DeploymentView, within limit: Duration, since start: ContinuousClock.Instant = .now,
+        isQuiet quiet: Bool
+    ) async throws {
         var deployment = first
         let title = "deployment \(deployment.ID) of stack \(deployment.Stack)"
         var printer = ProgressPrinter(isQuiet: quiet)
@@ -143,7 +152,7 @@ struct StackCancel: EngineCommand {
     @OptionGroup var choice: DeploymentChoice
 
     func run(_ engine: EngineClient) async throws {
-        let deployment = try await choice.deployments(engine).present
+        let deployment = try await choice.deployments(of: try await choice.stack.resolved(engine), engine).present
         let (id, stack) = (deployment.ID, deployment.Stack)
         guard !deployment.isFinished else {
             throw CommandFailure("nothing was cancelled: deployment \(id) of stack \(stack) has already ended")
