@@ -105,13 +105,14 @@ extension EngineAPI {
         }
     }
 
-    /// Ends the deployments that no user watches, after a user has taken charge of the stack. The leader would
+    /// Ends the deployments that no user watches or that run a hook, after a user has taken charge of the stack. The leader would
     /// otherwise continue them, or roll them back.
     func cancelUnattendedDeployments(ofStack name: String) async throws {
         try await writeBesideLeader { tables in
             tables.deployments(ofStack: name)
                 .filter {
-                    !$0.isFinished && ($0.rollsBack || $0.isExecuting) && ($0.isOfCommit || $0.client != .attached)
+                    !$0.isFinished && ($0.rollsBack || $0.isExecuting)
+                        && ($0.isOfCommit || $0.client != .attached || $0.events.last?.kind == .hookStarted)
                 }
                 .map { stored in
                     var deployment = stored

@@ -63,7 +63,7 @@ extension EngineAPI {
         let history = RevisionHistory(ofStack: name, in: tables, now: cluster.now())
         guard !history.entries.isEmpty else { throw Failure(.notFound, "stack \(name) not found") }
         let target = try? RevisionHistory(ofStack: name, in: tables, now: cluster.now(), isReplaced: true)
-            .rollbackTarget(of: tables.services(ofStack: name), "stack \(name)")
+            .rollbackTarget(of: tables.lastingServices(ofStack: name), "stack \(name)")
         var revisions = history.json(for: caller.rights, in: tables)
         for index in revisions.indices { revisions[index].RollbackTarget = revisions[index].Number == target?.number }
         return try Reply.json(revisions)
@@ -151,7 +151,9 @@ extension EngineAPI {
         let now = cluster.now()
         let before = try await managerTables()
         let deployment = try exchange.query.flag("own") ? deploymentToUndo(ofStack: name, in: before) : nil
-        for service in before.services(ofStack: name) { await recordOutcome(of: service, in: before, isReplaced: true) }
+        for service in before.lastingServices(ofStack: name) {
+            await recordOutcome(of: service, in: before, isReplaced: true)
+        }
         var plan: (target: RevisionHistory.Entry, history: RevisionHistory)?
         try await writeInSteps { tables, hasBegun in
             if let refusal = StoredFeature.refusal(of: [.revision], in: tables) { throw refusal }
@@ -160,7 +162,7 @@ extension EngineAPI {
             var history = begun?.history ?? RevisionHistory(ofStack: name, in: tables, now: now, isReplaced: true)
             let target =
                 try begun?.target ?? asked.map { try history.target($0, of: "stack \(name)") }
-                ?? history.rollbackTarget(of: tables.services(ofStack: name), "stack \(name)")
+                ?? history.rollbackTarget(of: tables.lastingServices(ofStack: name), "stack \(name)")
             let undo = deployment.map { DeploymentUndo($0, before: target.services, in: tables) }
             let services = try StackRollback.changes(
                 of: name, to: undo?.services ?? target.services, forgets: forgets,
@@ -171,7 +173,7 @@ extension EngineAPI {
                 if undo?.forgets ?? true { history.forget(after: target.number) }
             } else {
                 history.note(
-                    future.services(ofStack: name).map(\.spec), since: now,
+                    future.lastingServices(ofStack: name).map(\.spec), since: now,
                     author: tables.storedAuthor(caller, ofStack: name, now: now))
                 history.restoreProcedures(of: target)
             }

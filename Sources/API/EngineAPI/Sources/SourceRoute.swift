@@ -111,7 +111,7 @@ extension EngineAPI {
             // The revision is gone after ten changes by hand, or with the stack's last service.
             let deployed = entries.first { $0.number == number }?.services ?? []
             let same = deployed.filter { spec in services.contains { $0.isSameRevision(as: spec) } }
-            drift = Set((deployed + services).map(\.name)).subtracting(same.map(\.name)).sorted()
+            drift = Set((deployed + services).filter { !$0.isHook }.map(\.name)).subtracting(same.map(\.name)).sorted()
             if services.isEmpty, number > 0 { drift = ["all services"] }
         }
         let production = source.previewOf.isEmpty ? nil : tables.stack(named: source.previewOf)?.source

@@ -18,9 +18,9 @@ struct StackSnapshot {
         current = try await engine.upToDateTasks([label])
     }
 
-    /// The current specs by service ID, for a command that has just requested them.
+    /// The current specs by service ID, for a command that has just requested them. A hook is another command's.
     var requested: [String: RequestedSpec] {
-        Dictionary(services.map { ($0.ID, RequestedSpec($0)) }) { first, _ in first }
+        Dictionary(services.filter { !$0.isPreDeploy }.map { ($0.ID, RequestedSpec($0)) }) { first, _ in first }
     }
 
     /// Adopts the specs as the managers have stored them, for the services that have not changed since.

@@ -109,7 +109,7 @@ extension RevisionHistory {
         guard let name = service.spec.stack else { return own }
         // The stack gets no revision here, because it may be in the middle of a deployment.
         var stack = RevisionHistory(of: .stack(name), in: tables)
-        let isPresent = stack.entries.last?.isSame(as: tables.services(ofStack: name).map(\.spec)) == true
+        let isPresent = stack.entries.last?.isSame(as: tables.lastingServices(ofStack: name).map(\.spec)) == true
         stack.mark(outcome, isPresent: isPresent)
         return own + stack.changes(in: tables, id: id)
     }

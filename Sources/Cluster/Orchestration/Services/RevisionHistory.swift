@@ -150,7 +150,7 @@ extension RevisionHistory {
     /// - Parameter isReplaced: whether a rollback is about to replace the current specs.
     public init(ofStack name: String, in tables: ClusterTables, now: Timestamp, isReplaced: Bool = false) {
         self.init(of: .stack(name), in: tables)
-        let services = tables.services(ofStack: name)
+        let services = tables.lastingServices(ofStack: name)
         let outcomes = services.map {
             VersionOutcome(of: $0, in: tables, now: now, isReplaced: isReplaced)
         }
@@ -177,6 +177,13 @@ extension RevisionHistory {
 
     /// The action of the audit record that is the only trace of a removed service.
     private static let removalAction = "service remove"
+}
+
+extension ClusterTables {
+    /// The services that a stack's revisions have: all except for the temporary jobs of hooks.
+    public func lastingServices(ofStack name: String) -> [Service] {
+        services(ofStack: name).filter { !$0.spec.isHook }
+    }
 }
 
 extension Service {

@@ -15,9 +15,14 @@ public enum StackRollback {
     ) throws(Failure) -> [Change] {
         let names = Set(services.map(\.name))
         var removals = tables.services(ofStack: stack).filter { !names.contains($0.spec.name) }
+        // A hook that the leader has started runs to its end: it may be a migration.
+        let hooks = tables.deployments(ofStack: stack).flatMap(\.events).filter { $0.kind == .hookStarted }.map(
+            \.service)
+        removals.removeAll { hooks.contains($0.id) && !JobProgress($0, in: tables).isOver }
         var updates: [Change] = []
         var creations: [Change] = []
-        for spec in services {
+        // Revisions from before 0.6.0 may have the job of a hook.
+        for spec in services where !spec.isHook {
             let spec = try spec.withReferences(in: tables)
             let now = tables.startOfRun(of: spec, at: now)
             let present = tables.service(named: spec.name)
