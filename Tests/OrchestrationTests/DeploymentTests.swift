@@ -96,6 +96,19 @@ import Testing
         #expect(shop.images == ["api v1", "web v1"])
     }
 
+    @Test(arguments: [["api", "web"], ["api"]])
+    mutating func `A deployment over an unproven one undoes both if it has all of its services`(names: [String]) throws
+    {
+        let first = try shop.submit()
+        for name in ["api", "web"] { try shop.write(name, image: "v2", by: first) }
+        try shop.watch(first)
+        let second = try shop.submit(names)
+        try shop.write("api", image: "v3", by: second)
+        try shop.watch(second)
+        try shop.pass(seconds: 100, renewing: first)
+        #expect(shop.images == (names.count == 2 ? ["api v1", "web v1"] : ["api v2", "web v2"]))
+    }
+
     @Test mutating func `A deployment of other services leaves a half one to the leader`() throws {
         let first = try shop.submit()
         try shop.write("api", image: "v2", by: first)

@@ -209,6 +209,45 @@ class WithoutClient(DeploymentCase):
         self.swarmctl("volume", "inspect", f"{self.name}_v1")
 
 
+@slow
+class Overlaps(DeploymentCase):
+    at_once, budget_seconds = 3, 180
+
+    def overlap(self, api: int, web: int) -> None:
+        """Deploys while a version that never becomes ready is watched. Both deployments ask for a rollback."""
+        self.deploy({"services": {"api": service(1), "web": service(1)}})
+        first = self.begin({"api": service(2), "web": service(2, **NEVER_READY)}, "--timeout=25s", *ROLLBACK)
+        self.becomes(self.outcome, ("watching", None, False))
+        services = {"api": service(api), "web": service(web, **NEVER_READY)}
+        second = self.deploy({"services": services}, "--timeout=30s", *ROLLBACK, must_succeed=False)
+        self.assertIn(first.wait(120), (2, 3))
+        self.assertEqual(self.versions(), {"api": "1", "web": "1"})
+        self.assertIn("it is at revision 1 again", second.stderr)
+
+    def test_broken_mend_undoes_both(self) -> None:
+        self.overlap(api=3, web=3)
+
+    def test_change_of_another_service_undoes_both(self) -> None:
+        self.overlap(api=3, web=2)
+
+    def test_repeated_deployment_has_nothing_to_undo(self) -> None:
+        self.overlap(api=2, web=2)
+
+    def test_rollback_by_hand_spares_a_hook_and_keeps_it_out_of_the_history(self) -> None:
+        client = self.half_deployed()
+        self.swarmctl("stack", "rollback", self.name)
+        self.assertEqual(client.wait(60), 2)
+        self.assertEqual(self.versions(), {"api": "1", "web": "1", "web_pre-deploy": "2"})
+        self.assertNotIn("pre-deploy", self.swarmctl("stack", "history", self.name).stdout)
+        self.end_hook()
+
+    def test_overwritten_change_is_warned_of(self) -> None:
+        client = self.half_deployed()
+        self.swarmctl("service", "update", "-d", "--env-add=X=1", f"{self.name}_web")
+        self.end_hook()
+        self.assertIn("_web loses the changes", client.communicate(timeout=120)[1])
+
+
 class Commits(DeploymentCase):
     at_once, budget_seconds = 3, 120
 
@@ -237,6 +276,24 @@ class Commits(DeploymentCase):
         self.assertEqual((self.versions(), self.records()[0]["Commit"]), ({"web": "1", "worker": "1"}, commit))
         for name in ("web", "worker"):
             self.becomes(lambda name=name: len(self.tasks(f"{self.name}_{name}")), 2)
+
+    @slow
+    def test_removed_env_file_holds_the_commit_and_fails_the_wait(self) -> None:
+        self.repository = Repository(self.forge.folder / self.name)
+        hook = {"x-pre-deploy": {"command": "true", "environment": {"URL": "u:${PW}@db"}}}
+        services = {"web": service("${PW:-changeme}") | hook, "db": service(1, profiles=["prod"])}
+        files = {"compose.yml": json.dumps({"services": services | {"old": service("${PW}")}})}
+        self.repository.commit(files | {".env": "PW=hunter2\nCOMPOSE_PROFILES=prod"})
+        self.swarmctl("git", "follow", self.name, self.forge.url(self.name), "--interval=1h")
+        self.swarmctl("stack", "wait", self.name)
+        self.repository.git("rm", ".env")
+        self.repository.commit({"compose.yml": json.dumps({"services": services | {"new": service("${PW}")}})})
+        self.swarmctl("git", "sync", "--deploy", self.name)
+        waited = self.swarmctl("stack", "wait", self.name, must_succeed=False)
+        self.assertEqual((waited.status, self.versions()), (1, {"web": "hunter2", "db": "1", "old": "hunter2"}))
+        for loss in ("web would get its default", "web would be cut", "db would be removed", "new would become empty"):
+            self.assertIn(loss, waited.stderr)
+        self.assertIn("held, because", self.swarmctl("stack", "status", self.name).stderr)
 
     def test_unfollow_cancels_the_running_commit(self) -> None:
         self.follow({"web": service(1)})

@@ -67,7 +67,7 @@ extension StackDeployment {
     func undone(after failure: CommandFailure) async -> CommandFailure {
         var failure = failure
         // The deployment failed before it changed anything.
-        guard case .revision(let number) = memory else { return failure }
+        guard case .revision(var number) = memory else { return failure }
         let isOwn = scope.undoesOnlyOwn
         do {
             guard !failure.isOvertaken, try await takeTurnForRollback(after: failure) else {
@@ -89,6 +89,12 @@ extension StackDeployment {
         failure.disconnection = nil
         failure.isRollbackDue = true
         do {
+            if isOwn, let stored = recorder.view?.ReturnTo {
+                number = stored
+            } else if isOwn {
+                // It has changed no service, and another deployment's rollback may have deleted its return point.
+                number = try await engine.rememberStack(plan.name)
+            }
             try await removeWriters(beforeReturningTo: number)
             _ = try await engine.rollBackStack(plan.name, to: number, forgets: true, isOwn: isOwn)
             recorder.noteRolledBack()

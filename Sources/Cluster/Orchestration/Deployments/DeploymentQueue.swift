@@ -92,10 +92,7 @@ public struct DeploymentQueue: Sendable {
         for var former in older(than: deployment) where deployment.supersedes(former) {
             if deployment.rollsBack, former.rollsBack {
                 deployment.returnTo = deployment.returnTo ?? former.returnTo
-                // A change that another command has replaced would count as this deployment's, and end it.
-                for change in former.changes where change.holds(for: tables.service(named: change.name)?.spec) {
-                    deployment.note(change)
-                }
+                inheritChanges(of: former, in: &deployment)
             }
             former.finish(.superseded, "deployment \(deployment.id) of \(deployment.author.name) took over", now: now)
             changes.append(.update(former))
@@ -158,6 +155,7 @@ public struct DeploymentQueue: Sendable {
         let stack = deployment.stack
         for change in changes {
             guard var written = record(of: change, in: stack) else { continue }
+            inheritRollbacks(over: written.name, in: &deployment)
             let present = tables.service(named: written.name)?.spec
             let own = deployment.changes.first { $0.name == written.name && $0.holds(for: present) }
             written.replaced = if let own { own.replaced } else { present?.fingerprint }
@@ -169,6 +167,27 @@ public struct DeploymentQueue: Sendable {
                 .resourceExhausted,
                 "a deployment changes at most \(DeploymentLimits.changedServices) services: deploy again for the others"
             )
+        }
+    }
+
+    /// An unfinished deployment loses its rollback when a newer one changes one of its services. If the newer one has all
+    /// of them, it judges and undoes the changes of both. It would otherwise return to a version that has never worked.
+    private func inheritRollbacks(over name: String, in deployment: inout StoredDeployment) {
+        guard deployment.rollsBack, !deployment.changes.contains(where: { $0.name == name }) else { return }
+        for former in older(than: deployment) where former.rollsBack && !former.isFinished && !former.isRolledBack {
+            let names = Set(former.changes.map(\.name))
+            guard let number = former.returnTo, names.contains(name), names.isDisjoint(with: overtaken(former)),
+                deployment.services.isSuperset(of: former.changes.filter { $0.fingerprint != nil }.map(\.name))
+            else { continue }
+            deployment.returnTo = min(deployment.returnTo ?? number, number)
+            inheritChanges(of: former, in: &deployment)
+        }
+    }
+
+    /// A change that another command has replaced would count as the heir's, and end it.
+    private func inheritChanges(of former: StoredDeployment, in heir: inout StoredDeployment) {
+        for change in former.changes where change.holds(for: tables.service(named: change.name)?.spec) {
+            heir.note(change)
         }
     }
 

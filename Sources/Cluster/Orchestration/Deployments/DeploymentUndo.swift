@@ -7,7 +7,7 @@ import Primitives
 public struct DeploymentUndo: Sendable {
     /// The specs that the stack is to have, ordered by name.
     public let services: [ServiceSpec]
-    /// Whether the revisions after the return point are deleted. They stay if a newer deployment may return to one.
+    /// Whether the revisions after the return point are deleted. They stay if another deployment may return to one.
     public let forgets: Bool
 
     /// - Parameter before: the services of the revision at which the deployment began.
@@ -16,13 +16,12 @@ public struct DeploymentUndo: Sendable {
             uniqueKeysWithValues: tables.services(ofStack: deployment.stack).map { ($0.spec.name, $0.spec) })
         for change in deployment.changes
         where change.holds(for: specs[change.name]) || isMutant("OTHERS_CHANGES_UNDONE") {
-            var former = before.first { $0.name == change.name }
-            // A user had changed the service while the deployment waited.
-            if let replaced = change.replaced, former?.fingerprint != replaced,
-                let id = tables.service(named: change.name)?.id
-            {
-                let versions = tables.revisions(of: .service(id)).flatMap(\.services)
-                former = versions.last { $0.fingerprint == replaced } ?? former
+            var former = change.replaced == nil ? nil : before.first { $0.name == change.name }
+            // Another command had changed the service between the return point and the deployment's write.
+            if let replaced = change.replaced, former?.fingerprint != replaced {
+                let own = tables.service(named: change.name).map { tables.revisions(of: .service($0.id)) } ?? []
+                let versions = (tables.revisions(of: .stack(deployment.stack)) + own).flatMap(\.services)
+                former = versions.last { $0.name == change.name && $0.fingerprint == replaced } ?? former
             }
             // A user has scaled the service since.
             if case .replicated(let count)? = specs[change.name]?.mode, count != change.replicas,
@@ -33,7 +32,9 @@ public struct DeploymentUndo: Sendable {
             specs[change.name] = former
         }
         services = specs.values.sorted { $0.name < $1.name }
-        forgets = DeploymentQueue(ofStack: deployment.stack, in: tables).newer(than: deployment)
-            .allSatisfy { $0.returnTo == nil }
+        let queue = DeploymentQueue(ofStack: deployment.stack, in: tables)
+        forgets =
+            queue.newer(than: deployment).allSatisfy { $0.returnTo == nil }
+            && !queue.all.contains { !$0.isFinished && ($0.returnTo ?? 0) > (deployment.returnTo ?? .max) }
     }
 }

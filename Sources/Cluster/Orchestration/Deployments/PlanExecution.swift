@@ -148,6 +148,10 @@ struct PlanExecution {
         if effect == .write {
             let written = admitted.compactMap(\.service).last { $0.spec.name == step.name }
             event.note(written ?? present)
+            if written != nil, let present, step.overwritesOthers(in: present, besides: deployment) {
+                event.warnings.append(
+                    "service \(step.name) loses the changes that were made since this deployment was planned")
+            }
             if written != nil { event.earliestVersion = tables.index + 1 }
             event.virtualIPWarnings = written.map(tables.delaysOfVirtualIPs)?.map(\.text) ?? []
         }

@@ -105,7 +105,15 @@ extension DeploymentQueue {
         (report.retries, report.rollsBack, report.timeout) = (former.id, former.rollsBack, former.timeout)
         report.steps = former.steps.filter { [.service, .removal].contains($0.kind) }
             .map { StoredDeployment.Step($0.kind, $0.subject) }
-        for index in plan.services.indices { try plan.services[index].rebase(on: tables) }
+        for index in plan.services.indices {
+            let step = plan.services[index]
+            try plan.services[index].rebase(on: tables)
+            guard plan.services[index].action.isChange, let present = tables.service(named: step.name),
+                step.overwritesOthers(in: present, besides: former)
+            else { continue }
+            // The write compares the service with it, and warns.
+            plan.services[index].former = step.former
+        }
         // The retry has not created them, and a further retry needs them.
         plan.createdObjects = []
         return (report, plan)
@@ -122,6 +130,12 @@ extension PlannedService {
             || tables.outcome(ofJob: present, error: { _ in "" }, nextRun: { _ in "" })?.state == .paused
         return !hasStalled && present.spec.isSameRevision(as: spec)
             && present.spec.task.forceUpdate >= spec.task.forceUpdate
+    }
+
+    /// Whether another command has changed the service since it was planned, by more than scaling.
+    func overwritesOthers(in present: Service, besides deployment: StoredDeployment) -> Bool {
+        spec != nil && former?.holds(for: present.spec) == false && !present.hasRolledBackByItself
+            && !deployment.changes.contains { $0.name == name && $0.holds(for: present.spec) }
     }
 
     fileprivate mutating func rebase(on tables: ClusterTables) throws(Failure) {

@@ -38,8 +38,12 @@ struct UnattendedWatch: Sendable {
         let names =
             deployment.changes.filter { $0.fingerprint != nil && !replaced.contains($0.name) }.map(\.name)
             + unchanged.filter { !overtaken.contains($0) }
-        let services = names.compactMap(tables.service(named:)).filter { $0.spec.stack == deployment.stack }
-            .map { tables.facts(of: $0, for: deployment) }
+        // An inherited service may be the broken one that this deployment prunes.
+        let pruned = Set(deployment.steps.filter { $0.kind == .removal }.map(\.subject))
+        let services = names.filter { !pruned.contains($0) }.compactMap(tables.service(named:)).filter {
+            $0.spec.stack == deployment.stack
+        }
+        .map { tables.facts(of: $0, for: deployment) }
         nextLook = now + DeploymentLimits.intervalPerTask * services.reduce(0) { $0 + $1.tasks.count }
         switch watch.judge(services, at: now - start, date: now).verdict {
         case .waiting: return .waiting

@@ -46,6 +46,7 @@ extension StackDeployment {
             guard !wait.detach else { return }
             // The wait's own requests report a daemon that is away, and a deployment that has ended.
             try? await recorder.report()
+            adoptRecord()
             try await watch(since: beginning)
             recorder.mark(.watch, "", .done)
             if undoes { try await finishLate(prunes: prunes) }
