@@ -16,6 +16,7 @@ ARG VERSION
 WORKDIR /app
 COPY --chmod=755 manage serve ./
 RUN echo "shop, version $VERSION" >/www/index.html && if [ $VERSION != 4 ]; then echo ok >/www/ready; fi
+RUN echo orders >/www/admin
 ENV VERSION=$VERSION
 EXPOSE 80
 CMD ["./serve"]
@@ -106,7 +107,16 @@ class LongGuides(GuideCase):
 
     def test_ci(self) -> None:
         self.write("Dockerfile", "FROM shop-web:1\n")
+        # The pipeline has to replace the image of an earlier run.
+        self.swarmctl("tag", "shop-web:2", "shop/web")
+        self.swarmctl("push", "--to-cluster", "shop/web")
         self.follow("docs/apps/ci.md")
+
+    def test_login(self) -> None:
+        name = ("-subj", "/CN=shop.example.com", "-addext", "subjectAltName=DNS:shop.example.com")
+        files = ("-keyout", "key.pem", "-out", "cert.pem")
+        self.execute("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *name, *files)
+        self.follow("docs/apps/login.md")
 
     @unittest.skipUnless(POSTGRES.exists() and shutil.which("restic"), "needs PostgreSQL and restic: make bench-deps")
     def test_database(self) -> None:
@@ -125,3 +135,18 @@ class LongGuides(GuideCase):
         self.write("image/docker-entrypoint.sh", ENTRYPOINT)
         self.swarmctl("build", "--push", "-t", "postgres:15", "image")
         self.follow("docs/data/database.md", ("/mnt/backup", str(self.folder / "backup")))
+
+
+@slow
+class NodeGuides(GuideCase):
+    managers, workers, budget_seconds = 3, 0, 120
+
+    def test_replace_a_node(self) -> None:
+        self.swarmctl("node", "drain", "n1", "n3")
+        options = ("--name", "shop_db", "--label", "swarm.sticky=true", "--mount", "src=shop_data,dst=/data")
+        self.swarmctl("service", "create", *options, "shop-web:1")
+        self.swarmctl("exec", "shop_db.1", "sh", "-c", "echo teapot >/data/orders")
+        self.swarmctl("node", "activate", "n1", "n3")
+        self.follow("docs/cluster/nodes.md", ("ssh://root@n2", self.bed.socket("n2")))
+        read = ("exec", "shop_db.1", "cat", "/data/orders")
+        self.becomes(lambda: self.swarmctl(*read, must_succeed=False).text, "teapot")
