@@ -66,6 +66,20 @@ class MemberNames(MemberCase):
         first = "for i in $(seq 12); do nslookup -type=a db | grep -A1 -m1 ^Name; done"
         self.assertEqual(self.inside("app.1", f"{first} | sort -u | grep -c Addr"), "1")
 
+    def test_a_ready_member_of_a_quorum_reaches_an_unready_one(self) -> None:
+        quorum = {"x-quorum": "trio"}
+        services = {
+            "a": member(**quorum),
+            "b": member("false", hostname="b", **quorum),
+            "c": member("false", hostname="c", deploy={"endpoint_mode": "dnsrr"}, **quorum),
+            "app": member(),
+        }
+        self.deploy({"services": services}, "--detach")
+        self.becomes(lambda: len(self.ids("a") | self.ids("app")), 2)
+        ask = "echo $(wget -qO- b || echo no; wget -qO- c || echo no)"
+        self.becomes(lambda: self.inside("a.1", ask), "b c")
+        self.becomes(lambda: self.inside("app.1", ask), "no no")
+
     def test_a_host_name_resolves_until_its_task_has_ended(self) -> None:
         hook = {"command": ["sh", "-c", "touch /tmp/bye; sleep 100"]}
         db = member(hostname="m1", pre_stop=[hook], stop_grace_period="100s")

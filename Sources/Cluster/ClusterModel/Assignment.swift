@@ -251,6 +251,8 @@ public struct NetworkEndpoint: Hashable, Sendable {
     public var idleNames: [String] = []
     /// Whether the task has its names only until it has ended, so that it can hand over to its peers.
     public var isStopping = false
+    /// Whether its service is in a ``MemberGroup``.
+    public var isMember = false
 
     public init(
         network: NetworkID, task: TaskID, node: NodeID, address: IPv4Address, serviceName: String, taskName: String,
@@ -303,6 +305,7 @@ extension NetworkEndpoint: StructMessage {
         try coder.field(17, "lacks_port", &lacksPort)
         try coder.list(18, "idle_names", &idleNames)
         try coder.field(19, "is_stopping", &isStopping)
+        try coder.field(20, "is_member", &isMember)
     }
 }
 

@@ -40,7 +40,7 @@ public struct NameResolver: Sendable {
     public var links: [String: String] { didSet { ready.removeAll() } }
     /// The container's stack, whose names take precedence over those of others. Empty if it has none.
     public let stack: String
-    /// The container's service while the container is a task that is not ready; otherwise nil.
+    /// The container's service while the container is an unready task or a member of a quorum; otherwise nil.
     public var unreadyService: String? { didSet { ready.removeAll() } }
     /// Search domains for single-label names that no upstream knows.
     public let search: [String]

@@ -71,9 +71,9 @@ extension UnderlayEndpoint {
 }
 
 extension NetworkView {
-    /// The service of each task that runs and is not ready.
+    /// The service of each task that ``NetworkEndpoint/reachesUnready``.
     var unreadyTasks: [TaskID: String] {
-        Dictionary(endpoints.filter(\.isUnready).map { ($0.task, $0.serviceName) }) { first, _ in first }
+        Dictionary(endpoints.filter(\.reachesUnready).map { ($0.task, $0.serviceName) }) { first, _ in first }
     }
 
     /// The name table of each network.

@@ -15,6 +15,8 @@ enum StoredView {
     private static let isolationFlag: UInt8 = 16
     /// ``NetworkEndpoint/isStopping``, among an endpoint's flags. Older programs ignore it.
     private static let stoppingFlag: UInt8 = 4
+    /// The same for ``NetworkEndpoint/isMember``.
+    private static let memberFlag: UInt8 = 8
     private static let greatestTextBytes = 1 << 16
 
     static func encode(_ view: NetworkView) -> [UInt8] {
@@ -141,8 +143,8 @@ enum StoredView {
         writer.writePrefixed(string: endpoint.stack)
         write(endpoint.virtualIPs, to: &writer)
         for port in endpoint.ports { writer.writePrefixed(string: port.hostAddress ?? "") }
-        let stopping = endpoint.isStopping ? stoppingFlag : 0
-        writer.write(UInt8((endpoint.keepsClientAddress ? 1 : 0) | (endpoint.isLost ? 2 : 0)) | stopping)
+        let newer: UInt8 = (endpoint.isStopping ? stoppingFlag : 0) | (endpoint.isMember ? memberFlag : 0)
+        writer.write(UInt8((endpoint.keepsClientAddress ? 1 : 0) | (endpoint.isLost ? 2 : 0)) | newer)
     }
 
     private static func write(_ service: ServiceEndpoint, to writer: inout ByteWriter) {
@@ -222,6 +224,7 @@ enum StoredView {
             endpoint.keepsClientAddress = flags & 1 != 0
             endpoint.isLost = flags & 2 != 0
             endpoint.isStopping = flags & stoppingFlag != 0
+            endpoint.isMember = flags & memberFlag != 0
         }
         return endpoint
     }

@@ -100,4 +100,7 @@ extension NetworkEndpoint {
 
     /// Whether the task runs, and has yet to pass its health check or readiness probe, or to listen.
     var isUnready: Bool { isRunning && !isServing && !isStopping }
+
+    /// Whether the names of its stack's services lead it to unready tasks too. A ready member has to call one that rejoins.
+    var reachesUnready: Bool { isUnready || isMember }
 }

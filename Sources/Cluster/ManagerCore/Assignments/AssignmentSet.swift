@@ -159,7 +159,7 @@ extension ClusterTables {
             on: node.description, isLost: node.isLost, stays: node.isLost && staysOnLostNode(task),
             isLastServing: isLastServing(task),
             virtualIPs: service?.virtualIPs ?? [],
-            keepsClientAddress: service?.spec.keepsClientAddress == true)
+            keepsClientAddress: service?.spec.keepsClientAddress == true, isMember: service?.spec.memberGroup != nil)
         // Aliases that the service has got since the task was created.
         for wanted in service?.spec.task.networks ?? [] {
             for (index, endpoint) in endpoints.enumerated()
@@ -327,10 +327,11 @@ extension ClusterTask {
     ///   - isLastServing: ``ClusterTables/isLastServing(_:)``.
     ///   - virtualIPs: the virtual IPs of the task's service.
     ///   - keepsClientAddress: the service's setting of that name.
+    ///   - isMember: whether the service is in a ``MemberGroup``.
     func endpoints(
         on description: NodeDescription?, isLost: Bool = false, stays: Bool = false, isLastServing: Bool = false,
         virtualIPs: [VirtualIP] = [],
-        keepsClientAddress: Bool = false
+        keepsClientAddress: Bool = false, isMember: Bool = false
     ) -> [NetworkEndpoint] {
         guard let nodeID, status.state >= .assigned, status.state <= .running else { return [] }
         // Keep clients away from a stopping task unless it is the last one serving, and from a task on a down node,
@@ -355,6 +356,7 @@ extension ClusterTask {
                 httpPorts: desiredState <= .running ? httpPorts(in: status.container) : [:], isCanary: isCanary,
                 lacksPort: isServing && status.lacksPort)
             (endpoint.idleNames, endpoint.isStopping) = (idleNames, isStopping && !idleNames.isEmpty)
+            endpoint.isMember = isMember
             return endpoint
         }
     }

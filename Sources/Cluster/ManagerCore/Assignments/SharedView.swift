@@ -74,6 +74,7 @@ struct SharedView: Sendable {
             if before.spec.mode != after.spec.mode { changedServers.insert(after.id) }
             if before.virtualIPs != after.virtualIPs || before.spec.task.networks != after.spec.task.networks
                 || before.spec.keepsClientAddress != after.spec.keepsClientAddress
+                || before.spec.memberGroup != after.spec.memberGroup
                 || before.spec.disconnect(.replaceAfter) != after.spec.disconnect(.replaceAfter)
                 || Disconnect.allCases.contains(where: { before.spec.labels[$0.label] != after.spec.labels[$0.label] })
             {
@@ -83,7 +84,9 @@ struct SharedView: Sendable {
         case (.service(let service), nil), (nil, .service(let service)):
             changedServers.insert(service.id)
             let hasAliases = service.spec.task.networks.contains { !$0.aliases.isEmpty }
-            if !service.virtualIPs.isEmpty || service.spec.keepsClientAddress || hasAliases {
+            if !service.virtualIPs.isEmpty || service.spec.keepsClientAddress || hasAliases
+                || service.spec.memberGroup != nil
+            {
                 noteTasks(of: service.id, tables)
             }
             if !service.endpoints.isEmpty { changedServices.insert(service.id) }

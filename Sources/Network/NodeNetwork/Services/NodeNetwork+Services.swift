@@ -32,8 +32,8 @@ struct VirtualIPs {
             // Reuse an unchanged table, which makes the comparison with each container's table cheap.
             tables[network.id] = table == earlier ? earlier : table
         }
-        for endpoint in view.endpoints where endpoint.isUnready && !endpoint.isGone(silent) {
-            unready[endpoint.stack, default: []].append(endpoint)
+        for endpoint in view.endpoints where endpoint.reachesUnready && !endpoint.isGone(silent) {
+            if endpoint.isUnready { unready[endpoint.stack, default: []].append(endpoint) }
             unreadyStacks[endpoint.task] = endpoint.stack
         }
     }
@@ -41,7 +41,7 @@ struct VirtualIPs {
     /// The properties of a container that decide where its virtual IPs lead.
     struct Client: Hashable {
         var networks: Set<NetworkID>
-        /// The container's stack while it is an unready task; otherwise nil.
+        /// The container's stack while it is an unready task or a member; otherwise nil.
         var unreadyStack: String?
     }
 
