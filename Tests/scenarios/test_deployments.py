@@ -282,18 +282,19 @@ class Commits(DeploymentCase):
         self.repository = Repository(self.forge.folder / self.name)
         hook = {"x-pre-deploy": {"command": "true", "environment": {"URL": "u:${PW}@db"}}}
         services = {"web": service("${PW:-changeme}") | hook, "db": service(1, profiles=["prod"])}
-        files = {"compose.yml": json.dumps({"services": services | {"old": service("${PW}")}})}
+        services["web"]["env_file"] = [{"path": "web.env", "required": False}]
+        files = {"web.env": "X=1", "compose.yml": json.dumps({"services": services | {"old": service("${PW}")}})}
         self.repository.commit(files | {".env": "PW=hunter2\nCOMPOSE_PROFILES=prod"})
         self.swarmctl("git", "follow", self.name, self.forge.url(self.name), "--interval=1h")
         self.swarmctl("stack", "wait", self.name)
-        self.repository.git("rm", ".env")
+        self.repository.git("rm", ".env", "web.env")
         self.repository.commit({"compose.yml": json.dumps({"services": services | {"new": service("${PW}")}})})
         self.swarmctl("git", "sync", "--deploy", self.name)
         waited = self.swarmctl("stack", "wait", self.name, must_succeed=False)
         self.assertEqual((waited.status, self.versions()), (1, {"web": "hunter2", "db": "1", "old": "hunter2"}))
         for loss in ("web would get its default", "web would be cut", "db would be removed", "new would become empty"):
             self.assertIn(loss, waited.stderr)
-        self.assertIn("held, because", self.swarmctl("stack", "status", self.name).stderr)
+        self.assertIn("environment.X", self.swarmctl("stack", "status", self.name).stderr)
 
     def test_unfollow_cancels_the_running_commit(self) -> None:
         self.follow({"web": service(1)})

@@ -102,6 +102,7 @@ struct Diagnostics {
     /// By service name; see ``StackPlan/interpretedLines``.
     var interpretedLines: [String: [InterpretedLine]] = [:]
     var missingValues: [MissingValue] = []
+    var optionalFiles: Set<String> = []
     /// The lines of env files that use an unset variable, by the variable that they set.
     var incompleteLines: [String: Place] = [:]
     /// The settings with a required file that could not be read, such as `services.web.env_file`.

@@ -16,6 +16,8 @@ public struct MissingValue: Hashable, Sendable {
     public var path: String
     public var cause: Cause
     public var place: Place
+    /// The path of a missing env file.
+    public var file = ""
 }
 
 extension Element {

@@ -26,6 +26,8 @@ public struct StackPlan: Hashable, Sendable {
     /// By service name, each list sorted by variable.
     public var interpretedLines: [String: [InterpretedLine]] = [:]
     public var missingValues: [MissingValue] = []
+    /// The paths of the optional env files that exist.
+    public var optionalFiles: Set<String> = []
     public var nearMisses: [NearMiss] = []
     /// The declarations of external volumes, by name.
     public var externalVolumes: [String: Place] = [:]

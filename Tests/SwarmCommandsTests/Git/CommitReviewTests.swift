@@ -26,7 +26,7 @@ import Testing
 
     private func baseline(after plan: StackPlan) -> CommitBaseline {
         var baseline = CommitBaseline()
-        (baseline.Revision, baseline.UnsetVariables) = (1, CommitLosses.lacks(of: plan, hasDotEnv: true))
+        (baseline.Revision, baseline.UnsetVariables) = (1, CommitLosses.inputs(of: plan, hasDotEnv: true))
         return baseline
     }
 
@@ -68,6 +68,7 @@ import Testing
         ("environment: {A: a}", "environment: {A: a, B: '${NEVER}'}"), ("command: a", "command: 'a ${NEVER}'"),
         ("environment: {A: a}", "environment: {A: 'a ${NEVER}'}"),
         ("environment: {A: '-x 1 ${NEVER}'}", "environment: {A: '-x 2 ${NEVER}'}"),
+        ("environment: {A: a}", "env_file: [{path: never.env, required: false}]"),
         ("command: 'a ${NEVER} --verbose'", "command: 'a ${NEVER}'"),
         ("volumes: ['./data:/data']", "volumes: ['./data:/data:ro']"),
         ("volumes: ['./data:/data:ro']", "volumes: ['./data:/data']"),
@@ -93,7 +94,7 @@ import Testing
         #expect(later.all { _ in true } == [])
         later.hasDotEnv = false
         #expect(later.all { _ in true }.count == 1)
-        later.baseline.UnsetVariables = CommitLosses.lacks(of: old, hasDotEnv: false)
+        later.baseline.UnsetVariables = CommitLosses.inputs(of: old, hasDotEnv: false)
         #expect(later.all { _ in true } == [])
     }
 

@@ -101,6 +101,7 @@ struct StackReader {
             warnings: diagnostics.warnings, logFaults: diagnostics.logFaults,
             volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied,
             interpretedLines: diagnostics.interpretedLines, missingValues: diagnostics.missingValues,
+            optionalFiles: diagnostics.optionalFiles,
             externalVolumes: externalVolumes,
             checkout: loader.checkout, shipsFiles: shipsFiles || loader.shipsFiles || loader.checkout != nil)
     }

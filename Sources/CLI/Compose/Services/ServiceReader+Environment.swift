@@ -75,9 +75,12 @@ extension ServiceReader {
         guard let path else { throw item.error("has no path") }
         guard let file = try text(ofFile: path, in: "env_file", isRequired: isRequired, decrypts: decrypts) else {
             stack.diagnostics.missingValues.append(
-                MissingValue(path: "\(service.path).environment", cause: .missingFile, place: path.place))
+                MissingValue(
+                    path: "\(service.path).environment", cause: .missingFile, place: path.place,
+                    file: path.element.text ?? ""))
             return ([:], [:])
         }
+        if !isRequired { stack.diagnostics.optionalFiles.insert(path.element.text ?? "") }
         let outside = stack.environment(at: path.place)
         guard isRaw else {
             let found = try DotEnvironment.read(

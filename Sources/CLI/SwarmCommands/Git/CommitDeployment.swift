@@ -103,7 +103,8 @@ struct CommitDeployment {
         var (plan, files) = try await plan(of: tree, in: checkout, deployed: deployed)
         let folders = files.prefix(1).map { $0 + "/.." } + (job.Files?.isEmpty != false ? ["/"] : [])
         let hasDotEnv = folders.contains {
-            !bytes(String(UnixPath.joined($0, ".env").dropFirst()), in: checkout).isEmpty
+            (try? checkout.bytes(String(UnixPath.joined($0, ".env").dropFirst()), limit: ComposeLoader.fileBytes))
+                != nil
         }
         var digests: [String: String] = [:]
         var seen: Set<String> = []
@@ -116,7 +117,7 @@ struct CommitDeployment {
             plan: plan, tree: tree, checkout: checkout, running: deployed, committed: try await committedServices(),
             hasDotEnv: hasDotEnv)
         report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
-        report.UnsetVariables = CommitLosses.lacks(of: plan, hasDotEnv: hasDotEnv)
+        report.UnsetVariables = CommitLosses.inputs(of: plan, hasDotEnv: hasDotEnv)
         if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest, await isCurrent(review) {
             for service in plan.services { Console.line("Unchanged service \(service.spec.name)") }
             Console.line("The commit changes nothing of stack \(job.Stack), so changes by hand stay too")

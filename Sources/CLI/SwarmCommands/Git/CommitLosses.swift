@@ -23,17 +23,17 @@ struct CommitLosses {
     /// Whether the commit has a `.env` for its compose files.
     var hasDotEnv = true
 
-    private static let dotEnvID = ".env"
+    private static let dotEnvID = "has .env"
 
-    /// The ``CommitReport/UnsetVariables``: the values and env files that a commit lacks. The list may be cut at its end.
-    static func lacks(of plan: StackPlan, hasDotEnv: Bool) -> [String] {
-        let paths = Set(plan.missingValues.filter { $0.cause == .missingFile }.map(\.path)).sorted()
-        return (hasDotEnv ? [] : [dotEnvID]) + paths.flatMap { missingFiles(at: $0, in: plan) }
+    /// The ``CommitReport/UnsetVariables``: the optional env files that a commit has, and the values that it lacks.
+    static func inputs(of plan: StackPlan, hasDotEnv: Bool) -> [String] {
+        (hasDotEnv ? [dotEnvID] : []) + plan.optionalFiles.map { id(ofFile: $0, in: plan) }.sorted()
             + Set(plan.missingValues.compactMap(\.id)).sorted()
     }
 
-    private static func missingFiles(at path: String, in plan: StackPlan) -> [String] {
-        plan.missingValues.filter { $0.cause == .missingFile && $0.path == path }.indices.map { "\(path) file \($0)" }
+    /// Each commit has another folder for its checkout.
+    private static func id(ofFile path: String, in plan: StackPlan) -> String {
+        "has env_file " + path.trimmingPrefix(plan.checkout ?? "")
     }
 
     /// - Parameter holdsData: whether the commit's file or folder for a bind is of a kind that programs write to.
@@ -41,7 +41,7 @@ struct CommitLosses {
         var seen: Set<String> = []
         let losses = plan.services.flatMap { service -> [Loss] in
             guard let old = running.first(where: { $0.Name == service.spec.name }) else {
-                // It may be a pruned service by another name.
+                // It may be a pruned service by another name. Only values that the files require count then.
                 return pruned.flatMap { cutSettings(of: service, $0) }
             }
             return cutSettings(of: service, old) + reinterpretedLines(of: service, old)
@@ -80,8 +80,8 @@ struct CommitLosses {
     /// of the deployed commit. The removal of a single line asks for the default.
     private func hasLostSource(_ missing: MissingValue) -> Bool {
         guard !isTakeover, let known = baseline.UnsetVariables else { return isTakeover }
-        guard missing.cause == .missingFile else { return !hasDotEnv && !known.contains(Self.dotEnvID) }
-        return !Self.missingFiles(at: missing.path, in: plan).allSatisfy(known.contains)
+        guard missing.cause == .missingFile else { return !hasDotEnv && known.contains(Self.dotEnvID) }
+        return known.contains(Self.id(ofFile: missing.file, in: plan))
     }
 
     /// The running services that the files still have, but behind a profile that nothing activates any more.
@@ -113,7 +113,9 @@ struct CommitLosses {
 
     private func cutSettings(of service: ServicePlan, _ spec: Docker.ServiceSpec) -> [Loss] {
         let prefix = "services.\(service.key)."
-        let missingValues = plan.missingValues.filter { $0.path.hasPrefix(prefix) && !isRemovedOnPurpose($0) }
+        let missingValues = plan.missingValues.filter {
+            $0.path.hasPrefix(prefix) && !isRemovedOnPurpose($0) && ($0.id != nil || spec.Name == service.spec.name)
+        }
         guard !missingValues.isEmpty else { return [] }
         let hook = procedures.first { $0.service == spec.Name }?.hook
         let (old, new) = (Self.texts(spec, hook), Self.texts(Docker.ServiceSpec(service.spec), service.procedure.hook))
