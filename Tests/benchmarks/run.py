@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """run.py PROGRAMS: measures /bin/true in a new container (`docker run --rm` on the default bridge) and in a running one
 (`docker exec`). The same client alternates between swarmd and Docker's daemon (Debian's docker.io). Also measures
-`swarmctl`, and the runtimes without a daemon: this project's and `runc run`.
+`swarmctl`, the start of both clients, and the runtimes without a daemon: this project's and `runc run`.
 
 Each daemon has its own directories, socket and namespaces, which end with this program. ROUNDS (50) sets the
 repetitions, and FOLDER the location of the files (below /var/tmp). baseline.py describes BASELINE and PEERS.
@@ -44,6 +44,19 @@ def in_turns(subjects):
 
 def command(daemon, *words):
     return lambda: timed(lambda: daemon.must(*words))
+
+
+def client_starts(sides, folder):
+    """Times `ps` at a socket that does not exist: the client loads, parses its arguments, tries to connect, and exits."""
+    socket = f"{folder}/absent.sock"
+
+    def start(program):
+        result = subprocess.run([program, "-H", f"unix://{socket}", "ps"], env={"HOME": folder}, capture_output=True, text=True)
+        if socket not in result.stderr:
+            raise RuntimeError(f"{program} did not try to connect: {result.stderr}")
+
+    programs = {side.label("swarmctl"): f"{side.programs}/swarmctl" for side in sides} | {"docker": shutil.which("docker")}
+    return in_turns({name: lambda program=program: timed(lambda: start(program)) for name, program in programs.items()})
 
 
 @contextlib.contextmanager
@@ -96,6 +109,7 @@ def measure(sides, folder):
             daemon.must("docker", "run", "--detach", "--name", "resting", IMAGE, "sleep", "1000000")
         figures["exec"] = ask(by_all, "exec", "resting", "/bin/true")
         figures["version"] = ask(by_docker, "version")
+        figures["client's start"] = client_starts(sides, folder)
         runtimes = {side.label("runtime"): stack.enter_context(own_runtime(sides[0].programs, side, folder, root))
                     for side in sides}
         if WITH_PEERS:
@@ -134,6 +148,7 @@ def main():
         "rounds": ROUNDS, "median_ms": medians,
         "run_ratio": ratio(figures["run --rm"], "docker, swarmd", "docker, dockerd"),
         "exec_ratio": ratio(figures["exec"], "docker, swarmd", "docker, dockerd"),
+        "start_ratio": ratio(figures["client's start"], "swarmctl", "docker"),
         "runtime_ratio": ratio(figures["without a daemon"], "runtime", "runc"), **baseline,
     }))
 
