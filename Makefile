@@ -14,6 +14,13 @@ PREFIX ?= /usr/local
 DESTDIR ?=
 KUBERNETES ?= .build/kubernetes
 RELEASE_DIR ?= .build/dist
+# `arm64` if ARCH asks for another architecture than this machine's. Only the command line counts, because other tools
+# export a variable of that name.
+ifeq ($(origin ARCH),command line)
+debian_name = $(subst aarch64,arm64,$(subst x86_64,amd64,$(1)))
+CROSS := $(filter-out $(call debian_name,$(shell uname -m)),$(call debian_name,$(ARCH)))
+$(if $(filter-out arm64,$(CROSS)),$(error cannot build for $(ARCH) here: ARCH is arm64, or this machine's architecture))
+endif
 # The first seed differs on each run, unless it is set.
 FUZZ_FIRST := $(or $(FUZZ_FIRST),$(shell date +%s)000000)
 
@@ -87,25 +94,31 @@ build: ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf
 	    echo "xterm.js is missing, which the dashboard's shell uses; on Debian install it with: sudo make deps" >&2; exit 1; }
 	$(SWIFT_RELEASE)
 
+.PHONY: build-arm64
+build-arm64: deps ## Build the programs for ARM64 on x86-64, without optimization, in .build/arm64.
+	@Tests/scripts/install.sh "to build for ARM64" binutils-aarch64-linux-gnu qemu-user rsync
+	@deploy/cross/build.sh
+
 .PHONY: clean
 clean: ## Remove .build, and the compiled objects that all checkouts share.
 	Tests/scripts/mirror.py --clean
 	@folder=$$(Tests/scripts/cache-folder.sh)/test-all; [ ! -d "$$folder" ] || \
 	    flock --nonblock "$$folder/lock" rm -rf --one-file-system "$$folder/copy" || echo "$$folder/copy is in use, and stays"
+	@cache=$$(Tests/scripts/cache-folder.sh); flock "$$cache/lock" rm -rf --one-file-system "$$cache/arm64"
 	rm -rf --one-file-system .build
 
 .PHONY: package
-package: deps build ## Make a Debian package and an archive of the programs, in .build/packages.
-	@deploy/package.sh $(RELEASE) .build/packages
+package: deps build$(CROSS:%=-%) ## Make a Debian package and an archive in .build/packages, for this machine or ARCH=arm64.
+	@deploy/package.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) .build/packages
 
 .PHONY: release
-release: deps ## Write package, archive, checksums and an apt repository to RELEASE_DIR, signed with GnuPG's key KEY.
+release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY. Options: RELEASE_URL, and ARCH=arm64 to add it.
 	@[ -n "$${KEY:-}" ] || { echo "name the key that signs: make release KEY=FINGERPRINT" >&2; exit 1; }
-	@Tests/scripts/install.sh "for a release" gnupg
+	@Tests/scripts/install.sh "for a release" gnupg openssh-client ca-certificates
 	@# Link again: the build does not notice updates of the static libraries.
 	@cache=$$(Tests/scripts/cache-folder.sh); flock "$$cache/lock" rm -f "$$cache"/swarm/.build/release/{swarmd,swarmctl,container-init}
-	@$(MAKE) --no-print-directory build
-	@deploy/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY"
+	@$(MAKE) --no-print-directory build $(CROSS:%=build-%)
+	@deploy/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY" $(CROSS:%=.build/%)
 
 .PHONY: install
 install: deps ## Install the programs with their systemd service, manual and completions: PREFIX, DESTDIR.
@@ -212,6 +225,16 @@ test-package: package-deps build ## Test the package in a Debian virtual machine
 	@Tests/scripts/package.sh
 	@Tests/scripts/package.sh cloud-init
 	@DEBIAN_SUITE=trixie Tests/scripts/package.sh lifecycle
+
+.PHONY: arm64-deps
+arm64-deps: test-deps ## Install what `make test-arm64` needs.
+	@Tests/scripts/install.sh "to emulate ARM64" qemu-system-arm e2fsprogs
+
+.PHONY: test-arm64
+test-arm64: arm64-deps build ## Run a cluster of an x86-64 node and an emulated ARM64 one (QEMU).
+	@$(MAKE) --no-print-directory package ARCH=arm64
+	@Tests/machines/arm64-disk.sh
+	@Tests/scripts/inside.sh Tests/machines/machines.py $(RELEASE) mixed_cluster
 
 .PHONY: kubernetes-deps
 kubernetes-deps: test-deps ## Install what `make test-kubernetes` needs, with micromamba; starts no service.

@@ -44,11 +44,12 @@ programs=$1 root=${2%/} prefix=$3
 to=$root$prefix
 system=$root$(system_folder "$prefix")
 may_write "$to/bin"
+. deploy/target.sh
 for program in swarmd swarmctl container-init; do
     [ -x "$programs/$program" ] || { echo "install.sh: $programs/$program is not there: make build" >&2; exit 1; }
     # Stripping is safe: Swift's metadata is in loaded sections, which strip keeps.
     install -D -m 755 "$programs/$program" "$to/bin/$program.new"
-    strip --strip-all "$to/bin/$program.new"
+    "$strip" --strip-all "$to/bin/$program.new"
     # Replace atomically, because the program may be running.
     mv "$to/bin/$program.new" "$to/bin/$program"
 done
@@ -69,8 +70,8 @@ for file in deploy/observe/*; do install -D -m 644 "$file" "$to/share/doc/swarmd
 help=$(mktemp -d)
 trap 'rm -rf "$help"' EXIT
 for program in swarmctl swarmd; do
-    "$programs/$program" --experimental-dump-help >"$help/$program.json"
-    deploy/help.py "$help/$program.json" "$("$programs/swarmctl" --version | sed 's/.* //')" "$help"
+    "${emulator[@]}" "$programs/$program" --experimental-dump-help >"$help/$program.json"
+    deploy/help.py "$help/$program.json" "$(programs_version)" "$help"
 done
 for page in "$help"/*.[18]; do
     install -d "$to/share/man/man${page##*.}"

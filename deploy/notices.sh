@@ -1,5 +1,6 @@
 #!/bin/bash
-# notices.sh PROGRAMS: prints the licences and notices of everything that the programs contain, or that the archive ships.
+# notices.sh PROGRAMS [PACKAGE...]: prints the licences and notices of everything that the programs contain or that the
+# archive ships, and of these further packages of Debian.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C
@@ -14,7 +15,7 @@ section() { # section TITLE FILE
     cat "$2"
 }
 
-for checkouts in "$1/../mirror/.build/checkouts" "$1/../../checkouts" "$(Tests/scripts/cache-folder.sh)/swarm/.build/checkouts" ""; do
+for checkouts in "$1/../mirror/.build/checkouts" "$1/../../checkouts" "$(Tests/scripts/cache-folder.sh)"/{,arm64/}swarm/.build/checkouts ""; do
     [ ! -d "$checkouts" ] || break
 done
 [ -n "$checkouts" ] || fail "the sources of the Swift packages are not there: make build"
@@ -32,7 +33,7 @@ done
 
 # Debian's packages of the linked libraries. container-init contains glibc.
 for name in libarchive-dev libbz2-dev libc6-dev libisal2 liblzma-dev libseccomp-dev libsodium-dev libzstd-dev zlib1g-dev \
-    libstdc++6 libyaml-dev node-xterm; do
+    libstdc++6 libyaml-dev node-xterm "${@:2}"; do
     section "$name" "/usr/share/doc/$name/copyright"
 done
 # Debian's notices refer to these files, which other systems lack.

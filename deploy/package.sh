@@ -11,17 +11,28 @@ export LC_ALL=C TZ=UTC
 umask 022
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct -- Sources Protocols Package.swift deploy 2>/dev/null || true)}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-0}
-version=${PACKAGE_VERSION:-$("$programs/swarmctl" --version | sed 's/.* //')}
-architecture=$(dpkg --print-architecture)
+. deploy/target.sh
+version=${PACKAGE_VERSION:-$(programs_version)}
+architecture=$(debian_architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+
+# Prints lines "NAME => PATH". For programs of another architecture these are this machine's libraries, whose packages
+# have the same names.
+library_paths() {
+    if [ -n "$sysroot" ]; then
+        /sbin/ldconfig -p | awk '{ print $1, "=>", $NF }'
+    else
+        ldd "$programs/swarmd" && ldd "$programs/swarmctl"
+    fi
+}
 
 # Prints the Debian packages that provide the programs' shared libraries, and the required glibc version. Fails on a
 # library that no package provides, unless the target machine is known to have it (FOREIGN_LIBRARIES=1).
 libraries() {
     local name path file owner owners=()
     for name in $(objdump -p "$programs/swarmd" "$programs/swarmctl" | sed -n 's/^ *NEEDED *//p' | sort -u); do
-        path=$( (ldd "$programs/swarmd" && ldd "$programs/swarmctl") | awk -v name="$name" '$1 == name && $2 == "=>" { print $3; exit }')
+        path=$(library_paths | awk -v name="$name" '$1 == name && $2 == "=>" && !found++ { print $3 }')
         # The dynamic loader has no such entry; it is part of libc6.
         [ -n "$path" ] || continue
         file=$(realpath "$path")
@@ -90,10 +101,11 @@ tree=$work/tree
 deploy/install.sh "$programs" "$tree" /usr/local
 add_notices "$tree/usr/local"
 # Debian has no static libisal, and other systems often none at all. swarmd looks for it in ../lib/swarm.
-install -D -m 644 "$(pkg-config --variable=libdir libisal)/libisal.so.2" "$tree/usr/local/lib/swarm/libisal.so.2"
+libdir=${sysroot:+$sysroot/usr/lib/$machine-linux-gnu}
+install -D -m 644 "${libdir:-$(pkg-config --variable=libdir libisal)}/libisal.so.2" "$tree/usr/local/lib/swarm/libisal.so.2"
 # Unpacking a newer archive must not overwrite existing settings.
 mv "$tree/etc/swarm/swarmd.conf" "$tree/etc/swarm/swarmd.conf.example"
-archive=$folder/swarm-$version-$(uname -m).tar.gz
+archive=$folder/swarm-$version-$machine.tar.gz
 # Omit directories: tar would apply their modes to the machine's own, and replace a symlink such as /usr/local on Fedora
 # CoreOS.
 (cd "$tree" && find usr etc -type f | sort) |

@@ -60,6 +60,8 @@ def all_pieces(root: Path) -> list[Piece]:
     runtimes = f"RUNTIMES_TIMEOUT_SECONDS=1200 ROUNDS=1 RUNS=2 {SCRIPTS}/runtimes.sh"
     dashboard = f"{INSIDE} Tests/dashboard/screenshots.sh {PROGRAMS} .build/screenshots"
     kubernetes = f"{INSIDE} Tests/kubernetes/export.py {PROGRAMS} .build/kubernetes/bin"
+    machines = f"{INSIDE} Tests/machines/machines.py {PROGRAMS}"
+    arm64 = "make --no-print-directory package ARCH=arm64 && Tests/machines/arm64-disk.sh"
     return [
         *tests(),
         Piece("promise", f"Tests/scenarios/run.py {PROGRAMS} --promise --lanes=3", 1200),
@@ -80,9 +82,11 @@ def all_pieces(root: Path) -> list[Piece]:
         *apps(root),
         Piece("apparmor", f"PROGRAMS={PROGRAMS} {SCRIPTS}/apparmor.sh", 400),
         Piece("kubernetes", kubernetes, 400, ("kubernetes-deps",)),
-        Piece("machines", f"{INSIDE} Tests/machines/machines.py {PROGRAMS} long", 700),
+        Piece("machines", f"{machines} long", 700),
         # Ten runs in a row, because its faults have been races.
-        Piece("machines/tutorial", f"{INSIDE} Tests/machines/machines.py {PROGRAMS}{' tutorial' * 10}", 900),
+        Piece("machines/tutorial", f"{machines}{' tutorial' * 10}", 900),
+        Piece("machines/release", f"{machines} signed_release", 200, ("package-deps",)),
+        Piece("arm64", f"{arm64} && {machines} mixed_cluster", 2400, ("arm64-deps",)),
         *benchmarks((root / "Makefile").read_text()),
         Piece("package/files", f"{SCRIPTS}/package.sh files", 300, ("package-deps",)),
         Piece("package/release", f"{SCRIPTS}/package.sh release", 150, ("package-deps",)),

@@ -24,7 +24,9 @@ from urllib.parse import urljoin
 
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1]))
+import mixed  # noqa: E402
 import push  # noqa: E402
+import release  # noqa: E402
 from harness.guides import Command, File, follow, read_page  # noqa: E402
 from lab import COMMAND_SECONDS, NETWORK, PASSWORD, Lab, run, wait_for  # noqa: E402
 
@@ -531,11 +533,39 @@ def push_speed():
         push.push_speed(lab, today())
 
 
+def signed_release():
+    if not shutil.which("docker") or not shutil.which("gpg"):
+        raise Skipped("docker or gpg is missing: make package-deps bench-deps")
+    with Lab(options.programs, "ab") as lab:
+        release.publish(lab, options.programs)
+        release.changed_files(lab["a"])
+        release.installations(lab["a"], lab["b"])
+        release.client_image(lab["a"], lab["b"])
+
+
+def two_architectures():
+    if os.uname().machine != "x86_64":
+        raise Skipped("only x86-64 can pose as i686")
+    with Lab(options.programs, "ab") as lab:
+        mixed.reported_architecture(lab, today().deb)
+
+
+def mixed_cluster():
+    packages = [today().deb, Path(f".build/packages/swarmd_{today().version}_arm64.deb").resolve()]
+    assert packages[1].exists() and (mixed.FILES / "disk").exists(), "package or disk is missing: make test-arm64"
+    lab = Lab(options.programs, "a")
+    lab.machines["pi"] = mixed.EmulatedMachine(lab, "pi", 12)
+    with lab:
+        mixed.through_ssh(lab, packages)
+        mixed.upgrade(lab, packages)
+        mixed.readme_commands(lab)
+
+
 QUICK = [first_cluster, upgrade_under_load, git_push]
 LONG = [refusals, killed_installations, killed_upgrade, ways_back, bad_day, on_a_terminal, own_package]
-LONG += [twenty_pushes, other_systems, lost_managers]
+LONG += [twenty_pushes, other_systems, lost_managers, two_architectures]
 # These run only by name.
-OTHERS = [push_speed, tutorial]
+OTHERS = [push_speed, tutorial, signed_release, mixed_cluster]
 
 
 def main():

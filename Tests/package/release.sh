@@ -13,12 +13,13 @@ release=$work/release
 echo "# a release"
 refuses "an unknown key is refused" "exactly one secret key" deploy/release.sh "$1" "$release" nobody
 refuses "so is a name of two keys" "exactly one secret key" deploy/release.sh "$1" "$release" test
+refuses "and an address that is no URL" RELEASE_URL env "RELEASE_URL=it's here" deploy/release.sh "$1" "$release" signer
 does "it is written" deploy/release.sh "$1" "$release" signer
 refuses "it is not overwritten" "never overwritten" deploy/release.sh "$1" "$release" signer
 cd "$release" || exit
 package=$(echo *.deb)
 does "its checksums are signed" gpgv --keyring ./swarm-keyring.gpg SHA256SUMS.asc SHA256SUMS
-same "they are those of package and archive" 2 "$(sha256sum --check SHA256SUMS | grep -c ': OK$')"
+same "they are those of package, archive, image and install script" 4 "$(sha256sum --check SHA256SUMS | grep -c ': OK$')"
 
 # Downloads the package from a copy of the repository, after CHANGE has run in that copy.
 download() { # download KEYRING CHANGE...

@@ -1,0 +1,135 @@
+#!/bin/sh
+# Installs or upgrades swarmd @VERSION@, after it has verified the release's signature by the key
+# @FINGERPRINT@.
+set -eu
+# deploy/release.sh fills these in, and names the result install.sh.
+version='@VERSION@' address='@ADDRESS@' key='@KEY@'
+connect_timeout_seconds=30 stall_timeout_seconds=60 apt_lock_timeout_seconds=300
+usage="usage: sh install.sh [--client] [ADDRESS]
+  ADDRESS   the URL or folder of the release${address:+; by default $address}
+  --client  install only swarmctl, to /usr/local/bin"
+
+fail() {
+    echo "install.sh: $*" >&2
+    exit 1
+}
+has() { command -v "$1" >/dev/null; }
+
+apt_install() {
+    # One unreachable source must not stop the installation.
+    apt-get update -qq || true
+    DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get install -qy --no-remove -o Dpkg::Options::=--force-confold \
+        -o DPkg::Lock::Timeout=$apt_lock_timeout_seconds "$@"
+}
+
+fetch() { # fetch NAME
+    from=${address%/}/$1
+    if [ "${from#*://}" = "$from" ]; then
+        cp "$from" "$work/$1"
+    elif has curl; then
+        curl -fsSLg --connect-timeout $connect_timeout_seconds --speed-time $stall_timeout_seconds -o "$work/$1" "$from"
+    elif has wget; then
+        wget -nv --tries 1 --timeout $stall_timeout_seconds -O "$work/$1" "$from"
+    else
+        fail "cannot download the release: install curl or wget"
+    fi || fail "cannot get $from: check the address, and try again"
+}
+
+fetch_verified() { # fetch_verified NAME
+    has gpgv || { has apt-get && apt_install gpgv; } || fail "cannot verify the release without gpgv: install GnuPG"
+    fetch SHA256SUMS
+    fetch SHA256SUMS.asc
+    echo "$key" | base64 -d >"$work/key.gpg"
+    advice="Nothing was installed. Try again, and tell the release's publisher if this persists"
+    gpgv --homedir "$work" --keyring "$work/key.gpg" "$work/SHA256SUMS.asc" "$work/SHA256SUMS" ||
+        fail "SHA256SUMS is not signed by the release's key. $advice"
+    signed=$(awk -v name="$1" '$2 == name { print $1 }' "$work/SHA256SUMS")
+    [ -n "$signed" ] || fail "the release at $address has no $1: use one of version $version for $(uname -m), or build from source"
+    fetch "$1"
+    [ "$(sha256sum <"$work/$1")" = "$signed  -" ] || fail "$1 differs from the file that was signed. $advice"
+}
+
+fetch_archive() { # fetch_archive PROGRAM: unpacks it in the work folder, and checks that the program starts
+    archive=swarm-$version-$(uname -m).tar.gz
+    fetch_verified "$archive"
+    tar -C "$work" -xzf "$work/$archive"
+    "$work/usr/local/bin/$1" --version ||
+        fail "$1 does not start here. It needs a 64-bit system with glibc 2.34, and swarmd also needs nftables"
+}
+
+install_client() {
+    ! has swarmd || fail "this machine has swarmd, whose swarmctl is upgraded with it: leave out --client"
+    fetch_archive swarmctl
+    install -D -m 755 "$work/usr/local/bin/swarmctl" /usr/local/bin/swarmctl.new
+    mv /usr/local/bin/swarmctl.new /usr/local/bin/swarmctl
+    echo "swarmctl is installed. Next: swarmctl context create NAME --host ssh://USER@MANAGER"
+}
+
+install_package() {
+    [ ! -e /usr/local/bin/swarmctl ] || fail "/usr/local/bin/swarmctl would hide the package's swarmctl: remove it, and try again"
+    package=swarmd_${version}_$(dpkg --print-architecture).deb
+    fetch_verified "$package"
+    # apt reads the file as a user of its own.
+    chmod 755 "$work"
+    apt_install --reinstall "$work/$package"
+}
+
+install_archive() {
+    [ -w /usr ] || fail "/usr is read-only: install with \`swarmctl init MACHINE\` or \`swarmctl node add MACHINE\` instead"
+    present=$(/usr/local/bin/swarmd --version 2>/dev/null | sed 's/.* //')
+    printf '%s\n' "$present" "$version" | sort -CV ||
+        fail "swarmd $present is installed, and $version may not read its data: use the install.sh of a newer release"
+    fetch_archive swarmd
+    # Replace no file until all are written, so that a full disk leaves the former version whole.
+    files=$(tar -tzf "$work/$archive")
+    for file in $files; do install -D -m "$(stat -c %a "$work/$file")" "$work/$file" "/$file.new"; done
+    for file in $files; do mv "/$file.new" "/$file"; done
+    systemd-sysusers swarmd.conf
+    /usr/local/lib/swarm/sshd-setup on || true
+    raise_limits
+    systemctl daemon-reload
+    if [ -z "$unit" ]; then systemctl enable --now swarmd; else systemctl try-restart swarmd swarm-dashboard; fi
+    echo "swarmd is installed. On a new machine, continue with \`swarmctl init\` or \`swarmctl join TOKEN\`."
+}
+
+. deploy/common.sh
+
+main() {
+    only_client=
+    for argument; do
+        case $argument in
+        --client) only_client=yes ;;
+        -h | --help) echo "$usage" && exit ;;
+        -*) fail "there is no option $argument; $usage" ;;
+        *) address=$argument ;;
+        esac
+    done
+    [ -n "$address" ] || fail "name the release's address; $usage"
+    [ "$(uname -s)" = Linux ] || fail "the programs run only on Linux: use the release's image of swarmctl"
+    [ "$(id -u)" = 0 ] || fail "only root can install: run this with sudo"
+    umask 022
+    PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin
+    # /tmp may be small, or forbid programs.
+    work=$(mktemp -d /var/cache/swarm-install.XXXXXX)
+    trap 'rm -rf "$work"' EXIT
+    trap 'exit 1' HUP INT TERM
+    if [ -n "$only_client" ]; then
+        install_client
+        return
+    fi
+    [ -d /run/systemd/system ] || fail "a node needs systemd, which does not run here. --client installs only swarmctl"
+    # An upgrade keeps the kind of the installation.
+    unit=$(unit_file)
+    if [ -z "$unit" ]; then
+        if has apt-get; then install_package; else install_archive; fi
+    elif starts "$unit" /usr/bin/swarmd; then
+        install_package
+    elif starts "$unit" /usr/local/bin/swarmd; then
+        install_archive
+    else
+        fail "$unit starts a swarmd that no release replaces: upgrade it the way it was installed"
+    fi
+}
+
+# The braces keep a truncated download from running. Standard input may be this script, which apt must not read.
+{ main "$@" </dev/null; }
