@@ -63,6 +63,19 @@ import Testing
 
     private func cause(_ id: DeploymentID) -> DeploymentCause? { shop[id]?.cause?.kind(DeploymentCause.self) }
 
+    @Test mutating func `After a takeover, a rollback restores a pruned service with a user's change`() throws {
+        let abandoned = try shop.submit()
+        try shop.write("web", image: "v2", by: abandoned)
+        try shop.write("api", image: "hotfix", by: nil)
+        try shop.report(abandoned) { $0.client = .detached }
+        let id = try submit(PlannedService("api", .remove), step("web", "v3", hasHook: true))
+        try shop.pass(seconds: 10)
+        #expect(shop.images == ["web v2", "web_pre-deploy v3"])
+        try endHook(.failed)
+        try shop.pass(seconds: 45)
+        #expect(shop[id]?.isRolledBack == true && shop.images == ["api hotfix", "web v1"])
+    }
+
     @Test mutating func `A plan is completed without its client by changing leaders, and starts its hook once`() throws
     {
         let id = try submit(step("api"), step("web", hasHook: true))

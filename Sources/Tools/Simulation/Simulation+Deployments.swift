@@ -61,7 +61,11 @@ extension Simulation {
             deployment.cancel(by: "bob", now: wallClock(of: process.id))
             return propose([.update(deployment)], through: process, as: .deploymentCancelled)
         }
-        guard let service = chance.pick(tables.services.sorted.filter { !$0.spec.mode.isJob }) else { return }
+        // A change matters most where a rollback may meet it.
+        let onTrial = Set(unfinished.filter(\.rollsBack).flatMap(\.changes).map(\.name))
+        let services = tables.services.sorted.filter { !$0.spec.mode.isJob }
+        let exposed = services.filter { onTrial.contains($0.spec.name) }
+        guard let service = chance.pick(exposed.isEmpty ? services : exposed) else { return }
         var spec = service.spec
         if chance.percent(60) {
             spec.mode = .replicated(UInt64(chance.pick(3...5)))

@@ -90,6 +90,11 @@ public struct DeploymentQueue: Sendable {
         guard deployment.turn == .held, deployment.returnTo == nil else { return [] }
         var changes: [Change] = []
         for var former in older(than: deployment) where deployment.supersedes(former) {
+            // A plan between the two would take the inherited changes for newer ones, and stop half way.
+            let isInterleaved = newer(than: former).prefix { $0.id != deployment.id }.contains {
+                $0.isExecuting && !deployment.supersedes($0) && !$0.services.isDisjoint(with: former.services)
+            }
+            if isInterleaved { continue }
             if deployment.rollsBack, former.rollsBack {
                 deployment.returnTo = deployment.returnTo ?? former.returnTo
                 inheritChanges(of: former, in: &deployment)

@@ -209,7 +209,16 @@ struct PlanExecution {
             !deployment.events.contains { $0.kind == .remembered && $0.subject == subject }
         }
         var (subject, changes) = ("", [Change]())
-        if deployment.returnTo == nil, isDue("") {
+        // A removal deletes the service's own history, and an inherited return point may lack its present version.
+        if step.action == .remove, deployment.returnTo != nil, deployment.rollsBack,
+            let fingerprint = tables.service(named: step.name)?.spec.fingerprint,
+            !tables.revisions(of: .stack(deployment.stack)).flatMap(\.services).contains(where: {
+                $0.name == step.name && $0.fingerprint == fingerprint
+            })
+        {
+            subject = step.name
+        }
+        if deployment.returnTo == nil || !subject.isEmpty, isDue(subject) {
             changes = RevisionHistory(ofStack: deployment.stack, in: tables, now: now)
                 .changes(in: tables) { RevisionID(using: &random) }
         }

@@ -138,6 +138,15 @@ struct DeploymentChecker {
                 }
                 coverage.note(.writtenAfterHook)
             }
+            // A version that is still on trial may be undone together with the one that replaces it.
+            for (other, former) in runs.sorted(by: { $0.key < $1.key })
+            where other != id && run.wish.rollsBack && former.wish.rollsBack && !former.hasEnded {
+                let authors = [other] + former.inherited
+                guard writes[name]?.contains(where: { $0.author.map(authors.contains) == true }) == true else {
+                    continue
+                }
+                runs[id]?.inherited += authors.filter { !run.inherited.contains($0) }
+            }
         }
         writes[name, default: []].append(Write(author: id, former: old?.task.release))
         disturb(name, except: id)
