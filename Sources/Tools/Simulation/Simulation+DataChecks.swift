@@ -139,6 +139,17 @@ extension Simulation {
         }
     }
 
+    /// `node rm` ends an unprotected volume that no service uses, as `volume rm` does.
+    private func noteEndOfUnusedVolumes(on node: Node, _ tables: ClusterTables) {
+        for origin in origins(in: tables.ownVolumes(of: node)) {
+            guard let database = facts.databases[origin], !facts.protected.contains(database),
+                dataChecker.content(of: database)?.origin == origin,
+                !tables.services.sorted.contains(where: { $0.spec.task.database.map(database.hasPrefix) == true })
+            else { continue }
+            dataChecker.note(.empty, to: database, at: now)
+        }
+    }
+
     func checkData(_ changes: [StateChange], _ tables: ClusterTables) throws(Violation) {
         for change in changes {
             traceData(change)
@@ -149,6 +160,7 @@ extension Simulation {
                 for database in facts.databases.values {
                     noteOverruling(of: node.id, for: database, unlessLeasedIn: tables)
                 }
+                noteEndOfUnusedVolumes(on: node, tables)
             case (.service(let before), .service(let after)):
                 noteLosses(of: after, since: before, tables)
                 facts.confirmed.formUnion(after.volumeBindings.filter { $0.choice == nil }.map(\.identity.lineage))

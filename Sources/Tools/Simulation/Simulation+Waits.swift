@@ -38,7 +38,7 @@ extension Simulation {
         let found = pending.sorted { $0.id < $1.id }.map {
             WaitChecker.Wait(
                 subject: "task \($0.id) of \($0.serviceName).\($0.slot)", text: $0.status.error,
-                reason: reason(toWait: $0, tables))
+                reason: isBackingOff($0, tables, at: wallClock(of: process.id)) ? .backoff : reason(toWait: $0, tables))
         }
         // A leader whose decisions are not committed yet is not to blame.
         let isFree = process.pausedUntil <= now && process.node.lastIndex == tables.index
@@ -62,6 +62,11 @@ extension Simulation {
     }
 
     // MARK: Tasks without a node
+
+    private func isBackingOff(_ task: ClusterTask, _ tables: ClusterTables, at time: Timestamp) -> Bool {
+        guard let end = task.notBefore, end > time else { return false }
+        return tables.tasks(in: VolumeTransfer.Slot(of: task)).contains { $0.status.state == .rejected }
+    }
 
     private func reason(toWait task: ClusterTask, _ tables: ClusterTables) -> WaitChecker.Reason? {
         guard let service = tables.services[task.serviceID], agents.contains(where: { isOpen($0.id, tables) }) else {

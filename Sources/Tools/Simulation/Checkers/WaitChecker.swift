@@ -6,6 +6,8 @@ struct WaitChecker {
         /// The node that has the data, is about to get it, or may still write to it is out of reach or drained.
         case nodeAway
         case moving
+        /// A node has rejected the slot's last task, and the restart delay has not passed.
+        case backoff
         /// No node has the data as a volume of its own, and no operator has given it up.
         case dataMissing
         case renamed
