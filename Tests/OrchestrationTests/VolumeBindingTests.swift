@@ -764,6 +764,55 @@ extension VolumeBindingTests {
         #expect(try world.stored(db).dataLosses.map { "\($0.hostname)/\($0.volume)" } == ["n1/0a1b"])
     }
 
+    @Test mutating func anAnonymousVolumeThatItsRemovedNodeNeverReportedIsNamed() throws {
+        version = EngineVersion.current.description
+        try report([:])
+        try world.update(db) { $0.task.container.mounts = mounts("") }
+        let service = try world.stored(db)
+        try world.task(of: service, on: nodes[0], .running)
+        try removeHome()
+        let texts = try world.stored(db).recentLosses(at: world.now).map(\.text)
+        #expect(texts.count == 1 && texts[0].contains("anonymous volume at /data"))
+    }
+
+    @Test mutating func writesSinceARestoreAreNotGivenUpForALateReport() throws {
+        try startRecorded(.database)
+        try restoreCluster()
+        try report([0: volume(moved)])
+        try end()
+        try expect(.runs(0, moved))
+        try world.observe(try newest(), .running)
+        try settle()
+        try report(1, [volume(moved.after(HandoverID(value: 50)))])
+        try expect(.waits(.volumeMissing))
+    }
+
+    @Test mutating func ofTwoFirstVolumesOnlyThatOfTheOlderTaskIsBound() throws {
+        let older = try world.task(of: db, on: nodes[0], .ready)
+        world.wait(.seconds(1))
+        let successor = try world.task(of: db, on: nodes[1], .ready) { $0.desiredState = .preparing }
+        try report([0: volume(first, isWritten: false), 1: volume(foreign, isWritten: false)])
+        try world.settle(.bindings)
+        #expect(try world.stored(older).volumeBindings.map(\.identity) == [first])
+        #expect(try !world.stored(successor).isActive)
+    }
+
+    @Test mutating func aPreparedTaskGetsLaterBindingsAndLosesAChoiceThatWasCarriedOut() throws {
+        try start(on: volume(first))
+        var chosen = try #require(try world.stored(db).volumeBindings.first)
+        chosen.choice = VolumeBinding.Choice(source: "")
+        let successor = try world.task(of: db, on: nodes[0], .ready) {
+            ($0.desiredState, $0.volumeBindings) = (.preparing, [chosen])
+        }
+        var anonymous = volume(foreign, name: "0a1b")
+        anonymous.service = db.id
+        anonymous.data?.target = "/wal"
+        try report(0, [volume(first), anonymous])
+        try world.settle(.bindings)
+        let bindings = try world.stored(successor).volumeBindings
+        #expect(bindings.map(\.volume) == ["data", "0a1b"] && bindings.allSatisfy { $0.choice == nil })
+    }
+
     @Test mutating func aLossIsNamedAfterOneFromAClockThatWasAhead() throws {
         try startRecorded(.nothing)
         var service = try world.stored(db)

@@ -35,8 +35,9 @@ extension TransferPass {
             return transfer.phase == .standby
                 ? nil : transfer.cancelled("node \(source.hostname) no longer has the volume", at: now)
         }
-        // The volume's disk may yet be mounted, or a user may have put the earlier data there on purpose.
-        if source.status.state != .down,
+        // The volume's disk may yet be mounted, or a user may have put the earlier data there on purpose. An
+        // orderly reboot is part of such a repair.
+        if !source.status.isUnheard,
             let older = orphans.first(where: { source.volumes.named($0.name)?.isReverted == true })
         {
             let fault = "the volume \(older.name) on node \(source.hostname) has older data than its copy"

@@ -174,7 +174,11 @@ extension ClusterTables {
         guard let service = services[id] else { return [] }
         let spec = service.spec
         let others = spec.sharesVolumes ? [] : service.rivals.filter { services[$0]?.spec.sharesVolumes != true }
-        return spec.awaitsFormerWriter ? others + [id] : others
+        // A mount without a name may be bound to a named volume, which its node does not guard as an anonymous one.
+        let isUnnamed =
+            spec.localVolumeTie == .firm
+            && service.volumeBindings.contains { $0.kind == .inherited && spec.mount(of: $0) == nil }
+        return spec.awaitsFormerWriter || isUnnamed ? others + [id] : others
     }
 }
 

@@ -42,6 +42,7 @@ public struct BindingsLoop: ControlLoop {
                 watched[id] = pass.names.union(service.volumeBindings.map(\.volume))
                 losses.note(pass.lost, replacedBy: service.volumeBindings)
                 if known.services.contains(id) { losses.noteFirstWrites(besides: service.volumeBindings) }
+                losses.noteUnreportedWrites()
                 if pass.names.contains(where: { known.index.byName[$0]?.contains(where: \.isOffered) == true }) {
                     checkedFormat = nil
                 }
@@ -196,6 +197,14 @@ private struct BindingPass {
                 changedTasks.append(task.dropped)
                 if !isBound { continue }
             }
+            // Two nodes have each created the volume, for the slot's first task and for its successor.
+            let isSecond = data.stored.contains { own in
+                result.contains { $0.volume == own.volume && $0.identity.lineage != own.identity.lineage }
+            }
+            if isSecond, node != nil, tables.lacksBindings(task) {
+                changedTasks.append(task.dropped)
+                continue
+            }
             // An assigned task may be running, although its status has not arrived.
             for var binding in data.stored
             where hasRun || node != nil || data.isShared || binding.kind == .proposed || isWrittenBySlot(binding) {
@@ -225,16 +234,24 @@ private struct BindingPass {
         }
         if data.stored.contains(where: { identity($0) == $0.identity.reverted }) { return task.dropped }
         if case .branches = data.wait?.reason, task.status.state < .starting { return task.dropped }
-        let isUnbound = tables.lacksBindings(task) || task.desiredState < .running && task.volumeBindings.isEmpty
+        if case .forked = data.wait?.reason { return task.dropped }
+        let added = data.bindings.filter { new in
+            !task.volumeBindings.contains { $0.target == new.target || $0.volume == new.volume }
+        }
+        let isUnbound = tables.lacksBindings(task) || task.desiredState < .running && !added.isEmpty
         let isOutdated = data.bindings.contains { binding in
             let relation = tables.ownVolume(binding.volume, on: node.id)?.identity.relation(to: binding.identity)
             return binding.node != node.id && (isUnbound || relation == .ancestor && node.hasOriginal(binding.volume))
         }
         if isOutdated, tables.transfer(leading: task) == nil { return task.dropped }
-        guard isUnbound else { return nil }
+        guard task.status.state < .starting else { return nil }
         var bound = task
-        bound.volumeBindings += data.bindings.filter { new in !task.volumeBindings.contains { $0.target == new.target }
+        // A node that lost its disk would carry a choice out again, and start the task empty.
+        for (index, own) in task.volumeBindings.enumerated()
+        where data.bindings.contains(where: { $0.choice == nil && $0.identity == own.identity }) {
+            bound.volumeBindings[index].choice = nil
         }
+        if isUnbound { bound.volumeBindings += added }
         return bound.status.state == .ready && tables.lacksBindings(bound) ? task.dropped : bound
     }
 
@@ -253,7 +270,7 @@ private struct BindingPass {
 
 extension Service {
     fileprivate var hasVolumes: Bool {
-        !volumeBindings.isEmpty || spec.task.container.mounts.contains { $0.folderName != nil }
+        !volumeBindings.isEmpty || spec.task.container.mounts.contains { $0.folderName != nil || $0.isAnonymous }
     }
 }
 

@@ -49,6 +49,30 @@ struct DataLosses {
         }
     }
 
+    /// Notes, by their targets, the anonymous volumes of tasks whose node was removed before it reported their end or
+    /// a write. Only that node knew whether they had data.
+    mutating func noteUnreportedWrites() {
+        guard service.spec.localVolumeTie == .firm else { return }
+        let orphans = tables.tasks(of: service.id).filter { $0.status.state == .orphaned }
+        for task in orphans.sorted(by: { $0.id < $1.id }) {
+            guard let node = task.nodeID, tables.nodes[node] == nil,
+                now - task.status.timestamp < OrchestrationLimits.dataLossRetention,
+                !all.contains(where: { $0.slot == task.slot && $0.time >= task.meta.createdAt && !$0.isUnreported })
+            else { continue }
+            let known =
+                task.volumeBindings
+                + service.volumeBindings.filter { own in
+                    own.slot == task.slot
+                        && (own.node == node || own.identity.generation > 0
+                            || tables.transfers.contains { $0.source == node && $0.volumes.contains(own.volume) })
+                }
+            for mount in task.spec.container.mounts
+            where mount.isAnonymous && !mount.readOnly && !known.contains(where: { $0.target == mount.bindingTarget }) {
+                note(mount.bindingTarget, of: task.slot, on: node, since: task.meta.createdAt)
+            }
+        }
+    }
+
     /// Notes the replicas that leave volumes of their own behind.
     mutating func noteReplicas() {
         for task in tables.activeTasks(of: service.id).sorted(by: { $0.id < $1.id }) {
@@ -90,10 +114,16 @@ extension Service {
     public func recentLosses(at now: Timestamp) -> [(time: Timestamp, text: String)] {
         dataLosses.filter { now - $0.time < OrchestrationLimits.dataLossRetention }.map { loss in
             let place = loss.hostname.isEmpty ? "a removed node" : "node \(loss.hostname)"
-            return (
-                loss.time,
-                "\(spec.name).\(loss.slot) has gone on without the data that volume \(loss.volume) had on \(place)"
-            )
+            let data =
+                loss.isUnreported
+                ? "whatever it may have written to its anonymous volume at \(loss.volume)"
+                : "the data that volume \(loss.volume) had"
+            return (loss.time, "\(spec.name).\(loss.slot) has gone on without \(data) on \(place)")
         }
     }
+}
+
+extension DataLoss {
+    /// Whether ``volume`` is a mount's target, because no node has reported a name. Names have no slash.
+    fileprivate var isUnreported: Bool { volume.hasPrefix("/") }
 }

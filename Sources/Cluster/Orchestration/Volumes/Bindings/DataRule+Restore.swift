@@ -80,6 +80,29 @@ extension DataRule {
         }
     }
 
+    /// A restored cluster has started the slot, and learns only now that its data had gone to another node. Each of the
+    /// two volumes has writes that the other lacks, although their identities say that one continues the other.
+    func forked(_ binding: VolumeBinding) -> Verdict? {
+        guard index != nil, binding.restore == nil, !tables.isRemoved(binding),
+            usable(binding.volume, on: binding.node)?.identity ?? binding.identity == binding.identity,
+            let other = originals(named: binding.volume).first(where: { other in
+                other.identity.relation(to: binding.identity) == .descendant && other.data.origin == .task
+                    && !isOfOtherSlot(other, than: nil)
+            }),
+            !tables.transfers.contains(where: {
+                $0.source == binding.node && $0.phase.isHandedOver && $0.volumes.contains(binding.volume)
+            })
+        else { return nil }
+        let tasks = tables.tasks(in: TaskSlot(of: task))
+        // The scheduler may have sent the slot to a backup that a user has restored there.
+        if tasks.contains(where: { $0.volumeBindings.contains { $0.identity == other.identity } }) { return nil }
+        let hasRun = tasks.contains { task in
+            task.nodeID == binding.node
+                && task.volumeBindings.contains { $0.restore != nil && $0.identity == binding.identity }
+        }
+        return hasRun ? .wait(.forked(on: hostname(other.node))) : nil
+    }
+
     /// The anonymous volumes that a new service would have inherited under its former name. A service counts as renamed
     /// if it appears while the tasks of a removed one, of the same stack and image, are still ending.
     func proposals() -> [VolumeBinding] {

@@ -45,7 +45,7 @@ struct DataRule {
         let present = usable(binding.volume, on: binding.node).flatMap {
             $0.identity.continues(binding.identity) ? $0 : nil
         }
-        if let verdict = chosen(binding, present) ?? proposed(binding, present) { return verdict }
+        if let verdict = chosen(binding, present) ?? proposed(binding, present) ?? forked(binding) { return verdict }
         if let present { return latest(binding, present) }
         return handedOver(binding) ?? removed(binding) ?? offered(binding) ?? missing(binding) ?? homeless(binding)
     }

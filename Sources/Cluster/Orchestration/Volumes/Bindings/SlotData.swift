@@ -241,9 +241,7 @@ private struct SlotPass {
 
     /// Whether the task has an anonymous volume at the target, or nothing that would hide one of its image.
     private func isAnonymous(_ target: String) -> Bool {
-        guard let mount = task.spec.container.mounts.first(where: { $0.bindingTarget == target }) else { return true }
-        guard case .volume(let name, _, let definition) = mount.source else { return false }
-        return name.isEmpty && definition.isFolder
+        task.spec.container.mounts.first { $0.bindingTarget == target }?.isAnonymous ?? true
     }
 
     /// Whether the binding applies although no mount names its volume.
@@ -265,6 +263,11 @@ extension ReportedVolume {
 
 extension Mount {
     var bindingTarget: String { SlotMount.path(target) }
+
+    var isAnonymous: Bool {
+        guard case .volume("", _, let definition) = source else { return false }
+        return definition.isFolder
+    }
 
     /// Whether this is a named folder that the slot's next task mounts too.
     var isBindable: Bool {

@@ -14,6 +14,8 @@ public struct VolumeWait: Hashable, Sendable {
         case onlyInBackup
         case homeRemoved
         case branches([String])
+        /// The slot has run on since a restore of the cluster, and this node had continued its data before.
+        case forked(on: String)
         /// The slot's volumes are on different nodes.
         case scattered([String])
         /// These nodes have not reported since the cluster was restored.
@@ -31,7 +33,8 @@ public struct VolumeWait: Hashable, Sendable {
         case .renamed, .serviceRenamed: .volumeRenamed
         // This wait ends by itself.
         case .beingFilled: .other
-        case .missing, .older, .leftover, .onlyInBackup, .homeRemoved, .branches, .scattered, .unheard: .volumeMissing
+        case .missing, .older, .leftover, .onlyInBackup, .homeRemoved, .branches, .forked, .scattered, .unheard:
+            .volumeMissing
         }
     }
 
@@ -54,6 +57,9 @@ public struct VolumeWait: Hashable, Sendable {
         case .homeRemoved:
             "the node with its volume \(volume) was removed" + choose + ", and \(use) --empty` starts it empty"
         case .branches(let nodes): "its volume \(volume) has different histories on \(list(nodes))" + choose
+        case .forked(let node):
+            "its volume \(volume) was written to after the cluster's restore, and node \(node) has writes from before "
+                + "that it lacks" + choose
         case .scattered(let nodes): "its volumes are on different nodes: \(list(nodes))" + choose
         case .unheard(let nodes):
             "its volume \(volume) may have newer data on \(list(nodes)), not heard since the cluster was restored"
