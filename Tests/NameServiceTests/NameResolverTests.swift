@@ -167,11 +167,13 @@ import Testing
         #expect(try found("kafka.other", in: [table]) == nil)
     }
 
-    @Test(arguments: [("pg", 1), ("team", 2), ("", 2)] as [(String, UInt8)])
-    func `A host name of the client's stack wins over another stack's service`(stack: String, host: UInt8) throws {
+    @Test(arguments: [("pg", true, 1), ("pg", false, 2), ("team", true, 2), ("", true, 2)] as [(String, Bool, UInt8)])
+    func `Only a member's host name wins over another stack's service`(stack: String, isMember: Bool, host: UInt8)
+        throws
+    {
         let member = NameTable.Entry(
             address: IPv4Address(10, 0, 0, 1), service: "pg_db", task: "pg_db.1.x", aliases: [], isServing: true,
-            ownNames: ["db1"], stack: "pg")
+            ownNames: ["db1"], stack: "pg", isMember: isMember)
         let other = NameTable.Service(
             name: "team_db1", aliases: ["db1"], stack: "team", virtualIPs: [IPv4Address(10, 0, 0, 2)])
         #expect(try found("db1", in: [NameTable([member], services: [other])], stack: stack) == [host])

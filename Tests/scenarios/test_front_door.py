@@ -25,7 +25,11 @@ ROUTES = [
     {"host": "api.test", "path": "/api"},
     *({"host": "guarded.test", "path": path, "allow": OFFICE} for path in GUARDED),
 ]
-STREAM_ROUTES = [{"host": "grpc.test", "certificate": "own"}, {"host": "h2c.test"}, {"host": "shut.test", "allow": OFFICE}]
+STREAM_ROUTES = [
+    {"host": "grpc.test", "certificate": "own"},
+    {"host": "h2c.test"},
+    {"host": "shut.test", "allow": OFFICE},
+]
 FILES = [".#draft", ".?x", ".;x", ". ", "...", ".git/config", "a;b/c", "100%", "%41", "a b", "café", "a\\b", "a;b\\c"]
 # Some program reads these as `..`.
 CLIMBING_FILES = ["..#x", "..;x", ".. ", "%2e%2e", "a/../b"]
@@ -223,7 +227,9 @@ class FrontDoor(LabCase):
 
         self.becomes(logged, [(version, "tls.test", "/logged", 200, self.host_address) for version in ("1.1", "2.0")])
         asyncio.run(self.open_call("h2c.test", "/failed"))
-        self.becomes(lambda: [str(line["task"])[-5:] for line in lines() if line["path"] == "/failed"], [f":{HTTP2_PORT}"])
+        self.becomes(
+            lambda: [str(line["task"])[-5:] for line in lines() if line["path"] == "/failed"], [f":{HTTP2_PORT}"]
+        )
 
     def test_streams_reuse_connections_without_sharing_them(self) -> None:
         async def count_connections() -> int:

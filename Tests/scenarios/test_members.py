@@ -229,7 +229,9 @@ class ContainerNames(MemberCase):
         self.deploy({"services": services, "networks": networks})
         self.deploy({"services": {"m1": member(hostname="other", networks=["proxy"])}, "networks": networks}, stack="x")
         self.becomes(lambda: self.inside("app.1", "wget -qO- x_m1"), "other")
-        self.assertEqual(self.inside("app.1", "wget -qO- m1"), "m1")
+        self.assertEqual(self.inside("app.1", "wget -qO- m1"), "other")
+        self.swarmctl("service", "update", "--label-add=swarm.quorum=db", f"{self.name}_db")
+        self.becomes(lambda: self.inside("app.1", "wget -qO- m1"), "m1")
 
         guest = {"default": {"external": True, "name": f"{self.name}_default"}}
         file = {"services": {"web": member(container_name="m1")}, "networks": guest}

@@ -38,7 +38,7 @@ public struct NameResolver: Sendable {
     public let askedInside: Set<String>
     /// Link aliases, visible only to this container, in lower case.
     public var links: [String: String] { didSet { ready.removeAll() } }
-    /// The container's stack, whose names take precedence over those of others. Empty if it has none.
+    /// The container's stack, whose services take precedence over others of the same name. Empty if it has none.
     public let stack: String
     /// The container's service while the container is an unready task or a member of a quorum; otherwise nil.
     public var unreadyService: String? { didSet { ready.removeAll() } }
@@ -192,9 +192,11 @@ public struct NameResolver: Sendable {
     /// The addresses of a name, with the table of their network. Nil if no network has the name.
     private func addresses(of name: String, in tables: [NameTable]) -> ([IPv4Address], NameTable)? {
         let link = links[name]
-        // No other stack can take a name that the container's own has, of whatever kind.
-        for stack in stack.isEmpty ? [nil] : [stack, nil] {
-            for kind in NameTable.Kind.allCases {
+        // No other stack can take the host name of a member. Other host names are often only labels, as on an exporter.
+        let isOfMember = tables.contains { $0.hasMember(named: link ?? name, in: stack) }
+        for kind in NameTable.Kind.allCases {
+            let stacks: [String?] = stack.isEmpty ? [nil] : isOfMember ? [stack] : [stack, nil]
+            for stack in stacks {
                 let found = tables.compactMap { table -> (NameTable.Destination, NameTable)? in
                     guard var destination = table.destination(of: link ?? name, kind, in: stack, isLinked: link != nil)
                     else { return nil }

@@ -24,13 +24,17 @@ public struct NameTable: Hashable, Sendable {
         public var isServing: Bool
         /// Whether the task has only its own names left, and will never serve again.
         public var isStopping = false
+        /// Whether its service is in a quorum.
+        public var isMember = false
 
         /// - Parameter ownNames: names besides the task's name; empty while its container is not running. If they
         ///   include `tasks.SERVICE`, that name also resolves to the task before it is serving.
         public init(
             address: IPv4Address, service: String, task: String, aliases: [String], isServing: Bool,
-            ownNames: [String] = [], stack: String = "", virtualIPs: [IPv4Address] = [], isStopping: Bool = false
+            ownNames: [String] = [], stack: String = "", virtualIPs: [IPv4Address] = [], isStopping: Bool = false,
+            isMember: Bool = false
         ) {
+            self.isMember = isMember
             self.isStopping = isStopping
             self.address = address
             sharedNames = [service] + aliases
@@ -153,6 +157,8 @@ public struct NameTable: Hashable, Sendable {
 
     private var answers: [Kind: [String: Answer]] = [:]
     private var names: [IPv4Address: String] = [:]
+    /// The stacks in which a member of a quorum has the host name.
+    private var memberStacks: [String: Set<String>] = [:]
     private var unready: [String: [UnreadyTask]] = [:]
     /// The virtual IPs that lead to the tasks of several replicas, and the addresses of containers.
     private var rotated: Set<IPv4Address> = []
@@ -194,15 +200,18 @@ public struct NameTable: Hashable, Sendable {
                 services[name.lowercased(), default: Target()].add(found, of: entry.stack)
             }
             for name in entry.ownNames {
+                if entry.isMember { memberStacks[name.lowercased(), default: []].insert(entry.stack) }
                 containers[name.lowercased(), default: Target()]
                     .add([entry.address], isServing: entry.isServing, of: entry.stack)
             }
         }
         let hasSlotNames = all.contains { !$0.slotNames.isEmpty }
         let users = hasSlotNames ? Dictionary(entries.map { ($0.address, $0.sharedNames.first ?? "") }) { $1 } : [:]
+        let members = Set(entries.filter(\.isMember).compactMap(\.sharedNames.first))
         for service in all {
             // In a full network, another service's task may have got the address.
             for (name, address) in service.slotNames where users[address] ?? service.name == service.name {
+                if members.contains(service.name) { memberStacks[name.lowercased(), default: []].insert(service.stack) }
                 containers[name.lowercased(), default: Target()].add([address], isServing: false, of: service.stack)
             }
             for address in service.virtualIPs { names[address] = qualified(service.name) }
@@ -261,6 +270,10 @@ public struct NameTable: Hashable, Sendable {
         guard let found = answers[kind].flatMap({ value(of: name, in: $0) }) else { return nil }
         guard let stack else { return found.all }
         return found.stacks[stack]
+    }
+
+    func hasMember(named name: String, in stack: String) -> Bool {
+        !isHidden && value(of: name, in: memberStacks)?.contains(stack) == true
     }
 
     /// Adds the unready tasks that a service's name leads to if the client is an unready task too: those of its stack's

@@ -87,7 +87,8 @@ extension NetworkView {
                 : NameTable.Entry(
                     address: endpoint.address, service: endpoint.serviceName, task: endpoint.taskName,
                     aliases: endpoint.aliases, isServing: endpoint.isServing, ownNames: endpoint.ownNames,
-                    stack: endpoint.stack, virtualIPs: endpoint.virtualIPs, isStopping: endpoint.isStopping)
+                    stack: endpoint.stack, virtualIPs: endpoint.virtualIPs, isStopping: endpoint.isStopping,
+                    isMember: endpoint.isMember)
             entries[endpoint.network, default: []].append(entry)
         }
         let services = Dictionary(grouping: services, by: \.network).mapValues { found in

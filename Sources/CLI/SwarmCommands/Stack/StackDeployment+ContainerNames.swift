@@ -140,15 +140,16 @@ extension StackObjects {
         let networks = isAdded ? plan.networks.map(\.name) : [use.network]
         let neighbours = others.filter { aliases(of: $0, in: use.network) != nil }
         let holder = others.first { other in
-            // A neighbour would lose a service in any of its networks, except for one of its own stack.
+            // A neighbour would lose the name in any of its networks, unless it is an alias in its own stack.
             let stack = other.Spec.Labels?[ClusterTask.stackLabel]
             let places = (other.Spec.TaskTemplate?.Networks ?? []).filter { place in
                 (other.ownNames + (place.Aliases ?? [])).contains { $0.lowercased() == name.lowercased() }
             }
             return places.contains { place in
                 if networks.contains(where: { $0 == networkName(place.Target ?? "") }) { return true }
+                let isAlias = (place.Aliases ?? []).contains { $0.lowercased() == name.lowercased() }
                 return neighbours.contains { client in
-                    (stack == nil || client.Spec.Labels?[ClusterTask.stackLabel] != stack)
+                    (stack == nil || !isAlias || client.Spec.Labels?[ClusterTask.stackLabel] != stack)
                         && (client.Spec.TaskTemplate?.Networks ?? []).contains { $0.Target == place.Target }
                 }
             }

@@ -111,7 +111,7 @@ extension Confinement {
 
     /// The names, in lower case, that others rely on in the network; nil if the stack is alone there.
     ///
-    /// The aliases and host names of other guests are left out: their own stack finds them first, and all others use
+    /// The names of other guests are left out: their own stack finds its aliases and members first, and all others use
     /// full names.
     private func names(ofOthersIn network: Network) -> Set<String>? {
         var names: [String] = []

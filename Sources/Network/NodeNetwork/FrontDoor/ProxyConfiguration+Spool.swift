@@ -2,10 +2,12 @@
 ///
 /// HAProxy buffers only 64 KiB of it, and then stops reading the client's connection, including the window updates that
 /// a two-way stream needs to go on. So such a request returns to its backend through a local HTTP/1.1 connection, and
-/// waits in the kernel's socket buffers, as one for an HTTP/1.1 task does.
+/// waits in the kernel's socket buffers, as one for an HTTP/1.1 task does. `tcp_wmem` and `tcp_rmem` limit them for a
+/// stream, and `tcp_mem` for all together.
 extension ProxyConfiguration {
     static let spoolServer = "spool"
-    /// Neither the host nor a container reaches the loopback of the node's namespace. Unix sockets have small buffers.
+    /// Unix sockets have too small buffers. Requests here skip the guards, so the frontend checks their source: the node's
+    /// namespace may inherit `route_localnet` from the host.
     private static let spoolAddress = "127.0.0.1:81"
     /// Carries what HTTP/1.1 would lose: `BACKEND/SCHEME` in a request, and `TASK/CONTENT-LENGTH` in a response.
     private static let spoolHeader = "swarm-spool"
@@ -21,6 +23,7 @@ extension ProxyConfiguration {
             """
             frontend \(Self.spoolServer)
             bind \(Self.spoolAddress)
+            tcp-request connection reject unless { src 127.0.0.1 }
             option idle-close-on-response
             timeout client \(ProxyLimits.tunnelSilenceSeconds)s
             timeout http-keep-alive \(ProxyLimits.tunnelSilenceSeconds)s
