@@ -112,6 +112,13 @@ class FrontDoor(LabCase):
         for scheme, host in (("https", "grpc.test"), ("http", "h2c.test")):
             self.assertTrue(asyncio.run(echo(scheme, host)) == data, host)
 
+        # The stream waits for the next task.
+        (old,) = self.tasks("door_rpc")
+        slow = f"sh -c 'sleep 3; exec {PYTHON} -IS /task.py'"
+        self.swarmctl("service", "update", "--detach", "--args", slow, "door_rpc")
+        self.becomes(lambda: self.bed.get(f"/tasks/{old['ID']}")["Status"]["State"], "shutdown")
+        self.assertTrue(asyncio.run(echo("http", "h2c.test")) == data, "held")
+
     def test_an_unread_response_holds_up_no_other_stream(self) -> None:
         async def call() -> None:
             async with self.connect("https", "grpc.test") as connection:

@@ -40,7 +40,15 @@ extension ProxyConfiguration {
             """, before: Self.fixedFramingVersion)
     }
 
+    private static func spooling(if condition: String) -> String {
+        """
+        http-request set-var(txn.spooled) bool(true) if \(condition)
+        http-request set-header \(spoolHeader) %[be_name]/%[url,field(1,:)] if \(condition)
+        """
+    }
+
     /// Adds the first rules of a backend. A request that ends with its first bytes, as most calls do, takes no detour.
+    /// A stream that was held takes it again, because its connection to the hold frontend would block too.
     mutating func addDirectCallRules() {
         add(
             """
@@ -51,6 +59,7 @@ extension ProxyConfiguration {
             acl is_direct url_beg / *
             tcp-request inspect-delay \(ProxyLimits.directCallMilliseconds)ms
             tcp-request content accept if is_direct || { req.body_len ge \(ProxyLimits.directCallBytes) } || WAIT_END
+            \(Self.spooling(if: "{ var(txn.held) -m str released } !is_direct"))
             """, before: Self.fixedFramingVersion)
     }
 
@@ -62,9 +71,7 @@ extension ProxyConfiguration {
             """
             server \(Self.spoolServer) \(Self.spoolAddress) backup weight 0 maxconn \(ProxyLimits.descriptors)
             option http-no-delay
-            http-request allow if is_direct
-            http-request set-var(txn.spooled) bool(true)
-            http-request set-header \(header) %[be_name]/%[url,field(1,:)]
+            \(Self.spooling(if: "!is_direct"))
             use-server \(Self.spoolServer) if \(isSpooled)
             http-response set-var(txn.task) res.fhdr(\(header)),field(1,/) if \(hasReturned)
             http-response del-header content-length if \(hasReturned)
