@@ -45,8 +45,8 @@ extension ClusterTables {
             let isWanted = !wanting.isEmpty
             // No successor will come for a volume whose services have continued with other data of its name.
             let bound = wanting.flatMap(\.volumeBindings).filter { $0.volume == original.name }
-            if !hasSuccessor, let lineage = original.data?.identity.lineage, !bound.isEmpty,
-                bound.allSatisfy({ $0.identity.lineage != lineage && $0.node != owner.id })
+            if !hasSuccessor, let left = ReportedVolume(original, on: owner.id), !bound.isEmpty,
+                bound.allSatisfy({ left.diverges(from: $0.identity) && $0.node != owner.id })
             {
                 return .keepAside
             }

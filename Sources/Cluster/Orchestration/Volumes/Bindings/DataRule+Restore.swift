@@ -107,11 +107,15 @@ extension DataRule {
     /// if it appears while the tasks of a removed one, of the same stack and image, are still ending.
     func proposals() -> [VolumeBinding] {
         guard let orphans = index?.orphans, !orphans.isEmpty, !task.spec.stack.isEmpty,
-            !service.volumeBindings.contains(where: { $0.slot == task.slot }),
+            case let bound = service.volumeBindings.filter({ $0.slot == task.slot }),
+            // The former task's node may report a further volume while the slot waits for a choice.
+            bound.isEmpty || bound.contains(where: { $0.kind == .proposed }),
             tables.tasks(in: TaskSlot(of: task)).allSatisfy(\.isUnassigned)
         else { return [] }
         return orphans.filter { orphan in
-            guard isUsable(orphan), let owner = orphan.volume.service else { return false }
+            guard isUsable(orphan), let owner = orphan.volume.service,
+                !bound.contains(where: { $0.target == orphan.data.target })
+            else { return false }
             return tables.tasks(of: owner).contains {
                 $0.serviceName != task.serviceName && orphan.volume.usedBy == "\($0.serviceName).\(task.slot)"
                     && $0.spec.stack == task.spec.stack && $0.imageRepository == task.imageRepository
