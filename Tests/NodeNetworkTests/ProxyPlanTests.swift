@@ -109,12 +109,6 @@ import Testing
         #expect(counts == [["1xx": 0, "2xx": 1, "3xx": 0, "4xx": 1, "5xx": 0]])
     }
 
-    @Test func aSpooledRequestCountsOnce() throws {
-        let table = "# pxname,svname,hrsp_2xx\nweb.1,spool,1\nweb.1,10.0.1.2:80,3\nweb.1,BACKEND,4\n"
-        let counts = try #require(ProxyStatistics(table)).responses(of: try ProxyPlan.sample().routes).map(\.counts)
-        #expect(counts.first?["2xx"] == 3)
-    }
-
     @Test func anAbandonedRequestFailsNoReload() {
         let log = "[ALERT]    (7) : Lua function 'hold': aborting Lua processing on expired timeout.\n"
         #expect(ProxyProcess.complaint(in: log) == nil)

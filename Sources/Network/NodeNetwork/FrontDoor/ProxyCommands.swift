@@ -4,7 +4,7 @@ import Primitives
 enum ProxyCommands {
     static let showServers = "show servers state"
     static let showNodes = "show acl \(ProxyConfiguration.nodesFile)"
-    static let showProxies = "show stat"
+    static let showProxies = "show stat -1 3 -1"
     static let showServerCounters = "show stat -1 4 -1"
     static let showFailedCalls = "show table \(ProxyConfiguration.failedCallsTable)"
     static let showHold = "show table \(ProxyConfiguration.holdTable)"
@@ -20,7 +20,7 @@ enum ProxyCommands {
         var retired: Set<String> = []
         for line in state.split(separator: "\n") where !line.hasPrefix("#") {
             let fields = line.split(separator: " ")
-            guard fields.count > 9, fields[3] != ProxyConfiguration.spoolServer else { continue }
+            guard fields.count > 9 else { continue }
             let name = "\(fields[1])/\(fields[3])"
             if fields[3] == ProxyConfiguration.holdServer {
                 // The operational state, because the administrative one remembers `disabled` from the configuration.

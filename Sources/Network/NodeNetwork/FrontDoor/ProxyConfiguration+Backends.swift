@@ -48,6 +48,7 @@ extension ProxyConfiguration {
         let hold = "server \(Self.holdServer) \(holdAddress(of: route))\(reuse) backup"
         section("backend \(route.backend)")
         lines.append(.switched(hold, isEnabled: route.holds))
+        add(Self.releaseRules)
         if let rate = settings.rate {
             add(
                 "stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s "
@@ -69,8 +70,6 @@ extension ProxyConfiguration {
 
     private mutating func addRules(of route: ProxyPlan.Route) {
         let settings = route.settings
-        if settings.usesHTTP2 { addDirectCallRules() }
-        add(Self.releaseRules)
         confinePath(to: route)
         addSlashRule(of: route)
         confineTargetHeaders(to: route)
@@ -91,8 +90,6 @@ extension ProxyConfiguration {
                 add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
             }
         }
-        guard settings.usesHTTP2 else { return }
-        addSlotRules(of: route)
-        addSpoolRules()
+        if settings.usesHTTP2 { addSlotRules(of: route) }
     }
 }

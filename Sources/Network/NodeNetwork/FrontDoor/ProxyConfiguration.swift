@@ -42,7 +42,6 @@ struct ProxyConfiguration: Sendable {
         }
         addFrontend()
         addHoldFrontends()
-        addSpoolFrontend()
         addAuthListeners()
         addFailedCalls()
         addSlotTable()

@@ -11,9 +11,6 @@ enum ProxyLimits {
     static let vectorCopyBytes = 1 << 20
     /// The bytes of an HTTP/2 upload that may be in flight, which is all that moves in one round trip.
     static let uploadWindowBytes = 1 << 20
-    /// A request for an HTTP/2 task counts as a stream if it has not ended within this time and size.
-    static let directCallMilliseconds = 2
-    static let directCallBytes = 24 << 10
     /// The reusable connections to a task that speaks HTTP/2, per open stream, and the further draws for a free one.
     static let slotsPerStream = 3
     static let slotRedraws = 4

@@ -46,19 +46,15 @@ struct ProxyStatistics: Sendable {
     }
 
     /// The responses of each route by their class, such as `2xx`, in the answer to ``ProxyCommands/showProxies``.
-    /// A request passes its backend once more for each time that it passes the hold frontend or the spool.
+    /// A held request passes its backend once more for each time that it passes the hold frontend.
     func responses(of routes: [ProxyPlan.Route]) -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
-        let named = Dictionary(rows.map { ([$0.proxy, $0.server], $0) }) { first, _ in first }
+        let proxies = Dictionary(rows.map { ($0.proxy, $0) }) { first, _ in first }
         return routes.map { route in
-            let backends = [route.backend, route.canaryBackend]
             var counts: [String: UInt64] = [:]
-            for code in 1...5 where named[[route.backend, "BACKEND"]] != nil {
-                func count(_ proxies: [String], _ server: String) -> UInt64 {
-                    proxies.reduce(0) { $0 + (named[[$1, server]]?["hrsp_\(code)xx"] ?? 0) }
-                }
-                let passes = count(backends, "BACKEND")
-                let repeated = count([route.holdFrontend], "FRONTEND") + count(backends, ProxyConfiguration.spoolServer)
-                counts["\(code)xx"] = passes - min(passes, repeated)
+            for code in 1...5 where proxies[route.backend] != nil {
+                func count(_ proxy: String) -> UInt64 { proxies[proxy]?["hrsp_\(code)xx"] ?? 0 }
+                let passes = count(route.backend) + count(route.canaryBackend)
+                counts["\(code)xx"] = passes - min(passes, count(route.holdFrontend))
             }
             return (route, counts)
         }

@@ -51,7 +51,7 @@ struct TrafficMeter: Sendable {
         }
         var services: [String: ServiceTraffic] = [:]
         for (worker, statistics) in workers {
-            for row in statistics.rows where row.server != ProxyConfiguration.spoolServer {
+            for row in statistics.rows {
                 let key = Key(worker: worker, backend: row.proxy, server: row.server)
                 let address = IPv4Address(String(key.server.prefix { $0 != ":" }))
                 // A server that was deleted and added again counts from zero.

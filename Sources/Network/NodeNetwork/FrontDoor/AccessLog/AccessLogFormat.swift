@@ -22,13 +22,13 @@ package enum AccessLogFormat {
         """
 
     /// `-M` leaves a missing value empty. The converter `json` gives printable ASCII for any bytes. Without a backend,
-    /// `be_name` is the frontend's name. A request that was spooled has its task in a variable.
+    /// `be_name` is the frontend's name.
     private static func format(client: String) -> String {
         #"""
         %{-M}o{"time":"%[date,utime(%Y-%m-%dT%H:%M:%S)].%[date_us,add(1000000),concat(),bytes(1,3)]Z",\#
         "client":"\#(client)","host":"%[var(txn.log_host),json]","method":"%[var(txn.log_method),json]",\#
         "path":"%[var(txn.log_path),json]","status":%ST,"bytes":%B,"duration_ms":%Ta,\#
-        "service":"%[be_name,regsub("^door$|[.][0-9]+([.][a-z]+)?$",)]","task":"%[srv_name,regsub(^spool$,)]%[var(txn.task)]",\#
+        "service":"%[be_name,regsub("^door$|[.][0-9]+([.][a-z]+)?$",)]","task":"%[srv_name]",\#
         "http":"%[var(txn.log_version),json]","user_agent":"%[var(txn.log_agent),json]"}
         """#
     }
