@@ -29,6 +29,7 @@ echo "building for ARM64 without optimization" >&2
 # The mirror keeps its path inside, because git's checkouts contain it. stoppable.py ends the build when this script ends.
 # shellcheck disable=SC2016 # The inner shell expands them.
 exec 8> >(exec python3 Tests/scripts/stoppable.py unshare --mount --net sh -ec '
+    ip link set lo up
     mkdir -p "$1$2"
     mount --bind "$2" "$1$2"
     mount -t proc proc "$1/proc"
