@@ -37,7 +37,7 @@ apt_get() {
 }
 
 # One line for each `apt-get install`.
-lists=$(sed -z 's/\\\n//g' "$@" | grep -oP -- '--no-install-recommends\K[^&]*')
+lists=$(cat "$@" | sed -z 's/\\\n//g' | grep -oP -- '--no-install-recommends\K[^&]*')
 while read -ra packages -u 3; do
     mark=$folder/fetched-$(sha256sum <<<"${packages[*]}" | cut -c 1-16)
     [ ! -e "$mark" ] || continue

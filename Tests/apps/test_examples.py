@@ -42,6 +42,20 @@ class Patroni(Example):
         environment = os.environ | {"PATH": f"{self.programs}:{os.environ['PATH']}", "SWARM_HOST": self.bed.socket()}
         follow(read_page("docs/data/clustered-software.md", [command]), self.source, environment, DEPLOYMENT_SECONDS)
 
+    def test_replica_without_its_primary(self) -> None:
+        def ready() -> str:
+            return self.swarmctl("service", "ls", "--filter=name=pg_postgres", "--format={{.Replicas}}").text[:3]
+
+        with self.step("stuck replica"):
+            names = {member["Role"]: member["Member"] for member in self.members()}
+            psql = (f"postgres.{names['Leader'][-1]}", "psql", "-c")
+            sender = f"pg_stat_replication WHERE application_name = '{names['Replica']}'"
+            self.inside(*psql, "ALTER ROLE replicator NOLOGIN")
+            self.inside(*psql, f"SELECT pg_terminate_backend(pid) FROM {sender}")
+            self.becomes(ready, "2/3")
+            self.inside(*psql, "ALTER ROLE replicator LOGIN")
+            self.becomes(ready, "3/3")
+
     def test_replaced_node(self) -> None:
         with self.step("replaced node"):
             node = self.busiest_node()
@@ -105,6 +119,12 @@ class RedisCluster(Example):
         self.assertNotIn("fail", "".join(views))
         self.assertEqual(len(set(re.findall(r"\S+ \S+@16379", "\n".join(views)))), 6, "the servers' addresses")
 
+    def test_emptied_server(self) -> None:
+        with self.step("emptied server"):
+            slot = next(slot for slot in range(1, 7) if "role:slave" in self.replication(slot))
+            self.inside(f"redis.{slot}", "member", "cli", "cluster", "reset", "hard")
+            self.swarmctl("service", "update", "--force", "shards_form", seconds=RECOVERY_SECONDS)
+
     def test_removal_and_new_deployment(self) -> None:
         """The servers have stored each other's addresses, and get other ones."""
         with self.step("removal"):
@@ -156,11 +176,12 @@ class WordPress(Example):
 
     def visit(self, path: str) -> str:
         trust = ("--cacert", self.ledger / "authority.pem", "--resolve", f"{self.site}:443:{self.bed.address('n1')}")
-        return self.execute("curl", "-fsS", "--noproxy", "*", *trust, f"https://{self.site}{path}").text
+        return self.execute("curl", "-sS", "--noproxy", "*", *trust, f"https://{self.site}{path}").text
 
     def assert_whole(self) -> None:
         self.assertIn(f"<title>{self.site}</title>", self.visit("/"))
-        self.assertIn("Already Installed", self.visit("/wp-admin/install.php"))
+        for path in ("/wp-admin/install.php", "/wp-admin/install.php/x", "/wp-content/uploads/private/dump"):
+            self.assertIn("403 Forbidden", self.visit(path))
         self.assertEqual(self.visit("/wp-content/uploads/kept.txt"), "kept")
 
     def start_authority(self) -> None:
@@ -182,6 +203,8 @@ class WordPress(Example):
 
     def start_client(self) -> None:
         self.inside("wordpress.1", "sh", "-c", f"echo kept >{self.upload}")
+        protect = f"cd $(dirname {self.upload}); mkdir private; echo deny from all | tee private/.htaccess private/dump"
+        self.inside("wordpress.1", "sh", "-c", protect)
         super().start_client()
 
     def test_deployment(self) -> None:

@@ -16,7 +16,7 @@ RUN mkdir -p /etc/postgresql-common/createcluster.d \
     && rm -rf /var/lib/apt/lists/*
 RUN install -d -o postgres -g postgres -m 700 /data
 COPY --chmod=644 patroni.yml /etc/patroni/config.yml
-COPY --chmod=755 start.sh create-database.sh /usr/local/bin/
+COPY --chmod=755 start.sh ready.sh create-database.sh /usr/local/bin/
 ENV LANG=C.UTF-8 PATRONICTL_CONFIG_FILE=/etc/patroni/config.yml
 USER postgres
 ENTRYPOINT ["start.sh"]

@@ -18,6 +18,8 @@ bootstrap:
     synchronous_mode_strict: true
     # The primary keeps working without etcd as long as it reaches all other members.
     failsafe_mode: true
+    # The primary keeps the WAL for an absent member this long.
+    member_slots_ttl: 7d
     postgresql:
       use_pg_rewind: true
       parameters:

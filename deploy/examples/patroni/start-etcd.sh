@@ -3,7 +3,9 @@
 set -eu
 control() { etcdctl --endpoints=etcd1:2379,etcd2:2379,etcd3:2379 "$@"; }
 
-if [ ! -d "$ETCD_DATA_DIR/member" ] && members=$(control member list 2>/dev/null); then
+# A start that has failed to join leaves the folder `member` without a log.
+if [ ! -d "$ETCD_DATA_DIR/member/wal" ] && members=$(control member list 2>/dev/null); then
+    rm -rf "$ETCD_DATA_DIR/member"
     own=$(echo "$members" | grep -F "$ETCD_INITIAL_ADVERTISE_PEER_URLS") || own=""
     case $own in
     "" | *"$ETCD_ADVERTISE_CLIENT_URLS"*)

@@ -7,6 +7,7 @@ export REDISCLI_AUTH
 info() { redis-cli -t 2 "$@" | tr -d '\r'; }
 address() { getent ahostsv4 "$1" | sed -n '1s/ .*//p'; }
 is_master() { grep -qx role:master <<<"$(info info replication)"; }
+has_slots() { [ -n "$(info "$@" cluster nodes | awk '/myself/ {print $9}')" ]; }
 
 server() {
     exec redis-server - <<CONF
@@ -22,7 +23,7 @@ CONF
 
 ready() {
     grep -qx cluster_state:ok <<<"$(info cluster info)"
-    grep -qxE 'role:master|master_link_status:up' <<<"$(info info replication)"
+    has_slots || grep -qx master_link_status:up <<<"$(info info replication)"
 }
 
 # Swaps roles with a replica before a master stops. Redis loses no write in such a failover.
@@ -62,6 +63,33 @@ reunite() {
     done
 }
 
+# Makes each server that has lost its data the replica of a master that has none.
+adopt_empty() {
+    local host master
+    local -A roles
+    for host in redis{1..6}; do roles[$host]=$(info -h "$host" cluster nodes | awk '/myself/ {print $4}'); done
+    for host in redis{1..6}; do
+        if [ "${roles[$host]}" != - ] || has_slots -h "$host"; then continue; fi
+        until grep -qx cluster_state:ok <<<"$(info -h "$host" cluster info)"; do sleep 1; done
+        for master in $(info -h "$host" cluster nodes | awk 'NF > 8 {print $1}'); do
+            [[ ${roles[*]} != *$master* ]] || continue
+            redis-cli -e -h "$host" cluster replicate "$master"
+            roles[$host]=$master
+            break
+        done
+    done
+}
+
+# Removes the former ids of such servers.
+forget_lost() {
+    local host id
+    for host in redis{1..6}; do
+        for id in $(info -h "$host" cluster nodes | awk '$3 ~ /noaddr/ && NF == 8 {print $1}'); do
+            info -h "$host" cluster forget "$id"
+        done
+    done
+}
+
 # Joins six new servers into three masters with a replica each.
 form() {
     local host new=0
@@ -73,6 +101,8 @@ form() {
         exec redis-cli --cluster create redis{1..6}:6379 --cluster-replicas 1 --cluster-yes
     fi
     reunite
+    adopt_empty
+    forget_lost
 }
 
 case $1 in
