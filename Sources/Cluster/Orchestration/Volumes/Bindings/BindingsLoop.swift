@@ -106,7 +106,10 @@ public struct BindingsLoop: ControlLoop {
                 if !before.takesTasks(like: after) { isEverything = true }
                 for volume in before.changedVolumes(in: after) + after.changedVolumes(in: before) {
                     names.formUnion([volume.name, volume.data?.asideOf ?? ""])
-                    if let service = volume.service { touched.insert(service) }
+                    guard let service = volume.service else { continue }
+                    touched.insert(service)
+                    // A service may have replaced the removed one under another name.
+                    if tables.services[service] == nil { isEverything = true }
                 }
             case (.node, _), (_, .node): isEverything = true
             case (.cluster(let before), .cluster(let after)):
