@@ -32,6 +32,8 @@ public struct Revision: Hashable, Sendable {
     public var unchanged: [String]
     /// Sorted names of the services whose version in this revision has failed.
     public var failed: [String]
+    /// Whether a deployment that was to end whole or be undone has left the stack like this, half way.
+    public var isPartial = false
     /// Who made this revision; nil if unknown.
     public var author: Author?
     /// Those of a stack's services that have one, sorted by name.
@@ -71,6 +73,8 @@ extension Revision: StructMessage {
         try coder.list(11, "procedures", &procedures)
         try coder.field(12, "deployment", &deployment)
         try coder.field(13, "plan", &plan)
+        try coder.field(14, "is_partial", &isPartial)
+        coder.uses(.deployment, if: isPartial)
         coder.uses(.revision, if: true)
         coder.uses(.failedRevision, if: !failed.isEmpty)
     }

@@ -52,6 +52,8 @@ public enum TaskCause: String, CauseKind {
 public enum UpdateCause: String, CauseKind {
     case taskFailed = "task-failed"
     case canaryTakenBack = "canary-taken-back"
+    /// The service's version had not failed, but the deployment of its stack did.
+    case deploymentUndone = "deployment-undone"
     case other
 }
 

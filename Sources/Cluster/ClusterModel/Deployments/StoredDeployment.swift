@@ -182,6 +182,8 @@ public enum DeploymentLimits {
     public static let clientTimeout = Duration.seconds(30)
     /// The longest time for which the leader watches services, also if the deployment has no timeout.
     public static let watchTimeout = Duration.seconds(24 * 3600)
+    /// The least time for which the services of a rollback are awaited.
+    public static let rollbackTimeout = Duration.seconds(300)
     /// How often the leader looks at unfinished deployments, and at the history.
     public static let reviewInterval = Duration.seconds(1)
     public static let historyInterval = Duration.seconds(3600)

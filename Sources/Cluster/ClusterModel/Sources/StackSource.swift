@@ -13,6 +13,8 @@ public struct StackSource: Hashable, Sendable {
     public var pause: SourceFault?
     /// Counts requests to poll at once. Any manager raises it, and the one that polls sees the change.
     public var pollRequests: UInt64 = 0
+    /// Whether a requested poll is outstanding, or the commit that it found has not begun.
+    public var awaitsPoll = false
     /// Counts requests to deploy the branch's head even if it is deployed or has failed.
     public var deployRequests: UInt64 = 0
     /// Set on a preview once its removal is decided, so that the next leader completes it.
@@ -52,6 +54,8 @@ extension StackSource: StructMessage {
         try coder.field(12, "poll_fault", &pollFault)
         try coder.list(13, "skipped_previews", &skippedPreviews)
         try coder.field(14, "pending_notice", &pendingNotice)
+        try coder.field(15, "awaits_poll", &awaitsPoll)
+        coder.uses(.commitReview, if: awaitsPoll)
     }
 }
 
