@@ -1,5 +1,8 @@
 import ClusterMessages
+import ClusterModel
+import ClusterState
 import Consensus
+import LinuxSystem
 import Logging
 import ManagerNode
 import Primitives
@@ -13,10 +16,14 @@ struct Leaving {
 
     /// Timeout for the managers to accept the request. After it the node leaves anyway.
     private static let patience = Duration.seconds(20)
+    /// Timeout for a demoted manager to become a worker.
+    private static let demotionTimeout = Duration.seconds(20)
+    private static let demotionPollInterval = Duration.milliseconds(50)
 
     /// - Returns: a warning with the remaining cleanup if the managers could not be told, else nil.
     /// - Throws: ``Failure`` `failedPrecondition` if the cluster cannot do without this manager, or force is needed.
     func run() async throws -> String? {
+        if !isForced, await isDemoted() { try await awaitDemotion() }
         if let manager = runtime.manager {
             let voters = manager.membership.voters
             let isLast = voters == [runtime.membership.raftID]
@@ -53,6 +60,23 @@ struct Leaving {
         } catch {
             await runtime.keeper.resume()
             throw error
+        }
+    }
+
+    /// Whether this node still runs a manager although its spec says worker: `node demote` only changes the spec.
+    private func isDemoted() async -> Bool {
+        guard let manager = runtime.manager else { return false }
+        func isWorker() -> Bool { runtime.manager == nil || manager.tables.nodes[runtime.id]?.spec.role == .worker }
+        // A follower may not have applied the demotion yet. Without an answer, its own state decides.
+        if !isWorker(), manager.leaderAddress != nil { _ = try? await manager.freshTables() }
+        return isWorker()
+    }
+
+    /// Returns after the timeout too: the node is then refused as any manager.
+    private func awaitDemotion() async throws {
+        let deadline = Clock.now + Leaving.demotionTimeout
+        while Clock.now < deadline, await !runtime.keeper.isWorker {
+            try await Task.sleep(for: Leaving.demotionPollInterval)
         }
     }
 

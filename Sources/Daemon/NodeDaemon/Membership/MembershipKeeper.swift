@@ -306,6 +306,9 @@ actor MembershipKeeper {
         if case .failed(let failure, isLogWritten: true) = held.withLock({ $0.part }) { failure } else { nil }
     }
 
+    /// Whether the node has neither a manager nor its log.
+    var isWorker: Bool { if case .worker = standing.part { true } else { false } }
+
     /// Whether this machine is a clone of a node that is running elsewhere.
     var isFenced: Bool { standing.isFenced }
 
