@@ -88,6 +88,17 @@ private struct ProblemScene {
         #expect(scene.kinds(at: 5) == "node-down majority-at-risk")
     }
 
+    @Test func `A drain is a problem while it waits for an absent member`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        scene.tasks[0].status.isServing = true
+        scene.service.spec.labels[MemberGroup.label] = "web"
+        scene.nodes[1].spec.availability = .drain
+        #expect(scene.kinds(at: 5) == "")
+        scene.service.spec.mode = .replicated(2)
+        #expect(scene.kinds(at: 5, for: viewer) == "drain-delayed" && scene.kinds(at: 5, for: stranger) == "")
+    }
+
     @Test func `A promotion behind NAT is a problem while it waits`() {
         var scene = ProblemScene()
         scene.next(.running, at: 0)

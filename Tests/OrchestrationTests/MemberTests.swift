@@ -235,6 +235,20 @@ import Testing
         #expect(world.active(db).filter(\.status.isServing).map(\.spec.forceUpdate) == [0, 0])
     }
 
+    @Test mutating func `Updates leave the members on drained nodes to the drain`() throws {
+        var group: [Service] = []
+        for name in ["a", "b"] {
+            group.append(try members(name) { ($0.labels, $0.mode) = ([MemberGroup.label: "db"], .replicated(1)) })
+        }
+        for service in group { try world.update(service) { $0.task.forceUpdate = 1 } }
+        try settle(playsAgents: false)
+        let prepared = world.tables.tasks.sorted.filter(\.awaitsPredecessor)
+        for task in prepared { try world.observe(task, .ready) }
+        try set([0, 1, 2], .drain)
+        try world.settle(.updates)
+        #expect(prepared.count == 2 && serving(group[0]) + serving(group[1]) == 2)
+    }
+
     @Test mutating func `Replicas without data of their own leave together`() throws {
         let web = try members("web") { $0.labels = [:] }
         try set([1, 2], .drain)

@@ -7,7 +7,7 @@ struct Problem: Hashable, Sendable {
     enum Kind: Hashable, Sendable {
         case noLeader, managerUnavailable, majorityAtRisk, rootExpiring
         case nodeDown, nodeCopied, promotionWaiting, natNeedsUpgrade, nodeCertificateExpiring
-        case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting
+        case replicasMissing, crashLoop, outOfMemory, updateFailed, jobFailed, jobWaiting, drainDelayed
         case deploymentFailed, sourceUnreachable
         case subnetOverlap
         case receiverFailing
@@ -34,6 +34,7 @@ struct Problem: Hashable, Sendable {
             case .updateFailed: "update-failed"
             case .jobFailed: "job-failed"
             case .jobWaiting: "job-waiting"
+            case .drainDelayed: "drain-delayed"
             case .deploymentFailed: "deployment-failed"
             case .sourceUnreachable: "source-unreachable"
             case .subnetOverlap: "subnet-overlap"

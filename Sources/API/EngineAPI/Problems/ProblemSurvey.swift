@@ -23,8 +23,7 @@ struct ProblemSurvey {
             downNodes: nodes.filter { $0.status.state == .down })
         let lists: [[Problem]] = [
             survey.ofNodes(), survey.ofSources(), survey.ofServices(), survey.ofVolumes(), survey.ofCertificates(),
-            survey.ofSubnets(),
-            survey.ofReceivers(),
+            survey.ofSubnets(), survey.ofDrains(), survey.ofReceivers(),
         ]
         return nested(lists.flatMap { list in list.sorted { $0.name < $1.name } })
     }

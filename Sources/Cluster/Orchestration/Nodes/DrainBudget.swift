@@ -19,14 +19,10 @@ struct DrainBudget: Sendable {
 
     /// Whether the task has to keep running. If not, the caller stops it, and it counts as away.
     mutating func delays(_ task: ClusterTask, _ tables: ClusterTables, now: Timestamp) -> Bool {
-        guard !isMutant("DRAIN_BUDGET_IGNORED"), task.status.isServing, tables.isDrained(task),
-            let service = tables.services[task.serviceID], let budget = service.spec.disruptionBudget
-        else { return false }
-        let slot = TaskSlot(of: task)
-        // With start-first, the successor serves already.
-        if tables.tasks(in: slot).contains(where: { $0.id != task.id && tables.isUp($0) && !tables.isLeaving($0) }) {
+        guard !isMutant("DRAIN_BUDGET_IGNORED"), let (service, budget) = tables.drainBudget(of: task) else {
             return false
         }
+        let slot = TaskSlot(of: task)
         let away = tables.absentReplicas(of: service, besides: slot, leaving: leaving)
         if away.count >= budget {
             let start = min(since[task.id] ?? now, now)
@@ -46,9 +42,25 @@ struct DrainBudget: Sendable {
 }
 
 extension ClusterTables {
+    /// Whether the task runs on a drained node, and its budget does not let it stop.
+    public func delaysDrain(_ task: ClusterTask) -> Bool {
+        guard let (service, budget) = drainBudget(of: task) else { return false }
+        return absentReplicas(of: service, besides: TaskSlot(of: task)).count >= budget
+    }
+
+    /// Nil unless a drain would use up some of a budget by stopping the task.
+    fileprivate func drainBudget(of task: ClusterTask) -> (Service, Int)? {
+        guard task.status.isServing, isDrained(task), let service = services[task.serviceID],
+            let budget = service.spec.disruptionBudget,
+            // With start-first, the successor serves already.
+            !tasks(in: TaskSlot(of: task)).contains(where: { $0.id != task.id && isUp($0) && !isLeaving($0) })
+        else { return nil }
+        return (service, budget)
+    }
+
     /// The services of this one's ``MemberGroup``, or only itself.
     fileprivate func members(with service: Service) -> [Service] {
-        guard let group = service.spec.memberGroup else { return [service] }
+        guard let group = service.spec.memberGroup, !isMutant("QUORUM_NOT_SHARED") else { return [service] }
         return services.sorted.filter { $0.spec.memberGroup == group && $0.spec.stack == service.spec.stack }
     }
 
@@ -91,6 +103,9 @@ extension ClusterTables {
     /// Whether a slot may stop serving for its prepared successor.
     func isWithinBudget(_ successor: ClusterTask, of service: Service) -> Bool {
         guard let budget = service.spec.disruptionBudget else { return true }
+        // The other slots count one on a drained node as present, so only the drain may stop it.
+        let isOfDrain = tasks(in: TaskSlot(of: successor)).contains { isUp($0) && isDrained($0) }
+        if isOfDrain, !isMutant("DRAINED_MEMBER_UPDATED") { return false }
         return absentReplicas(of: service, besides: TaskSlot(of: successor), before: successor).count < budget
     }
 

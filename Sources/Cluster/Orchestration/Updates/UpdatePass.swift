@@ -197,7 +197,9 @@ struct UpdatePass {
                     heldBack += 1
                     continue
                 }
-                if service.spec.memberGroup != nil, !tables.isWithinBudget(task, of: service) {
+                if service.spec.memberGroup != nil, !tables.isWithinBudget(task, of: service),
+                    !isMutant("QUORUM_UPDATED_AT_ONCE")
+                {
                     awaitingMembers = task
                     progress.wake(at: now + OrchestrationLimits.drainBudgetInterval)
                     continue
