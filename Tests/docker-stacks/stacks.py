@@ -87,9 +87,11 @@ SPELLINGS = {
     "Image": image, "Source": path, "Target": path, "SecretName": unversioned, "ConfigName": unversioned,
     "Constraints": lambda texts: [re.sub(r"\s*([!=]=)\s*", r"\1", text) for text in texts],
     # Drop swarmctl's own labels: the content hash of a config with a user-given name, and the mode in which a service's
-    # name resolves (docs/apps/networks.md), and the group of services that share files (docs/apps/placement.md).
+    # name resolves (docs/apps/networks.md), the group of services that share files (docs/apps/placement.md), and the
+    # alias that comes from container_name.
     "Labels": lambda labels: {name: text for name, text in labels.items()
-                              if name not in ("swarm.stack.content", "swarm.names", "swarm.stack.group")},
+                              if name not in ("swarm.stack.content", "swarm.names", "swarm.stack.group",
+                                              "swarm.stack.container-name")},
     "Configs": lambda uses: [{**use, "File": {**use["File"], "Name": "/" + use["File"]["Name"].lstrip("/")}} for use in uses]}
 
 

@@ -43,6 +43,9 @@ class MemberCase(LabCase):
 class MemberNames(MemberCase):
     budget_seconds, at_once = 60, 4
 
+    def aliases(self, key: str) -> list[str]:
+        return self.bed.get(f"/services/{self.name}_{key}")["Spec"]["TaskTemplate"]["Networks"][0]["Aliases"]
+
     def test_members_whose_checks_need_each_other_become_healthy(self) -> None:
         services = {
             "slots": member(
@@ -97,6 +100,31 @@ class MemberNames(MemberCase):
         self.becomes(lambda: self.inside("db.1", "wget -qO- shop-db"), "m1")
         self.assertNotIn("Adding", self.deploy(file).stdout)
         self.assertEqual(self.ids("db"), before)
+        self.deploy(file, client="docker")
+        self.assertEqual(self.aliases("db"), ["db", "shop-db"])
+
+    def test_a_container_name_outlasts_a_client_that_ignores_it(self) -> None:
+        file = {"services": {"db": member(container_name="shop-db")}}
+        self.deploy(file, "--detach")
+        for _ in range(2):
+            self.assertIn("keeps its container_name", self.deploy(file, client="docker").output)
+            self.assertEqual(self.aliases("db"), ["db", "shop-db"])
+        self.deploy({"services": {"db": member()}}, "--detach")
+        self.assertEqual(self.aliases("db"), ["db"])
+
+        self.deploy(file, "--detach")
+        self.docker("service", "update", "--detach", "--label-rm=swarm.stack.container-name", f"{self.name}_db")
+        self.deploy(file, client="docker")
+        self.assertEqual(self.aliases("db"), ["db"])
+
+    def test_a_container_on_another_node_keeps_its_names(self) -> None:
+        self.swarmctl("network", "create", "--attachable", self.name)
+        options = ("--detach", "--init", "--name=plain", "--network-alias=also", f"--network={self.name}")
+        self.docker("run", *options, IMAGE, "sleep", "600", node="n2")
+        services = {key: member(container_name=name) for key, name in {"a": "Plain", "b": "also", "c": "free"}.items()}
+        file = {"services": services, "networks": {"default": {"external": True, "name": self.name}}}
+        self.assertEqual(self.deploy(file, "--detach").stderr.count("a container has that name"), 2)
+        self.assertEqual([self.aliases(key) for key in "abc"], [["a"], ["b"], ["c", "free"]])
 
 
 class StickyMembers(MemberCase):
@@ -130,6 +158,7 @@ class StickyMembers(MemberCase):
         self.becomes(lambda: len(self.tasks(service)), 1)
         (last,) = self.tasks(service)
         absent = 3 - last["Slot"]
+        self.assertIn(f"waits to stop {service}", self.swarmctl("status", must_succeed=False).stdout)
         lookup = f"nslookup -type=a m{absent} | tail -n +3"
         self.assertIn(addresses[absent - 1], self.inside(f"db.{last['Slot']}", lookup))
         nodes = {node["ID"] for node in self.bed.get("/nodes")}
@@ -137,6 +166,7 @@ class StickyMembers(MemberCase):
         # The drain of the last member's node goes on only when the other member is back.
         self.swarmctl("node", "activate", other)
         self.becomes(lambda: [task["NodeID"] for task in self.tasks(service)], [other])
+        self.assertNotIn("waits to stop", self.swarmctl("status", must_succeed=False).stdout)
         self.swarmctl("node", "activate", last["NodeID"])
         assert_peers_answer()
 

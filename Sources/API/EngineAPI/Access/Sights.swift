@@ -78,6 +78,7 @@ extension EngineAPI {
         case .whole: break
         }
         if caller.rights.viewsAll { return network }
+        network.ContainerNames = nil
         network.Containers = network.Containers.filter { _, member in
             // A task's name ends in its id.
             let id = member.Name.split(separator: ".").last.flatMap { TaskID(String($0)) }

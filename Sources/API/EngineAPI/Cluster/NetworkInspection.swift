@@ -24,7 +24,7 @@ extension EngineAPI {
     ///
     /// - Parameters:
     ///   - isAsked: the client asked for the swarm scope explicitly, which fails unless this node is a manager.
-    ///   - isVerbose: include the services of all nodes.
+    ///   - isVerbose: include the services and the containers' names of all nodes.
     func overlay(_ name: String, isAsked: Bool, isVerbose: Bool) async throws -> Docker.Network {
         let known = isAsked ? try await managerTables() : try await clusterTables()
         guard let tables = known else { throw Failure(.notFound, "network \(name) not found") }
@@ -44,7 +44,11 @@ extension EngineAPI {
         let own = try await networks.networks().first { $0.Id == shown.Id }?.Containers ?? [:]
         shown.Containers.merge(own) { $1 }
         shown.Peers = tables.peers(in: network.id, with: places.map(\.task))
-        if isVerbose { shown.Services = tables.services(in: network) }
+        if isVerbose {
+            shown.Services = tables.services(in: network)
+            let names = tables.nodes.sorted.flatMap(\.attachments).filter { $0.network == network.id }.flatMap(\.names)
+            if !names.isEmpty { shown.ContainerNames = Set(names).sorted() }
+        }
         return shown
     }
 

@@ -66,6 +66,8 @@ extension EngineAPI {
         } else if body.value.Mode?.Replicated != nil {
             ServiceChanges.beginWithLeastReplicas(&spec, asked: body.value)
         }
+        warnings += ServiceChanges.keepContainerName(
+            of: current, in: &spec, from: exchange.specClient, isWhole: body.value.isWhole, tables)
         let isReviewed = WriterDeclaration(exchange).isReviewed
         let protection = KeptProtection(
             spec, replacing: current.spec, isWhole: body.value.isWhole, isReviewed: isReviewed, in: tables)

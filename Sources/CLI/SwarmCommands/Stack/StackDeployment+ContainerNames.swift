@@ -55,13 +55,16 @@ extension StackDeployment {
         }
     }
 
-    /// The names, in lower case, of this node's containers in each attachable network of the plan.
+    /// The names, in lower case, of the containers in each attachable network of the plan. A manager before 0.6.0 names
+    /// only its own.
     private func plainContainerNames() async throws -> [String: [String]] {
         var names: [String: [String]] = [:]
         for network in objects.networks
         where network.Attachable && plan.networks.contains(where: { $0.name == network.Name }) {
-            let details: Docker.Network = try await engine.get(["networks", network.Id])
-            names[network.Name] = details.Containers.values.map { $0.Name.lowercased() }
+            let details: Docker.Network = try await engine.get(["networks", network.Id], [("verbose", "true")])
+            names[network.Name] = (details.ContainerNames ?? details.Containers.values.map(\.Name)).map {
+                $0.lowercased()
+            }
         }
         return names
     }
@@ -95,6 +98,7 @@ extension StackDeployment {
             else { continue }
             try await remember()
             var spec = existing.Spec
+            spec.Labels?[ServiceSpec.containerNameLabel] = name
             for (index, place) in (spec.TaskTemplate?.Networks ?? []).enumerated() {
                 let use = service.networks.first { $0.network == objects.networkName(place.Target ?? "") }
                 if let use, use.hasContainerName { spec.TaskTemplate?.Networks?[index].Aliases = use.aliases }

@@ -133,6 +133,7 @@ package struct StackObjects {
         wanted.addressPlaces = service.networks.compactMap(\.addressPlace).map(\.lineDescription)
         for (use, place) in zip(service.networks, spec.task.networks) where use.hasContainerName {
             wanted.containerNameNetworks.insert(place.network)
+            wanted.spec.labels[ServiceSpec.containerNameLabel] = use.aliases.last
         }
         return wanted
     }

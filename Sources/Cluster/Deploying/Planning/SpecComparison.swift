@@ -38,6 +38,7 @@ public struct SpecComparison {
         // The group's label only places new tasks.
         for label in [ServiceSpec.folderLabel, SharingGroup.label] { kept.labels[label] = former.labels[label] }
         // Running tasks get a new `container_name` without an update.
+        kept.labels[ServiceSpec.containerNameLabel] = former.labels[ServiceSpec.containerNameLabel]
         for (index, place) in spec.task.networks.enumerated() where wanted.containerNameNetworks.contains(place.network)
         {
             let known = former.task.networks.first { $0.network == place.network }

@@ -23,6 +23,8 @@ extension Docker {
         public var Peers: [NetworkPeer]?
         /// For an overlay, on request: its services by name.
         public var Services: [String: NetworkService]?
+        /// For an overlay, on request: the DNS names of the plain containers of all nodes. Not in Docker's API.
+        public var ContainerNames: [String]?
 
         public init(Name: String, Id: String, Created: String, Scope: String, Driver: String) {
             self.Name = Name

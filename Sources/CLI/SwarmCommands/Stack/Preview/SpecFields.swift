@@ -81,6 +81,7 @@ struct SpecFields {
         // These labels are not settings of the service.
         spec.Labels?[SharingGroup.label] = nil
         spec.Labels?[StackLabels.folder] = nil
+        spec.Labels?[ServiceSpec.containerNameLabel] = nil
         if spec.EndpointSpec?.Mode == "dnsrr", spec.Labels?[StableNames.label] == StableNames.value {
             spec.EndpointSpec?.Mode = StableNames.mode
             spec.Labels?[StableNames.label] = nil
