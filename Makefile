@@ -391,5 +391,6 @@ lint: lint-deps ## Check format, generated code, imports, known compiler bugs, s
 	Tests/scripts/linters.py
 	Tests/scripts/tuples.py
 	Tests/scripts/isolation.py
+	Tests/scripts/conformances.py
 	Tests/scripts/docs.py
 	swift format lint --parallel --strict -r Package.swift $$(git ls-files 'Sources/*.swift' 'Tests/*.swift' | grep -v /Generated/)

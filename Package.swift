@@ -88,7 +88,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "SwarmCommands",
-        "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "swarmctl",
+        "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "CConformances", "swarmctl",
     ],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
@@ -107,16 +107,20 @@ func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: 
     .target(name: name, dependencies: dependencies, path: folder(of: name), swiftSettings: settings + [goal.setting])
 }
 
-/// - Parameter exportsSymbols: whether the stripped program keeps the names that its backtraces show.
+/// - Parameters:
+///   - exportsSymbols: whether the stripped program keeps the names that its backtraces show.
+///   - wrapping: functions whose callers the linker sends to `__wrap_NAME`.
 func program(
-    _ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared, exportsSymbols: Bool = true
+    _ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared, exportsSymbols: Bool = true,
+    wrapping: [String] = []
 ) -> Target {
     let script = Context.packageDirectory + "/Sources/Base/StaticLibraries/no-exports.map"
     let hiding = exportsSymbols ? [] : ["-Xlinker", "--version-script=" + script]
+    let wraps = wrapping.flatMap { ["-Xlinker", "--wrap=" + $0] }
     return .executableTarget(
         name: name, dependencies: dependencies, path: folder(of: name),
         swiftSettings: settings + (linking == .shared ? [] : [.unsafeFlags(linking.flags)]),
-        linkerSettings: linking == .shared ? [] : [.unsafeFlags(linking.linkerFlags + hiding)])
+        linkerSettings: linking == .shared ? [] : [.unsafeFlags(linking.linkerFlags + hiding + wraps)])
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency] = [], resources: [Resource] = []) -> Target {
@@ -423,7 +427,10 @@ let shells: [Target] = [
         "RootCommand",
         ["Primitives", "ClusterModel", "SwarmClient", "SwarmCommands", "Dashboard", "DockerMigration", argumentParser],
         for: .none),
-    program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift, exportsSymbols: false),
+    module("CConformances"),
+    program(
+        "swarmctl", ["RootCommand", "COlderGlibc", "CConformances"], linking: .staticSwift, exportsSymbols: false,
+        wrapping: ["swift_conformsToProtocol", "swift_conformsToProtocolWithExecutionContext"]),
     // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
     tests(
         "SwarmCommands",

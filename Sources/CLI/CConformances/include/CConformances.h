@@ -1,0 +1,1 @@
+// Nothing imports this target: swarmctl only links it. SwiftPM requires a header.
