@@ -1,4 +1,5 @@
 #!/bin/sh
+{ # With these braces, a truncated download fails without running anything.
 # Installs or upgrades swarmd @VERSION@, after it has verified the release's signature by the key
 # @FINGERPRINT@.
 set -eu
@@ -14,6 +15,7 @@ fail() {
     exit 1
 }
 has() { command -v "$1" >/dev/null; }
+need() { for tool; do has "$tool" || fail "$tool is missing: install it, and try again"; done; }
 
 apt_install() {
     # One unreachable source must not stop the installation.
@@ -36,7 +38,8 @@ fetch() { # fetch NAME
 }
 
 fetch_verified() { # fetch_verified NAME
-    has gpgv || { has apt-get && apt_install gpgv; } || fail "cannot verify the release without gpgv: install GnuPG"
+    need awk base64 sha256sum
+    has gpgv || { has apt-get && apt_install gpgv && has gpgv; } || fail "cannot verify the release without gpgv: install GnuPG"
     fetch SHA256SUMS
     fetch SHA256SUMS.asc
     echo "$key" | base64 -d >"$work/key.gpg"
@@ -50,6 +53,7 @@ fetch_verified() { # fetch_verified NAME
 }
 
 fetch_archive() { # fetch_archive PROGRAM: unpacks it in the work folder, and checks that the program starts
+    need tar gzip
     archive=swarm-$version-$(uname -m).tar.gz
     fetch_verified "$archive"
     tar -C "$work" -xzf "$work/$archive"
@@ -57,16 +61,32 @@ fetch_archive() { # fetch_archive PROGRAM: unpacks it in the work folder, and ch
         fail "$1 does not start here. It needs a 64-bit system with glibc 2.34, and swarmd also needs nftables"
 }
 
+# place FILE...: replaces no file until all are on the disk, so that a full disk leaves the former version whole.
+place() {
+    for file; do
+        install -D -m "$(stat -c %a "$work/$file")" "$work/$file" "/$file.new" && sync "/$file.new" && continue
+        for written; do rm -f "/$written.new"; done
+        fail "cannot write /$file, so the installed files are unchanged: make room, and try again"
+    done
+    for file; do mv "/$file.new" "/$file"; done
+}
+
+refuse_downgrade() { # refuse_downgrade SWARMD
+    present=$("$1" --version 2>/dev/null | sed 's/.* //')
+    printf '%s\n' "$present" "$version" | sort -CV ||
+        fail "swarmd $present is installed, and $version may not read its data: use the install.sh of a newer release"
+}
+
 install_client() {
     ! has swarmd || fail "this machine has swarmd, whose swarmctl is upgraded with it: leave out --client"
     fetch_archive swarmctl
-    install -D -m 755 "$work/usr/local/bin/swarmctl" /usr/local/bin/swarmctl.new
-    mv /usr/local/bin/swarmctl.new /usr/local/bin/swarmctl
+    place usr/local/bin/swarmctl
     echo "swarmctl is installed. Next: swarmctl context create NAME --host ssh://USER@MANAGER"
 }
 
 install_package() {
     [ ! -e /usr/local/bin/swarmctl ] || fail "/usr/local/bin/swarmctl would hide the package's swarmctl: remove it, and try again"
+    refuse_downgrade /usr/bin/swarmd
     package=swarmd_${version}_$(dpkg --print-architecture).deb
     fetch_verified "$package"
     # apt reads the file as a user of its own.
@@ -76,19 +96,20 @@ install_package() {
 
 install_archive() {
     [ -w /usr ] || fail "/usr is read-only: install with \`swarmctl init MACHINE\` or \`swarmctl node add MACHINE\` instead"
-    present=$(/usr/local/bin/swarmd --version 2>/dev/null | sed 's/.* //')
-    printf '%s\n' "$present" "$version" | sort -CV ||
-        fail "swarmd $present is installed, and $version may not read its data: use the install.sh of a newer release"
+    need systemd-sysusers
+    refuse_downgrade /usr/local/bin/swarmd
     fetch_archive swarmd
-    # Replace no file until all are written, so that a full disk leaves the former version whole.
-    files=$(tar -tzf "$work/$archive")
-    for file in $files; do install -D -m "$(stat -c %a "$work/$file")" "$work/$file" "/$file.new"; done
-    for file in $files; do mv "/$file.new" "/$file"; done
+    # Tells an interrupted first installation from a unit that an administrator has disabled.
+    unfinished=/var/cache/swarm-install-unfinished
+    [ -n "$unit" ] || : >$unfinished
+    # shellcheck disable=SC2046 # one word for each
+    place $(tar -tzf "$work/$archive")
     systemd-sysusers swarmd.conf
     /usr/local/lib/swarm/sshd-setup on || true
     raise_limits
     systemctl daemon-reload
-    if [ -z "$unit" ]; then systemctl enable --now swarmd; else systemctl try-restart swarmd swarm-dashboard; fi
+    if [ -e $unfinished ]; then systemctl enable --now swarmd; else systemctl try-restart swarmd swarm-dashboard; fi
+    rm -f $unfinished
     echo "swarmd is installed. On a new machine, continue with \`swarmctl init\` or \`swarmctl join TOKEN\`."
 }
 
@@ -118,6 +139,13 @@ main() {
         return
     fi
     [ -d /run/systemd/system ] || fail "a node needs systemd, which does not run here. --client installs only swarmctl"
+    # `swarmctl init`, `node add` and `upgrade` hold the same lock.
+    need flock
+    lock=/run/swarmctl-machine.lock
+    (umask 077 && : >>$lock)
+    exec 9>>$lock
+    flock -n 9 || fail "$(cat $lock) is changing this machine: try again when it has ended"
+    echo install.sh >$lock
     # An upgrade keeps the kind of the installation.
     unit=$(unit_file)
     if [ -z "$unit" ]; then
@@ -129,7 +157,14 @@ main() {
     else
         fail "$unit starts a swarmd that no release replaces: upgrade it the way it was installed"
     fi
+    # A package installs successfully even if its daemon fails.
+    case $(systemctl is-active swarmd) in
+    active) ;;
+    inactive) echo "swarmd is stopped: \`systemctl enable --now swarmd\` starts it." ;;
+    *) fail "swarmd $version is installed, but does not start: \`journalctl --unit swarmd\` says why" ;;
+    esac
 }
 
-# The braces keep a truncated download from running. Standard input may be this script, which apt must not read.
-{ main "$@" </dev/null; }
+# Standard input may be this script, which apt must not read.
+main "$@" </dev/null
+}

@@ -539,6 +539,7 @@ def signed_release():
     with Lab(options.programs, "ab") as lab:
         release.publish(lab, options.programs)
         release.changed_files(lab["a"])
+        release.bad_day(lab["a"])
         release.installations(lab["a"], lab["b"])
         release.client_image(lab["a"], lab["b"])
 

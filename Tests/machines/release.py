@@ -76,18 +76,41 @@ def changed_files(machine):
     refused(machine, "setarch linux32 sh /var/release/install.sh --client", "has no swarm-")
 
 
+def bad_day(machine):
+    machine.sh(
+        "for n in $(seq 2 $(($(wc -l </var/release/install.sh) - 1))); do\n"
+        "! head -n $n /var/release/install.sh | sh || exit 1; done"
+    )
+    for tool in ("sha256sum", "tar"):
+        machine.sh(f"mv /usr/bin/{tool} /usr/bin/away")
+        refused(machine, f"{INSTALL} --client", f"{tool} is missing")
+        machine.sh(f"mv /usr/bin/away /usr/bin/{tool}")
+    refused(machine, "flock /run/swarmctl-machine.lock sh /var/release/install.sh", "is changing this machine")
+    machine.sh("mount -t tmpfs -o size=1m tmpfs /usr/local/bin")
+    refused(machine, f"{INSTALL} --client", "the installed files are unchanged")
+    assert machine.sh("ls /usr/local/bin && umount /usr/local/bin") == ""
+
+
 def installations(debian, other):
     debian.sh(f"{INSTALL} --client && swarmctl --version && ! command -v swarmd")
     refused(debian, INSTALL, "would hide")
     debian.sh(f"rm /usr/local/bin/swarmctl && {INSTALL} && dpkg --status swarmd && swarmctl init")
     refused(debian, f"{INSTALL} --client", "leave out --client")
+    refused(debian, f"echo SWARMD_OPTIONS=--unknown >>/etc/swarm/swarmd.conf && {INSTALL}", "does not start")
+    debian.sh(f"sed -i '$d' /etc/swarm/swarmd.conf && {INSTALL} && swarmctl node ls")
 
-    other.sh(f"mv /usr/bin/apt-get /usr/bin/apt-get.away && {INSTALL} && mv /usr/bin/apt-get.away /usr/bin/apt-get")
+    # The first attempt ends after the files are in place.
+    other.sh("mv /usr/bin/apt-get /usr/bin/apt-get.away")
+    other.sh(f"ln -s /bin/false /tmp/systemd-sysusers && PATH=/tmp:$PATH && ! {INSTALL}")
+    other.sh(f"{INSTALL} && mv /usr/bin/apt-get.away /usr/bin/apt-get && systemctl is-enabled swarmd")
     daemon = "systemctl show --property MainPID --value swarmd"
     before = other.sh(daemon)
     other.sh("sh /var/release/install.sh /var/release && test ! -e /usr/bin/swarmd && swarmctl info")
     assert other.sh(daemon) != before, "the upgrade has not restarted swarmd"
-    refused(other, "sed \"s/^version='[^']*'/version=0.5.0/\" /var/release/install.sh | sh", "may not read its data")
+    for machine in (debian, other):
+        refused(
+            machine, "sed \"s/^version='[^']*'/version=0.5.0/\" /var/release/install.sh | sh", "may not read its data"
+        )
 
 
 def client_image(manager, laptop):
@@ -115,6 +138,12 @@ def client_image(manager, laptop):
     assert page == "built,word,.\n", repr(page)
     # A file outside of the project would vanish with the container.
     type_in("swarmctl image save -o kept.tar shop-web && test -s kept.tar && ! swarmctl image save -o ../lost shop-web")
+
+    # Neither variable may be dropped, or the command acts on another cluster or stack.
+    type_in("! SWARM_HOST=unix:///absent.sock swarmctl service ls")
+    type_in("COMPOSE_PROJECT_NAME=other swarmctl stack diff -c compose.yml | grep other_web")
+    type_in("printf 'IgnoreUnknown Newer\\nNewer yes\\n' >>~/.ssh/config && swarmctl service ls")
+    type_in("ln -s ../link ~/.ssh/linked && swarmctl --version 2>&1 | grep 'linked is a link' && rm ~/.ssh/linked")
 
     # From here on, the host's key must come from the volume.
     type_in("sed -i s/accept-new/yes/ ~/.ssh/config")
