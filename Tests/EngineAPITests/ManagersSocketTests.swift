@@ -10,7 +10,8 @@ import Testing
     @Test(arguments: [
         ("GET", "/info"), ("GET", "/containers/json"), ("POST", "/containers/create"), ("POST", "/containers/prune"),
         ("POST", "/v1.47/images/create?fromImage=x"), ("POST", "/commit?container=box"), ("POST", "/secrets/create"),
-        ("GET", "/_ping"), ("GET", "/containers/box/attach/wss"), ("POST", "/swarm/leave"),
+        ("GET", "/_ping"), ("GET", "/containers/box/attach/wss"), ("POST", "/swarm/leave"), ("POST", "/build"),
+        ("POST", "/build/prune?node=a"), ("POST", "/images/web/tag?node=a"),
     ])
     func routesOutsideTheTunnelScopeAreForbidden(method: String, path: String) async throws {
         try await FakeEngine.serve(scope: .containers) { engine in

@@ -212,7 +212,7 @@ import Testing
     @Test mutating func aLabelledManagerThatIsNotDownHasTheDuty() throws {
         let ids = [NodeID(value: 1), NodeID(value: 2)]
         for (index, id) in ids.enumerated() {
-            let labels = index == 1 ? [Follower.builderLabel: "true"] : [:]
+            let labels = index == 1 ? [CommitJob.builderLabel: "true"] : [:]
             var node = Node(
                 id: id, spec: NodeSpec(labels: labels, role: .manager), description: nil,
                 status: NodeStatus(state: .ready))
@@ -231,7 +231,7 @@ import Testing
                 hostname: "m\(index)", resources: Resources(), engineVersion: EngineVersion.current.description)
             if index == 0 || areAllFull { description.conditions = [NodeCondition(kind: .disk)] }
             var node = Node(
-                id: id, spec: NodeSpec(labels: [Follower.builderLabel: "true"], role: .manager),
+                id: id, spec: NodeSpec(labels: [CommitJob.builderLabel: "true"], role: .manager),
                 description: description, status: NodeStatus(state: .ready))
             node.manager = ManagerStatus(raftID: UInt64(index + 1), address: "192.0.2.\(index + 1):2377")
             _ = world.apply([.create(.node(node))])

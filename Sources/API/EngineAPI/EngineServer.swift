@@ -26,8 +26,8 @@ public struct EngineServer: Sendable {
     /// The requests that a server accepts.
     public enum Scope: Sendable {
         case all
-        /// For the socket that managers reach: only requests about one existing container, or for information that only
-        /// this node has.
+        /// For the socket that managers reach: only requests about one existing container or a build, or for
+        /// information that only this node has.
         case containers
 
         func allows(_ target: RequestTarget) -> Bool { self == .all || target.isForManagers }

@@ -65,9 +65,6 @@ public struct Follower: Sendable {
         var retry = Retry()
     }
 
-    /// The node label that makes a manager poll, build and deploy in place of the leader.
-    public static let builderLabel = "swarm.git.builder"
-
     private let runner: String
     private let tenure: UInt64
     private var runCount: UInt64 = 0
@@ -95,7 +92,7 @@ public struct Follower: Sendable {
         var builders: [(Handicap, NodeID)] = []
         tables.nodes.forEachUnordered { node in
             guard node.manager != nil, node.spec.role == .manager, node.status.state != .down,
-                node.spec.labels[builderLabel] == "true"
+                node.spec.labels[CommitJob.builderLabel] == "true"
             else { return }
             builders.append((Handicap.ofDisk(of: node), node.id))
         }

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Glibc
 import Primitives
 
 /// The media types of manifests, configs and layers that are understood.
@@ -40,14 +41,13 @@ public struct ImagePlatform: Codable, Hashable, Sendable, CustomStringConvertibl
         self.variant = variant
     }
 
-    /// The platform that this program was compiled for.
-    public static var host: ImagePlatform {
-        #if arch(arm64)
-            ImagePlatform(architecture: "arm64", variant: "v8")
-        #else
-            ImagePlatform(architecture: "amd64")
-        #endif
-    }
+    /// This machine's platform. It comes from the kernel, like the architecture by which the managers choose nodes.
+    public static let host: ImagePlatform = {
+        var name = utsname()
+        uname(&name)
+        let isARM = withUnsafeBytes(of: name.machine) { $0.starts(with: "aarch64".utf8) || $0.starts(with: "arm".utf8) }
+        return isARM ? ImagePlatform(architecture: "arm64", variant: "v8") : ImagePlatform(architecture: "amd64")
+    }()
 
     public var description: String { "\(os)/\(architecture)" + (variant.map { "/" + $0 } ?? "") }
 

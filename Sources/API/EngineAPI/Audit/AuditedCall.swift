@@ -64,8 +64,8 @@ struct AuditedCall: Hashable {
 
     /// A request that is forwarded. An exec whose body is unreadable here is recorded without its program.
     init?(_ method: HTTPRequest.Method, _ uri: String, execBody: [UInt8]?) {
-        guard let target = try? RequestTarget(uri), target.path.count > 1 else { return nil }
-        guard let execBody else {
+        guard let target = try? RequestTarget(uri) else { return nil }
+        guard let execBody, target.path.count > 1 else {
             self.init(method, target)
             return
         }

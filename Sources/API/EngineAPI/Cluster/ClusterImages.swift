@@ -212,7 +212,23 @@ extension EngineAPI {
             let platform = APIImagePlatform(architecture: record.architecture, os: record.os)
             return ResolvedImage(digest: digest, platforms: [platform])
         }
-        guard let own = pushed else { return nil }
+        guard let pushed else { return nil }
+        return await resolved(pushed)
+    }
+
+    /// Describes an image that is named by its digest, if the cluster lists it or this manager has that very manifest.
+    func clustersImage(pinned image: String, in tables: ClusterTables) async -> ResolvedImage? {
+        guard let name = HostlessImageName(image), let digest = name.digest else { return nil }
+        if let own = tables.cluster?.images.first(where: { $0.repository == name.repository && $0.digest == digest }) {
+            return await resolved(own)
+        }
+        // The local image of an index is only one of its platforms.
+        guard let local = try? await images.inspect(image), local.manifest?.digest == digest else { return nil }
+        return ResolvedImage(
+            digest: digest, platforms: [APIImagePlatform(architecture: local.architecture, os: local.os)])
+    }
+
+    private func resolved(_ own: ClusterImage) async -> ResolvedImage {
         let platform = APIImagePlatform(architecture: own.platform.architecture, os: own.platform.os)
         var found = ResolvedImage(digest: own.digest, platforms: [platform])
         if own.platform == Platform(),

@@ -17,9 +17,9 @@ extension EngineAPI {
     ) async throws {
         let image = spec.task.container.image
         try await images.check(image)
-        guard exchange.query.flag("resolveImage") || exchange.target.isOlder(thanMinor: 30), !image.contains("@") else {
-            return
-        }
+        let resolves = exchange.query.flag("resolveImage") || exchange.target.isOlder(thanMinor: 30)
+        if image.contains("@") { return try await addPlatforms(to: &spec, asksRegistry: resolves, warnings: &warnings) }
+        guard resolves else { return }
         // Admission refuses the image later. Until then, its registry is not contacted.
         guard try await refusal(ofImage: image) == nil else { return }
         do {
@@ -33,12 +33,7 @@ extension EngineAPI {
             // A refused account does not replace one that works.
             if let kept = former.first?.auth, attempts.account == kept { spec.task.container.registryAuth = kept }
             spec.task.container.image = "\(image)@\(resolved.digest)"
-            if spec.task.placement.platforms.isEmpty {
-                // Manifests without a platform, such as signatures, are listed with the OS "unknown".
-                spec.task.placement.platforms = resolved.platforms.filter { $0.os != "unknown" }.map {
-                    Platform(architecture: $0.architecture, os: $0.os)
-                }
-            }
+            if spec.task.placement.platforms.isEmpty { spec.task.placement.platforms = resolved.runnablePlatforms }
         } catch {
             let fault = "image \(image) could not be accessed on a registry to record its digest."
             if let pinned = current?.task.container.image, await isLastKnown(pinned, of: image) {
@@ -51,6 +46,28 @@ extension EngineAPI {
                     "\(fault) Each node will access \(image) independently, possibly leading to different nodes running "
                         + "different versions of the image. (\(error))")
             }
+        }
+    }
+
+    /// Looks up the platforms of an image that is named by its digest. Only a mixed cluster needs them, so no other
+    /// waits for a registry.
+    private func addPlatforms(to spec: inout ServiceSpec, asksRegistry: Bool, warnings: inout [String]) async throws {
+        let container = spec.task.container
+        guard spec.task.placement.platforms.isEmpty, let tables = await cluster.appliedTables(),
+            tables.hasSeveralArchitectures, try await refusal(ofImage: container.image) == nil
+        else { return }
+        var found = await clustersImage(pinned: container.image, in: tables)
+        if found == nil {
+            guard asksRegistry else { return }
+            let logins = tables.logins(for: container, of: tables.service(named: spec.name))
+            var attempts = RegistryAttempts(for: container.image, of: container, service: spec.name, logins: logins)
+            found = try? await attempts.run { try await resolve(container.image, credentials: $0) }
+        }
+        spec.task.placement.platforms = found?.runnablePlatforms ?? []
+        if spec.task.placement.platforms.isEmpty {
+            warnings.append(
+                "the registry has not named the platforms of \(container.image), so its tasks may go to nodes of any "
+                    + "architecture: add a constraint on node.platform.arch")
         }
     }
 
@@ -78,6 +95,13 @@ extension EngineAPI {
         var attempts = RegistryAttempts(
             for: image, of: service.spec.task.container, service: service.spec.name, logins: logins)
         return try await attempts.run { try await describe(image, credentials: $0, isOfCluster: isOfCluster) }
+    }
+}
+
+extension ResolvedImage {
+    /// Manifests without a platform, such as signatures, are listed with the OS "unknown".
+    fileprivate var runnablePlatforms: [Platform] {
+        platforms.filter { $0.os != "unknown" }.map { Platform(architecture: $0.architecture, os: $0.os) }
     }
 }
 

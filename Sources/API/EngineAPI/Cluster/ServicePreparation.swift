@@ -116,6 +116,7 @@ extension EngineAPI {
             try await pinImage(of: &spec, replacing: current.spec, exchange, warnings: &warnings)
         }
         ServiceChanges.keepPlatforms(of: current.spec, in: &spec)
+        try tables.checkPlatforms(updating: current, to: spec)
         warnings += ServiceChanges.removeUnreadPlatforms(from: &spec, in: tables)
     }
 

@@ -1,4 +1,6 @@
 import Access
+import ClusterModel
+import ClusterState
 import HTTPTypes
 import Logging
 import NIOCore
@@ -104,6 +106,7 @@ final class RemoteRequests: ChannelDuplexHandler {
                     case .container(let name): await port.place(of: name)
                     case .exec(let id): api.remoteExecs.place(of: id)
                     case .node(let id): await port.place(ofNode: id)
+                    case .builder(let id): try await api.place(ofBuilder: id, port)
                     }
                 result = .success(
                     try await place.asyncMap { place in
@@ -232,6 +235,18 @@ final class RemoteRequests: ChannelDuplexHandler {
         case .idle, .reading: context.read()
         case .looking, .sending, .over: break
         }
+    }
+}
+
+extension EngineAPI {
+    /// - Returns: nil for this node.
+    fileprivate func place(ofBuilder id: String, _ port: any RemoteContainerPort) async throws -> ContainerPlace? {
+        let tables = try await managerTables()
+        if await cluster.membership().nodeID?.description == id { return nil }
+        guard NodeID(id).flatMap({ tables.nodes[$0] })?.manager != nil, let place = await port.place(ofNode: id) else {
+            throw Failure(.invalidArgument, "node: \"\(id)\" is not the ID of a manager: `swarmctl node ls` lists them")
+        }
+        return place
     }
 }
 

@@ -1,12 +1,14 @@
 import DockerSchema
 import NIOHTTP1
 
-/// A request about one container, exec or node, which may have to be forwarded to another node.
+/// A request about one container, exec, node or build, which may have to be forwarded to another node.
 struct RemoteTarget: Sendable {
     enum Subject: Hashable, Sendable {
         case container(String)
         case exec(String)
         case node(String)
+        /// The manager that the parameter `node` names for a build, or for the push or inspection of its image.
+        case builder(String)
     }
 
     let subject: Subject
@@ -16,14 +18,17 @@ struct RemoteTarget: Sendable {
     private let query: Substring
     private let index: Int
 
-    /// nil unless the request is about one container, exec or node.
+    /// nil unless the request is about one container, exec, node or build.
     init?(_ head: HTTPRequestHead) {
         let parts = head.uri.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         let segments = (parts.first ?? "").split(separator: "/")
         let first = segments.first?.hasPrefix("v1.") == true ? 1 : 0
-        guard segments.count > first + 1 else { return nil }
-        let name = PercentCoding.decode(segments[first + 1], plusIsSpace: false) ?? ""
+        guard segments.count > first + 1 || segments.dropFirst(first) == ["build"] else { return nil }
+        let name = segments.dropFirst(first + 1).first.flatMap { PercentCoding.decode($0, plusIsSpace: false) } ?? ""
         switch segments[first] {
+        case "build", "images":
+            guard let node = (try? RequestTarget(head.uri))?.builder else { return nil }
+            subject = .builder(node)
         case "containers" where !["create", "json", "prune"].contains(name): subject = .container(name)
         case "exec": subject = .exec(name)
         case "nodes" where OwnNodeRoute.Subject(path: segments[(first + 2)...]) != nil: subject = .node(name)

@@ -48,8 +48,8 @@ struct RequestTarget: Sendable {
 }
 
 extension RequestTarget {
-    /// Whether a manager may send this request to another node: it concerns one existing container, an exec, or the
-    /// node itself.
+    /// Whether a manager may send this request to another node: it concerns one existing container, an exec, a build,
+    /// or the node itself.
     var isForManagers: Bool {
         switch path.first {
         case "containers":
@@ -60,8 +60,14 @@ extension RequestTarget {
             }
         case "exec": path.count == 3
         case "nodes": path.count > 2 && OwnNodeRoute.Subject(path: path[2...]) != nil
-        default: false
+        default: builder != nil
         }
+    }
+
+    /// The ID of the manager that is to run this build, or to push or inspect this image.
+    var builder: String? {
+        let isOfImage = path.count > 2 && path[0] == "images" && ["push", "json"].contains(path.last)
+        return isOfImage || path == ["build"] ? query["node"] : nil
     }
 }
 

@@ -35,6 +35,11 @@ extension ServiceReader {
         guard parts.count > 1 else { return }
         // 64-bit nodes also run 32-bit programs.
         let wanted = ["386": "amd64", "arm": "arm64"][parts[1]] ?? parts[1]
+        if wanted != parts[1], service.written("build") != nil {
+            stack.diagnostics.warn(
+                "\(field.path): the image is built for \(wanted), unless its base image exists only for \(parts[1])",
+                at: field.place)
+        }
         let constraint = Constraint(key: .architecture, .equal(Platform.goName(ofArchitecture: wanted)))
         if !spec.task.placement.constraints.contains(constraint) {
             spec.task.placement.constraints.append(constraint)

@@ -29,6 +29,8 @@ package struct EngineClient: Sendable {
     var failover: ManagerFailover?
     /// The address of the context's own host, if this is another manager.
     package var replaces: String?
+    /// The ID of another manager, to which the daemon forwards builds, and pushes and inspections of images.
+    package var node: String?
 
     package enum Endpoint: Sendable {
         case socket(String)
@@ -199,6 +201,7 @@ package struct EngineClient: Sendable {
                 try await manager.answer(method, path, query, headers: headers, body: body, within: seconds)
             }
         }
+        let query = query + (node.map { [("node", $0)] } ?? [])
         var base = base
         if case .ssh(let tunnel) = endpoint { base = EngineClient.base(ofSocket: try await tunnel.socket()) }
         var request = HTTPClientRequest(url: base + EngineClient.target(path, query, namesVersion: namesAPIVersion))

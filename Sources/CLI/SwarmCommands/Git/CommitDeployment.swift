@@ -134,7 +134,8 @@ struct CommitDeployment {
         if revision != nil { review.committed = deployed }
         try await checkLosses(review)
         warnOfChangesByHand(review)
-        CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(deployed))
+        let reusable = try await self.deployment(of: plan, returningTo: revision).withoutUnsuitableImages(deployed)
+        CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(reusable))
         try await checkImages(of: plan, deployed: deployed)
         var deployment = try deployment(of: plan, returningTo: revision, timeout: timeout)
         try await deployment.buildImages()

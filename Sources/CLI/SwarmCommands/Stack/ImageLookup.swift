@@ -122,6 +122,11 @@ extension StackDeployment {
         func isDue(_ service: ServicePlan) -> Bool {
             resolution(for: service) == .always && !awaited.contains(service.spec.name)
         }
+        // A commit's hook names a built image by its digest.
+        for task in plan.services.map(\.spec.task) where !task.placement.platforms.isEmpty {
+            let image = task.container.image
+            pinnedImages[image] = PinnedImage(name: image, platforms: task.placement.platforms)
+        }
         var questions: [String: ImageLookup.Question] = [:]
         for service in plan.services where isDue(service) {
             let existing = objects.services.first { $0.Spec.Name == service.spec.name }

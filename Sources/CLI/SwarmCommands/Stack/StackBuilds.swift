@@ -12,6 +12,7 @@ extension StackDeployment {
         // Several services may share an image.
         var pinned: [String: (image: String, platform: Platform)] = [:]
         var builders: [String: ServicePlan] = [:]
+        var targets = try await buildTargets()
         for index in plan.services.indices {
             let service = plan.services[index]
             let image = service.spec.task.container.image
@@ -24,28 +25,57 @@ extension StackDeployment {
             builders[image] = builders[image] ?? service
             if pinned[image] == nil {
                 let isOfCluster = !StackDeployment.namesRegistry(image)
+                var builder = engine
                 if try await isDue(build, image) {
-                    say("Building \(image)")
-                    recorder.mark(.build, image, .running)
-                    recorder.releaseTurn()
-                    try await recorder.report()
-                    var job = try BuildJob(build, image: image)
-                    job.checkout = try plan.checkout.map { try Checkout($0) }
-                    _ = try await job.run(engine, BuildView(wait.quiet ? .quiet : .auto))
-                    recorder.mark(.build, image, .done)
+                    builder = try await run(build, of: image, on: try targets[image]?.builder())
                 } else {
                     // No build is due, but push a local image that names no registry: other nodes may lack it.
                     guard isOfCluster, await has("images", image, []) else { continue }
+                    targets[image]?.needs.removeAll(where: \.isOfBuild)
                 }
+                try targets[image]?.check(
+                    try await builder.get(["images", image, "json"], as: Docker.Image.self).Architecture)
                 if isOfCluster {
-                    try await ImagePush.pushToCluster(image, engine)
+                    try await ImagePush.pushToCluster(image, builder)
+                    if builder.node != nil { try await refreshLocalImage(image) }
                 } else {
-                    try await ImagePush.push(image, engine, registry.credentials, isQuiet: true)
+                    try await ImagePush.push(image, builder, registry.credentials, isQuiet: true)
                 }
-                pinned[image] = try await pin(image)
+                pinned[image] = try await pin(image, at: builder)
             }
             if let (name, platform) = pinned[image] { plan.services[index].spec.task.run(name, on: platform) }
         }
+    }
+
+    /// - Parameter manager: nil for the client's own.
+    /// - Returns: a client for the manager that has the image.
+    private func run(_ build: BuildDefinition, of image: String, on manager: BuildTarget.Machine?) async throws
+        -> EngineClient
+    {
+        var job = try BuildJob(build, image: image)
+        job.checkout = try plan.checkout.map { try Checkout($0) }
+        var builder = engine
+        if let manager, !manager.isOwn {
+            say("Building \(image) on \(manager.hostname), for \(manager.architecture)")
+            builder.node = manager.id
+        } else {
+            say("Building \(image)")
+        }
+        recorder.mark(.build, image, .running)
+        recorder.releaseTurn()
+        try await recorder.report()
+        _ = try await job.run(builder, BuildView(wait.quiet ? .quiet : .auto))
+        recorder.mark(.build, image, .done)
+        return builder
+    }
+
+    /// Replaces an earlier build on the client's own manager, which the next deployment would push again.
+    private func refreshLocalImage(_ image: String) async throws {
+        guard await has("images", image, []) else { return }
+        let (repository, tag) = ImageList.split(image)
+        let query = [("fromImage", repository), ("tag", tag == "<none>" ? "latest" : tag)]
+        try await ProgressLines.print(
+            try await engine.stream("POST", ["images", "create"], query), isQuiet: true, toError: true)
     }
 
     /// A dry run of ``buildImages()``.
@@ -62,7 +92,7 @@ extension StackDeployment {
                 continue
             }
             guard !StackDeployment.namesRegistry(image), await has("images", image, []) else { continue }
-            if let (name, platform) = try? await pin(image) {
+            if let (name, platform) = try? await pin(image, at: engine) {
                 plan.services[index].spec.task.run(name, on: platform)
             } else {
                 notes[service.spec.name] = "\(image) is copied from this node to the cluster first"
@@ -95,7 +125,7 @@ extension StackDeployment {
         image.hasPrefix("docker.io/") || RegistryAccount.registry(of: image) != "docker.io"
     }
 
-    private func pin(_ image: String) async throws -> (image: String, platform: Platform) {
+    private func pin(_ image: String, at engine: EngineClient) async throws -> (image: String, platform: Platform) {
         let built = try await engine.get(["images", image, "json"], as: Docker.Image.self)
         let repository = ImageList.split(image).repository
         let digest = built.RepoDigests.first { $0.hasPrefix(repository + "@") }?.split(separator: "@").last
@@ -141,7 +171,7 @@ extension BuildJob {
         options.pulls = build.pulls
         guard build.platforms.count <= 1 else {
             throw CommandFailure(
-                "\(build.place): build.platforms: images can only be built for the node's own platform")
+                "\(build.place): build.platforms: an image is built for one platform: name only one")
         }
         guard let network = RunInstruction.Network(rawValue: build.network.isEmpty ? "default" : build.network) else {
             throw CommandFailure("\(build.place): build.network \(build.network) is not one of default, none, host")

@@ -53,9 +53,12 @@ extension StackDeployment {
         return result
     }
 
-    /// Whether the managers resolve the service's tag. With `always`, `resolveImages` has already looked it up.
+    /// Whether the managers resolve the service's tag. With `always`, `resolveImages` has already looked it up, and
+    /// they only look up the platforms of an image that the files name by its digest.
     func leavesImageToManagers(_ name: String) -> Bool {
-        servicePlan(name).map { resolution(for: $0) == .changed } ?? false
+        guard let service = servicePlan(name) else { return false }
+        guard resolution(for: service) == .always else { return resolution(for: service) == .changed }
+        return [service.spec.labels[StackLabels.image], service.preDeploy?.image].contains { $0?.contains("@") == true }
     }
 
     func servicePlan(_ name: String) -> ServicePlan? { plan.services.first { $0.spec.name == name } }

@@ -27,7 +27,11 @@ extension StackDeployment {
         objects.services.removeAll { service in removed.contains { $0.ID == service.ID } }
         var planner = try planner()
         var steps = planner.steps()
-        var outcomes = await trial(steps.changedSpecs, removed)
+        // The platforms of an awaited image are not those of the deployed one.
+        func expected(_ spec: ServiceSpec) -> ServiceSpec {
+            images[spec.name] == nil ? spec : spec.running(PinnedImage(name: spec.task.container.image, platforms: []))
+        }
+        var outcomes = await trial(steps.changedSpecs.map(expected), removed)
         // Like a deployment, retry without static addresses if the cluster rejects the service.
         var ignored: [String: String] = [:]
         for name in steps.map(\.name) {
@@ -36,7 +40,7 @@ extension StackDeployment {
         }
         if !ignored.isEmpty {
             steps = planner.steps()
-            outcomes = await trial(steps.changedSpecs, removed)
+            outcomes = await trial(steps.changedSpecs.map(expected), removed)
         }
         let changed = Set(steps.changedSpecs.map(\.name))
         var found = steps.map { describe($0, changed: changed) }
@@ -95,7 +99,7 @@ extension StackDeployment {
         }
     }
 
-    private mutating func previewObjects() -> [StackPreview.Object] {
+    mutating func previewObjects() -> [StackPreview.Object] {
         var found: [StackPreview.Object] = []
         for case .created(let spec) in plan.networks {
             if let existing = objects.networks.first(where: { $0.Name == spec.name }) {
@@ -192,5 +196,5 @@ extension StackDeployment {
 }
 
 extension [PlannedService] {
-    fileprivate var changedSpecs: [ServiceSpec] { filter(\.action.isChange).compactMap(\.spec) }
+    var changedSpecs: [ServiceSpec] { filter(\.action.isChange).compactMap(\.spec) }
 }
