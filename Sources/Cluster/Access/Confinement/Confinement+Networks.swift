@@ -94,9 +94,12 @@ extension Confinement {
             return !name.samples.0.utf8.contains(UInt8(ascii: ".")) && !prefixes.contains(where: name.mayBegin(with:))
                 && !taken.contains { name.mayEqual(TaskText(exactly: $0)) }
         }
+        // An alias wins over a host name even in that name's own stack, whose replicas call each other by theirs.
+        let replicas = residents(of: network).filter { !TaskText($0.task.container.hostname, of: $0).isExact }
+            .flatMap(\.replicaHostnames)
         var found = attachments.flatMap(\.aliases).filter { alias in
             let isOwn = owns(network) || prefix + alias == spec.name || alias.hasPrefix(prefix)
-            return !isOwn || !isFree(TaskText(exactly: alias))
+            return !isOwn || !isFree(TaskText(exactly: alias)) || replicas.contains(alias.lowercased())
         }
         let template = spec.taskWithLabels.value.container.hostname
         let hostname = TaskText(template, of: spec)
@@ -109,20 +112,33 @@ extension Confinement {
         return found.filter { !policy.allows(.alias, $0) }
     }
 
+    /// The services in the network that belong to its owner or to no stack, except for those of this stack.
+    private func residents(of network: Network) -> [ServiceSpec] {
+        var found: [ServiceSpec] = []
+        tables.services.forEachUnordered { service in
+            guard service.spec.task.networks.contains(where: { $0.network == network.id }), service.spec.stack != stack
+            else { return }
+            if service.spec.stack == nil || service.spec.stack == network.spec.labels[ClusterTask.stackLabel] {
+                found.append(service.spec)
+            }
+        }
+        return found
+    }
+
     /// The names, in lower case, that others rely on in the network; nil if the stack is alone there.
     ///
     /// The names of other guests are left out: their own stack finds its aliases and members first, and all others use
-    /// full names.
+    /// full names. So are host names outside of a quorum, which are often only labels.
     private func names(ofOthersIn network: Network) -> Set<String>? {
         var names: [String] = []
         tables.services.forEachUnordered { service in
-            guard let attachment = service.spec.task.networks.first(where: { $0.network == network.id }),
-                service.spec.stack != stack
+            guard service.spec.task.networks.contains(where: { $0.network == network.id }), service.spec.stack != stack
             else { return }
             names.append(service.spec.name)
-            if service.spec.stack == nil || service.spec.stack == network.spec.labels[ClusterTask.stackLabel] {
-                names += attachment.aliases + service.spec.replicaHostnames
-            }
+        }
+        for spec in residents(of: network) {
+            names += spec.task.networks.filter { $0.network == network.id }.flatMap(\.aliases)
+            if spec.memberGroup != nil { names += spec.replicaHostnames }
         }
         tables.nodes.forEachUnordered { node in
             for attachment in node.attachments where attachment.network == network.id { names += attachment.names }
