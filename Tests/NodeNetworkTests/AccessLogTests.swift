@@ -43,8 +43,12 @@ import Testing
     }
 
     @Test func onlyWholeLinesAboutRequestsAreKept() {
-        let unparsed = #"{"status":400,"http":"","user_agent":""}"# + "\n"
+        let unparsed = #"{"status":400,"duration_ms":3,"http":"","user_agent":""}"# + "\n"
         #expect(kept(unparsed) == unparsed)
+        let inTCPMode = unparsed.replacing("400", with: "1")
+        #expect(kept(inTCPMode) == unparsed)
+        #expect(kept(inTCPMode.replacing("3", with: "9993")).hasPrefix(#"{"status":408,"#))
+        #expect(kept(unparsed.replacing("3", with: "")).isEmpty)
         for datagram in ["", "Proxy door stopped.\n", #"{"path":"/cut"# + "\n", unparsed.replacing("400", with: "0")] {
             #expect(kept(datagram).isEmpty, "\(datagram)")
         }
@@ -55,7 +59,7 @@ import Testing
             AccessLogLimits.hostBytes, AccessLogLimits.methodBytes, AccessLogLimits.pathBytes,
             AccessLogLimits.agentBytes,
         ]
-        #expect(6 * parts.reduce(0, +) + AccessLogFormat.rules.utf8.count < AccessLogLimits.lineBytes)
+        #expect(6 * parts.reduce(0, +) + AccessLogFormat.rules(inTCPMode: true).utf8.count < AccessLogLimits.lineBytes)
     }
 
     @Test func theOldestFileIsDroppedAndOnlyTheOwnerReadsTheOthers() throws {

@@ -8,11 +8,12 @@ from collections.abc import AsyncIterator
 
 HTTP1_PORT, HTTP2_PORT = 8001, 8002
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
+DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 7, 8
 END_STREAM, ACK, END_HEADERS = 1, 1, 4
 INITIAL_WINDOW_SIZE, DEFAULT_WINDOW, FRAME_BYTES = 4, 65535, 16384
 STATUS_200 = b"\x88"
 GRPC_STATUS = b"\0\x0bgrpc-status\x015"
+EMPTY_TABLE = b"\x20"
 LARGE_BYTES = 4_000_000
 
 
@@ -27,6 +28,8 @@ class Connection:
         self.received: dict[int, asyncio.Queue[bytes | None]] = collections.defaultdict(asyncio.Queue)
         # Each stream's headers and trailers, and whether they end it.
         self.blocks: dict[int, list[tuple[bytes, bool]]] = collections.defaultdict(list)
+        # The error code of each reset stream. Stream 0 has that of GOAWAY.
+        self.codes: dict[int, int] = {}
         self.changed = asyncio.Event()
         self.stream_ids = itertools.count(1, 2)
         self.frame(SETTINGS, 0, 0)
@@ -45,6 +48,8 @@ class Connection:
                 self.frame(SETTINGS, ACK, 0)
             elif kind == WINDOW_UPDATE:
                 self.balance[stream] += int.from_bytes(payload, "big")
+            elif kind in (RST_STREAM, GOAWAY):
+                self.codes.setdefault(stream, int.from_bytes(payload[:8][-4:], "big"))
             elif kind == DATA and payload:
                 self.frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", len(payload)))
                 self.received[stream].put_nowait(payload)
@@ -54,6 +59,12 @@ class Connection:
             if kind in (DATA, HEADERS) and flags & END_STREAM:
                 self.received[stream].put_nowait(None)
             self.changed.set()
+
+    async def code(self, stream: int) -> int:
+        while stream not in self.codes:
+            self.changed.clear()
+            await self.changed.wait()
+        return self.codes[stream]
 
     async def send(self, stream: int, data: bytes, ends: bool = True) -> None:
         rest = memoryview(data)
@@ -92,6 +103,7 @@ async def serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     """Echoes at /echo, and sends LARGE_BYTES at /large. Other paths get the port that identifies the connection.
 
     /failed answers with headers only, /sized with the request's headers, their length and trailers, and /silent never.
+    /failed/early also declines the rest of the request, as gRPC servers do.
     """
 
     async def answer(stream: int, block: bytes) -> None:
@@ -99,6 +111,8 @@ async def serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWriter
             return
         if b"/failed" in block:
             connection.frame(HEADERS, END_HEADERS | END_STREAM, stream, STATUS_200 + GRPC_STATUS)
+            if b"/failed/early" in block:
+                connection.frame(RST_STREAM, 0, stream, bytes(4))
             return
         if b"/sized" in block:
             connection.frame(HEADERS, END_HEADERS, stream, STATUS_200 + b"\0\x0econtent-length\x03999")

@@ -12,7 +12,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 import http_peers
-from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, run
+from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, run, slow
 from http_peers import HTTP1_PORT, HTTP2_PORT, LARGE_BYTES, PREFACE, Connection
 from path_readings import readings, spelling
 
@@ -22,6 +22,8 @@ ROUTES = [
     {"host": ["site.test", "rated.test", "guarded.test", "once.test"]},
     {"host": "rated.test", "path": "/push", "rate": "10000/s"},
     {"host": "once.test", "path": "/push", "rate": "2/h"},
+    {"host": "open.test"},
+    {"host": "open.test", "path": "/push"},
     {"host": "api.test", "path": "/api"},
     *({"host": "guarded.test", "path": path, "allow": OFFICE} for path in GUARDED),
 ]
@@ -101,14 +103,12 @@ class FrontDoor(LabCase):
                 receiver.cancel()
                 writer.transport.abort()
 
-    def test_a_two_way_stream_completes_if_its_client_has_a_large_window(self) -> None:
+    def test_a_two_way_stream_completes(self) -> None:
         data = random.Random(1).randbytes(2_000_000)
 
         async def echo(scheme: str, host: str) -> bytes:
             async with self.connect(scheme, host) as connection:
                 stream = connection.request(scheme, host, "/echo", has_body=True)
-                for window in (0, stream):
-                    connection.frame(http_peers.WINDOW_UPDATE, 0, window, (4 << 20).to_bytes(4, "big"))
                 return (await asyncio.gather(connection.read(stream), connection.send(stream, data)))[0]
 
         for scheme, host in (("https", "grpc.test"), ("http", "h2c.test")):
@@ -123,6 +123,71 @@ class FrontDoor(LabCase):
 
         asyncio.run(call())
 
+    def test_an_unread_request_holds_up_no_other_stream(self) -> None:
+        async def call() -> None:
+            async with self.connect("https", "grpc.test") as connection:
+                for _ in range(3):
+                    unread = connection.request("https", "grpc.test", "/silent", has_body=True)
+                    await connection.send(unread, bytes(1 << 20), ends=False)
+                other = connection.request("https", "grpc.test", "/large")
+                self.assertEqual(len(await connection.read(other)), LARGE_BYTES)
+
+        asyncio.run(call())
+
+    def test_a_call_that_its_task_ends_early_is_not_cancelled(self) -> None:
+        async def call() -> None:
+            async with self.connect("https", "grpc.test") as connection:
+                stream = connection.request("https", "grpc.test", "/failed/early", has_body=True)
+                self.assertEqual(await connection.code(stream), 0)
+                self.assertIn(http_peers.GRPC_STATUS, connection.blocks[stream][0][0])
+
+        asyncio.run(call())
+
+    def test_a_stream_outlives_swarmd_and_a_reload(self) -> None:
+        async def call() -> None:
+            async with self.connect("https", "grpc.test") as connection:
+                stream = connection.request("https", "grpc.test", "/echo", has_body=True)
+                await connection.send(stream, b"before", ends=False)
+                self.assertEqual(await connection.received[stream].get(), b"before")
+                self.kill("n1")
+                self.start("n1")
+                change = ("service", "update", "-d", "--label-add=swarm.http.headers=C: d", "door_tls")
+                self.becomes(lambda: self.swarmctl(*change, must_succeed=False).status, 0)
+                eventually(lambda: self.assertIn("c: d", self.curl("https://tls.test/")))
+                await connection.send(stream, b"after")
+                self.assertEqual((await connection.read(stream), await connection.code(0)), (b"after", 0))
+
+        asyncio.run(call())
+
+    def splitter(self) -> str:
+        return self.on("n1", "sh", "-c", "pgrep --ns $$ --nslist mnt -x swarm-splitter", must_succeed=False).text
+
+    def test_the_splitter_has_no_privileges_and_no_files(self) -> None:
+        folder = f"/proc/{int(self.splitter())}"
+        rights = self.on("n1", "sh", "-c", f"grep -hE '^(Uid|Gid|CapPrm)' {folder}/task/*/status | cut -f2-").text
+        self.assertEqual(set(rights.split()), {"65534", "0" * 16})
+        self.assertEqual(self.on("n1", "ls", "-A", f"{folder}/root/").text, "")
+
+    @slow
+    def test_calls_pass_without_the_splitter_until_it_is_back(self) -> None:
+        self.kill("n1")
+        self.on("n1", "kill", "-KILL", self.splitter())
+        self.test_a_stream_keeps_its_guards_headers_and_trailers()
+        self.start("n1")
+        eventually(self.test_a_call_that_its_task_ends_early_is_not_cancelled)
+        self.on("n1", "kill", "-KILL", self.splitter())
+        eventually(self.test_a_call_that_its_task_ends_early_is_not_cancelled)
+
+    def test_a_stream_keeps_its_scheme(self) -> None:
+        async def seen(scheme: str, host: str) -> bytes:
+            async with self.connect(scheme, host) as connection:
+                stream = connection.request("https", host, "/sized")
+                return await connection.read(stream) or connection.blocks[stream][0][0]
+
+        self.assertIn(b"x-forwarded-proto\x05https", asyncio.run(seen("https", "grpc.test")))
+        self.assertIn(b"x-forwarded-proto\x04http", asyncio.run(seen("http", "h2c.test")))
+        self.assertIn(b"https://grpc.test/sized", asyncio.run(seen("http", "grpc.test")))
+
     async def open_call(self, host: str, path: str) -> tuple[bytes, list[tuple[bytes, bool]]]:
         """The body and the header blocks of the answer to a request that has not ended."""
         async with self.connect("http", host) as connection:
@@ -132,6 +197,7 @@ class FrontDoor(LabCase):
     def test_a_stream_keeps_its_guards_headers_and_trailers(self) -> None:
         self.assertIn(b"403", asyncio.run(self.open_call("shut.test", "/sized"))[0])
         _, ((head, ends),) = asyncio.run(self.open_call("h2c.test", "/failed"))
+        head = head.removeprefix(http_peers.EMPTY_TABLE)
         self.assertEqual((head, ends), (http_peers.STATUS_200 + http_peers.GRPC_STATUS, True))
         seen, ((head, _), (trailers, _)) = asyncio.run(self.open_call("h2c.test", "/sized?a=%20"))
         self.assertEqual((head[-3:], trailers), (b"999", http_peers.GRPC_STATUS))
@@ -189,6 +255,12 @@ class FrontDoor(LabCase):
             for host, path in ((host, folder + quote(name, safe="")) for name in names for host, folder in places):
                 self.assertEqual(self.get(host, path), (200, path), host)
 
+    def test_a_stray_percent_sign_passes_where_no_guard_depends_on_the_path(self) -> None:
+        for path in ("/files/100%", "/push/5%off/a%20b"):
+            self.assertEqual(self.get("open.test", path), (200, path))
+        for host, path in (("open.test", "/push/%u002e%u002e/x"), ("guarded.test", "/%6xdmin/"), ("api.test", "/api/%")):
+            self.assertEqual(self.get(host, path)[0], 400, path)
+
     def test_a_path_that_may_mean_any_counts_for_the_rate(self) -> None:
         paths = ["/x/%252e%252e/push", "/files/.%23draft", "/;a%2fb/push", "/x/..%20/push", "/files/a%3Bb%2Fc"]
         self.assertEqual([self.get("once.test", path)[0] for path in paths], [200, 200, 200, 429, 200])
@@ -222,6 +294,8 @@ class FrontDoor(LabCase):
         self.becomes(
             lambda: [str(line["task"])[-5:] for line in lines() if line["path"] == "/failed"], [f":{HTTP2_PORT}"]
         )
+        self.curl("http://site.test/", "-X", "NO METHOD")
+        self.becomes(lambda: [line["status"] for line in lines() if not line["host"]], [400])
 
     def test_streams_reuse_connections_without_sharing_them(self) -> None:
         async def count_connections() -> int:
@@ -239,6 +313,7 @@ class FrontDoor(LabCase):
         )
         self.assertLess(asyncio.run(count_connections()), 25)
         self.test_an_unread_response_holds_up_no_other_stream()
+        self.test_a_stream_keeps_its_scheme()
 
     def test_the_search_for_the_client_ends_at_an_entry_that_is_no_address(self) -> None:
         def answer(entries: str) -> str:

@@ -14,4 +14,4 @@ for root in $(findmnt --noheadings --raw --output TARGET --types cgroup,cgroup2)
     find "$root" -mindepth 1 -maxdepth 1 -type d | sort
 done
 echo "[processes]"
-ps -e -o comm= | grep -E '^(swarmd|swarm-network|swarm-fence|swarm-http|haproxy|swarmctl|container-init|docker-registry|registry|tcpdump)$' | sort
+ps -e -o comm= | grep -E '^(swarmd|swarm-network|swarm-fence|swarm-http|swarm-splitter|haproxy|swarmctl|container-init|docker-registry|registry|tcpdump)$' | sort

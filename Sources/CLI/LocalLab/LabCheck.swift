@@ -123,7 +123,7 @@ struct DaemonReaper {
         let program = LabFolder.word("/proc/\(pid)/comm") ?? ""
         let group = LabFolder.read("/proc/\(pid)/cgroup") ?? ""
         guard let end = try? ChildProcess.wait(pid),
-            ["swarmd", "swarm-network", "swarm-monitor", "swarm-fence"].contains(program)
+            ["swarmd", "swarm-network", "swarm-monitor", "swarm-fence", "swarm-splitter"].contains(program)
         else {
             return
         }

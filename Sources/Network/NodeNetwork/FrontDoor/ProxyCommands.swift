@@ -20,7 +20,7 @@ enum ProxyCommands {
         var retired: Set<String> = []
         for line in state.split(separator: "\n") where !line.hasPrefix("#") {
             let fields = line.split(separator: " ")
-            guard fields.count > 9 else { continue }
+            guard fields.count > 9, fields[1] != ProxyConfiguration.splitterBackend else { continue }
             let name = "\(fields[1])/\(fields[3])"
             if fields[3] == ProxyConfiguration.holdServer {
                 // The operational state, because the administrative one remembers `disabled` from the configuration.

@@ -27,7 +27,8 @@ extension ProxyConfiguration {
         ambiguity = RouteOverlaps(plan.routes, backends)
         section("frontend door")
         addListeners()
-        if plan.door.settings.hasAccessLog { add(AccessLogFormat.rules) }
+        addSplitterChoice(backends)
+        if plan.door.settings.hasAccessLog { add(AccessLogFormat.rules(inTCPMode: plan.hasHTTP2Tasks)) }
         addClient()
         add(
             """
@@ -49,6 +50,7 @@ extension ProxyConfiguration {
         addTunnelRules()
         for route in plan.routes { addCanaryChoice(of: route) }
         add("use_backend %[var(txn.backend)]")
+        addSplitterBackend()
     }
 
     private mutating func addListeners() {
@@ -63,15 +65,13 @@ extension ProxyConfiguration {
             tcp-request connection reject if { so_name relay } !{ src -f \(Self.nodesFile) }
             """)
         if plan.door.settings.expectsProxyProtocol {
-            add("tcp-request connection expect-proxy layer4 if !{ so_name relay } { src \(trusted()) }")
+            add(
+                "tcp-request connection expect-proxy layer4 if !{ so_name relay \(Self.laneListener) } { src \(trusted()) }"
+            )
         }
-        if hasProxies { return }
+        add("tcp-request session set-var(sess.scheme) ssl_fc,iif(https,http)")
         // Without proxies, a connection has one client, whose address is formatted only once.
-        add(
-            """
-            tcp-request session set-var(sess.client) src,concat()
-            tcp-request session set-var(sess.scheme) ssl_fc,iif(https,http)
-            """)
+        if !hasProxies { add("tcp-request session set-var(sess.client) src,concat()") }
     }
 
     private mutating func certificateList() -> String {
@@ -94,7 +94,7 @@ extension ProxyConfiguration {
         let trusted = trusted()
         add(
             """
-            http-request set-var(txn.scheme) ssl_fc,iif(https,http)
+            http-request set-var(txn.scheme) var(sess.scheme)
             http-request set-var(txn.scheme) str(https) if { src \(trusted) } { req.hdr(x-forwarded-proto) -i https }
             """)
         for hop in 1...ProxyLimits.trustedHops {
@@ -164,7 +164,8 @@ extension ProxyConfiguration {
     private mutating func addDirectHosts(_ backends: Backends) {
         if hasProxies { return }
         let strict = Set(ambiguity.strictHosts)
-        for (port, condition) in zip(FrontDoor.ports, ["!{ ssl_fc }", "{ ssl_fc }"]) {
+        let hasTLS = plan.hasHTTP2Tasks ? "{ var(sess.scheme) -m str https }" : "{ ssl_fc }"
+        for (port, condition) in zip(FrontDoor.ports, ["!" + hasTLS, hasTLS]) {
             let lines = backends.flatMap { host, paths -> [String] in
                 let needsTLS = port == FrontDoor.ports[0] && plan.certificates[host] != nil
                 guard let backend = Self.onlyBackend(among: paths), !host.isWildcard, !strict.contains(host), !needsTLS
@@ -197,7 +198,7 @@ extension ProxyConfiguration {
     }
 
     /// The converter from a host to the wildcard that covers it.
-    private static let toWildcard = #"regsub("^[^.]+",*)"#
+    static let toWildcard = #"regsub("^[^.]+",*)"#
 
     /// Routes the paths that have no other reading than in another letter case.
     private mutating func addPlainPathRules(_ paths: String) {
@@ -211,13 +212,17 @@ extension ProxyConfiguration {
         add("http-request set-var(txn.lenient) var(txn.host),concat(,txn.path),lower if \(Self.isStrict) \(isPlain)")
     }
 
+    /// The converter that encodes a `%` which begins no escape, not even `%u002e` or `%%32e`. Strict hosts refuse it later.
+    private static let encodingPercentSigns = #"regsub("%(?![0-9a-f]{2}|u|.?%)",%25,gi)"#
+
     /// Routes by the path as a task would read it, so that no spelling of it avoids a route's login. Clients resolve the
     /// segments `.` and `..` themselves, so no file has such a path.
     private mutating func addPathRules(_ paths: String) {
         add(
             #"""
             http-request deny deny_status 400 if \#(Self.isByPath) { path_reg -i '%00|/([.]|%2e){1,2}(/|$)' }
-            http-request set-var(txn.path) 'path,url_dec,regsub(";[^/\x5c]*",,g),regsub("[/\x5c]+",/,g),concat(/)' \#
+            http-request set-var(txn.path) 'path,\#(Self.encodingPercentSigns),url_dec,\#
+            regsub(";[^/\x5c]*",,g),regsub("[/\x5c]+",/,g),concat(/)' \#
             if \#(Self.isByPath)
             http-request deny deny_status 400 if \#(Self.isByPath) !{ var(txn.path) -m found }
             http-request set-var(txn.backend) var(txn.host),concat(,txn.path),map_beg(\#(paths)) if \#(Self.isByPath)

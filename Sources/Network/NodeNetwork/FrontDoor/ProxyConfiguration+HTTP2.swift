@@ -3,19 +3,18 @@ import ClusterModel
 /// The settings that keep HTTP/2 streams from blocking each other.
 ///
 /// HAProxy renews a stream's window when data arrives, not when it is passed on. Once a stream's buffer is full, it stops
-/// reading the whole connection. So each stream gets its own connection to a task.
+/// reading the whole connection. So each stream gets its own connection to a task, and ``SplitConnection`` gives it one
+/// from its client.
 extension ProxyConfiguration {
     /// The first version that limits the streams to tasks separately from those of clients.
     private static let separateLimitsVersion = "2.8"
     /// The first version that sizes each window by its free buffers.
     private static let dynamicWindowsVersion = "3.1"
 
-    var hasHTTP2Tasks: Bool { plan.routes.contains(where: \.settings.usesHTTP2) }
-
     /// Adds the lines of the global section.
     mutating func addStreamSettings() {
         add("tune.h2.initial-window-size \(ProxyLimits.uploadWindowBytes)", before: Self.dynamicWindowsVersion)
-        guard hasHTTP2Tasks else { return }
+        guard plan.hasHTTP2Tasks else { return }
         add(".if version_atleast(\(Self.separateLimitsVersion))\ntune.h2.be.max-concurrent-streams 1\n.endif")
     }
 
@@ -25,7 +24,7 @@ extension ProxyConfiguration {
     private static let slotTable = "slots"
 
     mutating func addSlotTable() {
-        guard hasHTTP2Tasks else { return }
+        guard plan.hasHTTP2Tasks else { return }
         section("backend \(Self.slotTable)")
         add("stick-table type string len \(ProxyLimits.serverKeyBytes) size \(ProxyLimits.descriptors) store conn_cur")
     }

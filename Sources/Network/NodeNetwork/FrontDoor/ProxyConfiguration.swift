@@ -19,6 +19,8 @@ struct ProxyConfiguration: Sendable {
     static let nodesFile = "nodes.list"
     /// The root folder of the workers.
     static let emptyFolder = "empty"
+    /// The user and the group of the workers.
+    static let user: UInt32 = 65_534
     /// The server to which a backend without tasks sends requests to wait.
     static let holdServer = "hold"
 
@@ -97,8 +99,8 @@ struct ProxyConfiguration: Sendable {
             """
             description \(folder)
             chroot \(Self.emptyFolder)
-            uid 65534
-            gid 65534
+            uid \(Self.user)
+            gid \(Self.user)
             fd-hard-limit \(ProxyLimits.descriptors)
             mworker-max-reloads \(ProxyLimits.reloadsOfOldWorker)
             tune.bufsize \(ProxyLimits.bufferBytes)

@@ -32,6 +32,7 @@ final class ProxyControl: Sendable {
     private let current = Mutex(DoorStatus.off)
     private let latestHealth = Mutex(ProcessHealth())
 
+    private var splitter: SplitterProcess { SplitterProcess(proxy: process) }
     var status: DoorStatus { current.withLock { $0 } }
     var health: ProcessHealth { latestHealth.withLock { $0 } }
 
@@ -154,10 +155,14 @@ final class ProxyControl: Sendable {
         do {
             guard var plan = try wish.get() else {
                 process.stop()
+                splitter.retire()
                 if File.exists(process.folder) { try File.removeTree(process.folder) }
                 return .off
             }
+            try File.createFolders("\(process.folder)/\(ProxyConfiguration.emptyFolder)", mode: 0o700)
+            if plan.hasHTTP2Tasks, let fault = keepSplitter() { plan.faults.append(fault) }
             try apply(&plan, &work)
+            if !plan.hasHTTP2Tasks { splitter.retire() }
             if !process.hasKeeper { plan.faults.append(ProxyControl.keeperFault) }
             return DoorStatus(isServing: true, fault: plan.faults.joined(separator: "; "))
         } catch {
@@ -165,6 +170,17 @@ final class ProxyControl: Sendable {
             // The old configuration serves on, and must not lead to tasks that stop. New routes have no backend there.
             if isServing, let plan = try? wish.get() { try? changeServers(to: plan) }
             return DoorStatus(isServing: isServing, fault: ageNotice() + "\(error)")
+        }
+    }
+
+    /// - Returns: the fault if it does not start. The proxy then serves without it.
+    private func keepSplitter() -> String? {
+        do {
+            try splitter.keepRunning(in: try File.open(namespaceFile, O_RDONLY))
+            return nil
+        } catch {
+            return
+                "HTTP/2 streams can hold up each other until \(SplitterProcess.name) starts, which swarmd keeps trying: \(error)"
         }
     }
 
@@ -179,7 +195,6 @@ final class ProxyControl: Sendable {
 
     private func apply(_ plan: inout ProxyPlan, _ work: inout Work) throws {
         let haproxy = try ProxyControl.haproxy()
-        try File.createFolders("\(process.folder)/\(ProxyConfiguration.emptyFolder)", mode: 0o700)
         try write(plan.nodes.map { "\($0)\n" }.joined(), to: ProxyConfiguration.nodesFile)
         let used = Set(plan.certificates.values.compactMap { $0 })
         work.refusedCertificates = work.refusedCertificates.filter { used.contains($0.key) }

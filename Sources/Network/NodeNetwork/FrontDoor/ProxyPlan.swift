@@ -59,6 +59,8 @@ struct ProxyPlan: Hashable, Sendable {
     /// added at runtime.
     private static let poolOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.poolPurgeSeconds)s"
 
+    var hasHTTP2Tasks: Bool { routes.contains(where: \.settings.usesHTTP2) }
+
     static func relayBackend(_ port: UInt16) -> String { "relay:\(port)" }
 
     /// - Parameter unreachable: nodes that do not answer this one.

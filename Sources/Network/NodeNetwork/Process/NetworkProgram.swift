@@ -12,11 +12,12 @@ public enum NetworkProgram {
     static let name = "swarm-network"
     static let channel: Int32 = 3
 
-    /// If this process was started as the network process or the proxy's keeper, runs it and never returns. Call this
-    /// first in `main`.
+    /// If this process was started as the network process, the proxy's keeper or the splitter, runs it and never
+    /// returns. Call this first in `main`.
     public static func runIfAsked() {
         let words = CommandLine.arguments
         if words.first == ProxyKeeper.name { exit(ProxyKeeper.run(words)) }
+        if words.first == SplitterProcess.name { exit(SplitterProcess.run(words)) }
         guard words.first == name else { return }
         guard words.count > 2, let half = Half(rawValue: words[1]) else { exit(2) }
         exit(run(half, folder: words[2]))

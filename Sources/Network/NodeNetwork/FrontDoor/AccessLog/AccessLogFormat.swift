@@ -9,25 +9,36 @@ package enum AccessLogFormat {
 
     /// The rules for a frontend, before any that answers a request. A request is gone when its line is written, so
     /// variables keep its parts. `error-log-format` is for requests that HAProxy cannot parse, which pass no rule.
-    static let rules = """
-        log \(address):\(port) len \(AccessLogLimits.lineBytes) format raw local0
-        option dontlognull
-        http-request set-var(txn.log_host) req.fhdr(host),lower,field(1,:),rtrim(.),bytes(0,\(AccessLogLimits.hostBytes))
-        http-request set-var(txn.log_method) method,concat(),bytes(0,\(AccessLogLimits.methodBytes))
-        http-request set-var(txn.log_path) path,bytes(0,\(AccessLogLimits.pathBytes))
-        http-request set-var(txn.log_version) req.ver
-        http-request set-var(txn.log_agent) req.fhdr(user-agent),bytes(0,\(AccessLogLimits.agentBytes))
-        log-format '\(format(client: "%[var(txn.client)]"))'
-        error-log-format '\(format(client: "%ci"))'
-        """
+    static func rules(inTCPMode: Bool) -> String {
+        // In TCP mode, HAProxy 2.6 has no `%Ta`, and no status for a request that it cannot parse.
+        let (start, duration, failure, failureDuration) =
+            inTCPMode
+            ? (
+                "http-request set-var(txn.log_start) date(0,ms)", "%[date(0,ms),sub(txn.log_start)]",
+                "%[var(sess.is_http1,0)]", "%Tu"
+            )
+            : ("", "%Ta", "%ST", "%Ta")
+        return """
+            log \(address):\(port) len \(AccessLogLimits.lineBytes) format raw local0
+            option dontlognull
+            \(start)
+            http-request set-var(txn.log_host) req.fhdr(host),lower,field(1,:),rtrim(.),bytes(0,\(AccessLogLimits.hostBytes))
+            http-request set-var(txn.log_method) method,concat(),bytes(0,\(AccessLogLimits.methodBytes))
+            http-request set-var(txn.log_path) path,bytes(0,\(AccessLogLimits.pathBytes))
+            http-request set-var(txn.log_version) req.ver
+            http-request set-var(txn.log_agent) req.fhdr(user-agent),bytes(0,\(AccessLogLimits.agentBytes))
+            log-format '\(format(client: "%[var(txn.client)]", status: "%ST", duration: duration))'
+            error-log-format '\(format(client: "%ci", status: failure, duration: failureDuration))'
+            """
+    }
 
     /// `-M` leaves a missing value empty. The converter `json` gives printable ASCII for any bytes. Without a backend,
     /// `be_name` is the frontend's name.
-    private static func format(client: String) -> String {
+    private static func format(client: String, status: String, duration: String) -> String {
         #"""
         %{-M}o{"time":"%[date,utime(%Y-%m-%dT%H:%M:%S)].%[date_us,add(1000000),concat(),bytes(1,3)]Z",\#
         "client":"\#(client)","host":"%[var(txn.log_host),json]","method":"%[var(txn.log_method),json]",\#
-        "path":"%[var(txn.log_path),json]","status":%ST,"bytes":%B,"duration_ms":%Ta,\#
+        "path":"%[var(txn.log_path),json]","status":\#(status),"bytes":%B,"duration_ms":\#(duration),\#
         "service":"%[be_name,regsub("^door$|[.][0-9]+([.][a-z]+)?$",)]","task":"%[srv_name]",\#
         "http":"%[var(txn.log_version),json]","user_agent":"%[var(txn.log_agent),json]"}
         """#
@@ -36,13 +47,29 @@ package enum AccessLogFormat {
     private static let end = Array("\"}\n".utf8)
     private static let endWithoutRequest = Array(#""http":"","user_agent":""}"#.utf8) + [UInt8(ascii: "\n")]
     private static let noStatus = Array(#""status":0,"#.utf8)
+    /// Stands for the status of an HTTP/1 request that HAProxy could not parse in TCP mode.
+    private static let unparsedStatus = Array(#""status":1,"#.utf8)
+    private static let durationKey = Array(#""duration_ms":"#.utf8)
+
+    /// Gives a line without a parsed request its status.
+    ///
+    /// - Returns: nil if the line is about a connection, and not about a request.
+    private static func completed(_ line: ArraySlice<UInt8>) -> ArraySlice<UInt8>? {
+        guard !line.contains(noStatus), let key = line.firstRange(of: durationKey),
+            let milliseconds = Int(
+                String(decoding: line[key.upperBound...].prefix { $0 != UInt8(ascii: ",") }, as: UTF8.self))
+        else { return nil }
+        // HAProxy's timeout may begin a moment before the logged duration does.
+        let hasTimedOut = (milliseconds + 500) / 1000 >= ProxyLimits.headSeconds
+        return line.replacing(unparsedStatus, with: #""status":\#(hasTimedOut ? 408 : 400),"#.utf8)
+    }
 
     /// Appends the line in a datagram, with `/` for HAProxy's `\/`, so that grep finds paths. Leaves out HAProxy's
     /// notices, and connections that have failed before a request, as in the TLS handshake.
     static func append(_ datagram: ArraySlice<UInt8>, to lines: inout [UInt8]) {
         guard datagram.first == UInt8(ascii: "{"), datagram.suffix(end.count) == end[...] else { return }
-        if datagram.suffix(endWithoutRequest.count) == endWithoutRequest[...], datagram.contains(noStatus) { return }
-        var rest = datagram
+        let hasRequest = datagram.suffix(endWithoutRequest.count) != endWithoutRequest[...]
+        guard var rest = hasRequest ? datagram : completed(datagram) else { return }
         while let escape = rest.firstIndex(of: UInt8(ascii: "\\")) {
             lines += rest[..<escape]
             if rest[escape + 1] != UInt8(ascii: "/") { lines.append(rest[escape]) }
