@@ -26,7 +26,9 @@ import Testing
 
     private func baseline(after plan: StackPlan) -> CommitBaseline {
         var baseline = CommitBaseline()
-        (baseline.Revision, baseline.UnsetVariables) = (1, CommitLosses.inputs(of: plan, hasDotEnv: true))
+        (baseline.Revision, baseline.UnsetVariables) = (
+            1, CommitLosses.inputs(of: plan, dotEnv: ["PW", "COMPOSE_PROFILES"])
+        )
         return baseline
     }
 
@@ -94,8 +96,11 @@ import Testing
         #expect(later.all { _ in true } == [])
         later.hasDotEnv = false
         #expect(later.all { _ in true }.count == 1)
-        later.baseline.UnsetVariables = CommitLosses.inputs(of: old, hasDotEnv: false)
+        later.baseline.UnsetVariables = CommitLosses.inputs(of: old, dotEnv: ["OTHER"])
         #expect(later.all { _ in true } == [])
+        let many = Set((0...CommitLimits.listedVariables).map { "V\($0)" })
+        later.baseline.UnsetVariables = CommitLosses.inputs(of: old, dotEnv: many)
+        #expect(later.all { _ in true }.count == 1)
     }
 
     @Test func aWrittenBindAndACutSecretHold() throws {

@@ -102,9 +102,8 @@ struct CommitDeployment {
         ).map(\.Spec)
         var (plan, files) = try await plan(of: tree, in: checkout, deployed: deployed)
         let folders = files.prefix(1).map { $0 + "/.." } + (job.Files?.isEmpty != false ? ["/"] : [])
-        let hasDotEnv = folders.contains {
-            (try? checkout.bytes(String(UnixPath.joined($0, ".env").dropFirst()), limit: ComposeLoader.fileBytes))
-                != nil
+        let dotEnvs = folders.compactMap {
+            try? checkout.bytes(String(UnixPath.joined($0, ".env").dropFirst()), limit: ComposeLoader.fileBytes)
         }
         var digests: [String: String] = [:]
         var seen: Set<String> = []
@@ -115,9 +114,10 @@ struct CommitDeployment {
         }
         var review = CommitReview(
             plan: plan, tree: tree, checkout: checkout, running: deployed, committed: try await committedServices(),
-            hasDotEnv: hasDotEnv)
+            hasDotEnv: !dotEnvs.isEmpty)
         report.Digest = CommitDigest.of(plan, builds: digests, shipped: review.entries)
-        report.UnsetVariables = CommitLosses.inputs(of: plan, hasDotEnv: hasDotEnv)
+        report.UnsetVariables = CommitLosses.inputs(
+            of: plan, dotEnv: Set(dotEnvs.flatMap { ComposeLoader.settings(inEnvironmentFile: $0).keys }))
         if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest, await isCurrent(review) {
             for service in plan.services { Console.line("Unchanged service \(service.spec.name)") }
             Console.line("The commit changes nothing of stack \(job.Stack), so changes by hand stay too")

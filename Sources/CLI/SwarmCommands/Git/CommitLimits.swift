@@ -1,5 +1,7 @@
 /// The limits of deploying a commit.
 enum CommitLimits {
+    /// The variables of a `.env` whose names are stored with the deployed commit. Its unset ones need room too.
+    static let listedVariables = 100
     /// The compressed objects of one fetch or push.
     static let packBytes = 256 << 20
     /// The files of a commit together.

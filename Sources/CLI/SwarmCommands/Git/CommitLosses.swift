@@ -23,13 +23,20 @@ struct CommitLosses {
     /// Whether the commit has a `.env` for its compose files.
     var hasDotEnv = true
 
-    private static let dotEnvID = "has .env"
+    /// Stands for all variables of a `.env` that has too many to list.
+    private static let anyVariable = "*"
 
-    /// The ``CommitReport/UnsetVariables``: the optional env files that a commit has, and the values that it lacks.
-    static func inputs(of plan: StackPlan, hasDotEnv: Bool) -> [String] {
-        (hasDotEnv ? [dotEnvID] : []) + plan.optionalFiles.map { id(ofFile: $0, in: plan) }.sorted()
+    /// The ``CommitReport/UnsetVariables``: the variables and optional env files that a commit has, and the values that
+    /// it lacks.
+    ///
+    /// - Parameter dotEnv: the names of the variables in its `.env`.
+    static func inputs(of plan: StackPlan, dotEnv: Set<String>) -> [String] {
+        let names = dotEnv.count > CommitLimits.listedVariables ? [anyVariable] : dotEnv.sorted()
+        return names.map(id(ofVariable:)) + plan.optionalFiles.map { id(ofFile: $0, in: plan) }.sorted()
             + Set(plan.missingValues.compactMap(\.id)).sorted()
     }
+
+    private static func id(ofVariable name: String) -> String { "has .env \(name)" }
 
     /// Each commit has another folder for its checkout.
     private static func id(ofFile path: String, in plan: StackPlan) -> String {
@@ -41,7 +48,6 @@ struct CommitLosses {
         var seen: Set<String> = []
         let losses = plan.services.flatMap { service -> [Loss] in
             guard let old = running.first(where: { $0.Name == service.spec.name }) else {
-                // It may be a pruned service by another name. Only values that the files require count then.
                 return pruned.flatMap { cutSettings(of: service, $0) }
             }
             return cutSettings(of: service, old) + reinterpretedLines(of: service, old)
@@ -79,9 +85,24 @@ struct CommitLosses {
     /// Whether a value that the files allow to be missing has lost its whole source: a user's environment, or an env file
     /// of the deployed commit. The removal of a single line asks for the default.
     private func hasLostSource(_ missing: MissingValue) -> Bool {
-        guard !isTakeover, let known = baseline.UnsetVariables else { return isTakeover }
-        guard missing.cause == .missingFile else { return !hasDotEnv && known.contains(Self.dotEnvID) }
-        return known.contains(Self.id(ofFile: missing.file, in: plan))
+        isTakeover || wasGiven(missing) && (missing.cause == .missingFile || !hasDotEnv)
+    }
+
+    /// Whether the deployed commit had the env file, or the variable in its `.env`.
+    private func wasGiven(_ missing: MissingValue) -> Bool {
+        let ids =
+            switch missing.cause {
+            case .missingFile: [Self.id(ofFile: missing.file, in: plan)]
+            case .unset(let name), .unsetInLine(let name), .optional(let name):
+                [name, Self.anyVariable].map(Self.id(ofVariable:))
+            }
+        return baseline.UnsetVariables?.contains(where: ids.contains) == true
+    }
+
+    /// Whether the lack counts for a new service, which is only guessed to be a pruned one by another name.
+    private func countsAfterRenaming(_ missing: MissingValue) -> Bool {
+        if case .unsetInLine = missing.cause { return true }
+        return isTakeover ? missing.id != nil : wasGiven(missing) && (missing.id != nil || hasLostSource(missing))
     }
 
     /// The running services that the files still have, but behind a profile that nothing activates any more.
@@ -114,7 +135,8 @@ struct CommitLosses {
     private func cutSettings(of service: ServicePlan, _ spec: Docker.ServiceSpec) -> [Loss] {
         let prefix = "services.\(service.key)."
         let missingValues = plan.missingValues.filter {
-            $0.path.hasPrefix(prefix) && !isRemovedOnPurpose($0) && ($0.id != nil || spec.Name == service.spec.name)
+            $0.path.hasPrefix(prefix) && !isRemovedOnPurpose($0)
+                && (spec.Name == service.spec.name || countsAfterRenaming($0))
         }
         guard !missingValues.isEmpty else { return [] }
         let hook = procedures.first { $0.service == spec.Name }?.hook
