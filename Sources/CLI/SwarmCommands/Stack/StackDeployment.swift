@@ -33,6 +33,9 @@ struct StackDeployment {
     private(set) var verdict: PolicyVerdict?
     private(set) var renamings: [VolumeRenaming] = []
     var objects = StackObjects()
+    /// The volumes of slots, and the IDs of the services with anonymous volumes. Both are empty for a new stack.
+    private(set) var slotVolumes: [Docker.SlotVolume] = []
+    private(set) var volumeKeepers: Set<String> = []
     /// The specs of the services deployed so far, by ID.
     var requested: [String: RequestedSpec] = [:]
     /// The names of the services that it has sent a spec for. A request may be carried out although it fails.
@@ -141,8 +144,14 @@ struct StackDeployment {
         try await objects.look(engine)
         objects.services = try await services
         try checkFolder()
+        // These share a round trip with the policy. The keepers serve only a warning, so their request may fail.
+        let isNew = objects.services(of: plan.name).isEmpty
+        async let mounts = isNew ? [] : engine.slotVolumes()
+        async let keepers = isNew ? [] : engine.servicesWithVolumes()
         try await admitContainerNames()
         verdict = try await policyVerdict()
+        slotVolumes = try await mounts
+        volumeKeepers = (try? await keepers) ?? []
         objects.idleProfiles = try await idleProfiles()
         do { try objects.checkExternal(plan) } catch var failure as CommandFailure {
             // A deployer does not see the objects of other stacks until it is allowed to use them.

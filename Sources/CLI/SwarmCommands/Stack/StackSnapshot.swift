@@ -13,9 +13,11 @@ struct StackSnapshot {
     init(at stack: String, _ engine: EngineClient) async throws {
         let label = EngineClient.stackFilter(stack)
         services = try await engine.get(["services"], try EngineClient.filters([label]), as: [Docker.Service].self)
+        // A task that only one of the two lists has does not count as done.
+        async let upToDate = engine.upToDateTasks([label])
         tasks = try await engine.get(["tasks"], try EngineClient.filters([label]), as: [Docker.Task].self)
         tasksByService = Dictionary(grouping: tasks) { $0.ServiceID ?? "" }
-        current = try await engine.upToDateTasks([label])
+        current = try await upToDate
     }
 
     /// The current specs by service ID, for a command that has just requested them. A hook is another command's.

@@ -79,10 +79,7 @@ extension StackDeployment {
             spec.localVolumeTie == .firm && !renamings.contains { $0.service == spec.name }
                 && (spec.volumeTie != .none || existing(spec.name) != nil)
         }
-        if tied.contains(where: { $0.volumeTie == .none }) {
-            let keepers = (try? await engine.servicesWithVolumes()) ?? []
-            tied.removeAll { $0.volumeTie == .none && !keepers.contains(existing($0.name)?.ID ?? "") }
-        }
+        tied.removeAll { $0.volumeTie == .none && !volumeKeepers.contains(existing($0.name)?.ID ?? "") }
         if tied.isEmpty { return }
         let ordered = execution.order.compactMap { execution.services[$0].spec }
         let removals = execution.services.filter { $0.action == .remove }.compactMap { existing($0.name) }

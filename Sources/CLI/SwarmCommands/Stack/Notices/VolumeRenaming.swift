@@ -91,9 +91,8 @@ struct VolumeRenaming: Hashable {
 extension StackDeployment {
     func volumeRenamings(prunes: Bool) async throws -> [VolumeRenaming] {
         let deployed = objects.services(of: plan.name)
-        if deployed.isEmpty { return [] }
         let ids = Set(deployed.map(\.ID))
-        let mounts = try await engine.slotVolumes().filter { $0.Written && ids.contains($0.ServiceID) }
+        let mounts = slotVolumes.filter { $0.Written && ids.contains($0.ServiceID) }
         if mounts.isEmpty { return [] }
         return VolumeRenaming.all(
             from: deployed.map(\.Spec), mounts, to: plan.services.map(\.spec),
