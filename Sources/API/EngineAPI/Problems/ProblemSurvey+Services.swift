@@ -9,11 +9,29 @@ extension ProblemSurvey {
     func ofServices() -> [Problem] {
         let statuses = ServiceStatuses(tables)
         var found: [Problem] = []
+        var undone: [String: Timestamp] = [:]
         tables.services.forEachUnordered { service in
+            // The problem of a commit is that of its source.
+            if let update = service.update, update.cause == .deploymentUndone, let stack = service.spec.stack,
+                service.author?.commit.isEmpty != false, now - update.startedAt < ProblemLimits.rollbackRetention
+            {
+                undone[stack] = max(undone[stack] ?? .zero, update.startedAt)
+            }
             found += service.spec.mode.isJob ? ofJob(service) : ofService(service, statuses)
             if let loss = dataLoss(of: service) { found.append(loss) }
         }
+        let explained = Set(found.filter { $0.id.kind == .updateFailed }.map(\.stack))
         return found
+            + undone.filter { !explained.contains($0.key) }.map { undoneDeployment(of: $0.key, since: $0.value) }
+    }
+
+    /// A rollback for which no service is to blame, as after a failed hook.
+    private func undoneDeployment(of stack: String, since: Timestamp) -> Problem {
+        var problem = Problem(
+            .updateFailed, .warning, of: .stack(stack), name: stack,
+            "A deployment of stack \(stack) has failed, and was rolled back", since: since)
+        (problem.stack, problem.remedies) = (stack, [Docker.Remedy("See why", "swarmctl", "stack", "status", stack)])
+        return problem
     }
 
     // MARK: Services
@@ -64,7 +82,9 @@ extension ProblemSurvey {
                 since: update.startedAt)
         case .rollbackStarted, .rollbackCompleted:
             // A rollback that a user asked for leaves a previous spec.
-            guard service.previousSpec == nil, now - update.startedAt < ProblemLimits.rollbackRetention else {
+            guard service.previousSpec == nil, update.cause != .deploymentUndone,
+                now - update.startedAt < ProblemLimits.rollbackRetention
+            else {
                 return nil
             }
             problem = Problem(

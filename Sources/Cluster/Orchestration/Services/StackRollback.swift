@@ -47,6 +47,9 @@ public enum StackRollback {
                 : ServiceUpdates.returned(present, to: former, now: now, message: message)
                     .withRuns(of: present, in: tables, now: now)
             if forgets { returned.previousSpec = nil }
+            if forgets, VersionOutcome(of: present, in: tables, now: now, isReplaced: true).verdict == .noFailure {
+                returned.update?.statedCause = Cause(UpdateCause.deploymentUndone).storable(in: tables)
+            }
             updates.append(.update(.service(returned), bySpec: true))
             updates += completedWork(of: returned, in: tables, id: id)
         }
