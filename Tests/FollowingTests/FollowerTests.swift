@@ -30,6 +30,15 @@ import Testing
         #expect(try world.view().State == .deployed)
     }
 
+    @Test(arguments: [1, 2]) mutating func aRequestedPollShowsUntilItIsServed(head: Int) throws {
+        try deployFirst()
+        world.serve(["main": head])
+        try requestPoll()
+        #expect(try world.view().AwaitsPoll == true)
+        world.run(seconds: 5)
+        #expect(try world.view().AwaitsPoll == nil && world.running["shop"] == commit(head))
+    }
+
     @Test mutating func stacksOfOneRepositoryShareItsPolls() throws {
         world.serve(["main": 1])
         for name in ["a", "b", "c"] { try world.follow(name) { $0.URL = "git@git.example:shop.git" } }

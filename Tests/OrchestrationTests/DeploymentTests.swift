@@ -128,11 +128,22 @@ import Testing
         #expect(shop.images == ["api v2", "web v2"] && shop[id]?.isFinished == true)
     }
 
-    @Test mutating func `The rollback needs the author's present rights`() throws {
+    @Test mutating func `The deployment of a removed user is rolled back`() throws {
         let id = try shop.submit { $0.user = UserID(value: 5) }
         try shop.write("api", image: "v2", by: id)
         try shop.pass(seconds: 40)
-        #expect(shop.images == ["api v2", "web v1"] && shop[id]?.message.contains("was removed") == true)
+        #expect(shop.images == ["api v1", "web v1"] && shop[id]?.isRolledBack == true)
+        let (ended, now) = (try #require(shop[id]), shop.world.now)
+        #expect(shop.queue.restoring(after: ended, now: now) == ["api"])
+        #expect(shop.queue.restoring(after: ended, now: now + DeploymentLimits.rollbackTimeout) == [])
+    }
+
+    @Test mutating func `A removed deployer's rollback restores nothing that the policy forbids`() throws {
+        try shop.write("api", image: "v1", by: nil, volume: "other_data")
+        let id = try shop.submit { ($0.user, $0.isOfAdministrator) = (UserID(value: 5), false) }
+        try shop.write("api", image: "v2", by: id)
+        try shop.pass(seconds: 40)
+        #expect(shop.images == ["api v2", "web v1"] && shop[id]?.message.contains("The rollback failed") == true)
     }
 
     @Test mutating func `A renamed service stops before its former self gets the volume back`() throws {

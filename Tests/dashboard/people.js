@@ -52,6 +52,7 @@ const roles = {
     await see("[aria-label=History]", "blog_web: other files in /www");
     await see("[aria-label=History]", "Start the blog");
     if (text("[aria-label=History]").includes("sha256")) throw new Error("the history shows digests");
+    if (text("[aria-label=Activity]").includes("sha256")) throw new Error("the activity shows digests");
     await see("[aria-label=Deployment]", "succeeded");
     await shoot("source");
     all(".digests summary")[0].click();

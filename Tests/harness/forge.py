@@ -67,6 +67,7 @@ class Handler(BaseHTTPRequestHandler):
             self.answer(401, headers=[("WWW-Authenticate", 'Basic realm="git"')])
         else:
             forge.polls += rest[-1] == "refs"
+            wait_for("the test to release the repository", lambda: rest[0] not in forge.stalled)
             self.backend("/" + "/".join(rest), query, body)
 
     do_POST = do_HEAD = do_GET
@@ -118,6 +119,8 @@ class Forge:
         self.notices, self.blobs, self.polls = [], {}, 0
         self.web = self.sshd = None
         self.is_gate_open = False
+        # Requests for these repositories wait.
+        self.stalled = set()
 
     def __enter__(self):
         self.folder.mkdir()

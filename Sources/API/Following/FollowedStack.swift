@@ -60,6 +60,15 @@ struct FollowedStack {
         return next
     }
 
+    /// Ends a request for a poll once the source tells what became of the commit that the poll found.
+    mutating func endPollRequest(after answer: Polls.Answer) {
+        guard answer.pollRequests == source.pollRequests else { return }
+        let head = answer.heads?[source.branch]
+        if head == nil || source.pause != nil || (source.attempt ?? source.deployed)?.commit == head {
+            source.awaitsPoll = false
+        }
+    }
+
     func givesWay(to head: String, in tables: ClusterTables, now: Timestamp) -> Bool {
         source.pause == nil && lastRecord(in: tables)?.givesWay(to: head, in: tables, now: now) == true
     }

@@ -153,6 +153,7 @@ public struct Follower: Sendable {
                 }
                 deliver(&stack, now: now, &pass)
                 revision = advance(&stack, answer, tables, now: now, &pass)
+                if let answer { stack.endPollRequest(after: answer) }
             }
             if stack.source != stored { pass.directives.append(.write(.update(stack.record, revision))) }
         }

@@ -9,7 +9,8 @@ struct Polls: Sendable {
         var knownHosts: String
         /// Consecutive failed polls.
         var failures: Int
-        /// The stack's count when the poll began.
+        /// The stack's counts when the poll began.
+        var pollRequests: UInt64
         var deployRequests: UInt64
 
         var heads: [String: String]? { if case .heads(let heads) = outcome { heads } else { nil } }
@@ -39,7 +40,8 @@ struct Polls: Sendable {
             return nil
         }
         return Answer(
-            outcome: outcome, knownHosts: entry.knownHosts, failures: entry.failures, deployRequests: requests.deploy)
+            outcome: outcome, knownHosts: entry.knownHosts, failures: entry.failures, pollRequests: requests.poll,
+            deployRequests: requests.deploy)
     }
 
     mutating func finish(_ remote: GitRemote, _ outcome: PollOutcome, knownHosts: String, now: Timestamp) {

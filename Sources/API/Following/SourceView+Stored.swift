@@ -20,6 +20,7 @@ extension SourceView {
         Host = source.host.isEmpty ? nil : source.host
         (Deployed, Attempt) = (source.deployed.map(Deployment.init), source.attempt.map(Deployment.init))
         SkippedPreviews = source.skippedPreviews
+        AwaitsPoll = source.awaitsPoll ? true : nil
         DeployKey = source.repository.flatMap { $0.publicKey.isEmpty ? nil : $0.publicKey }
         // During an unfinished deployment the differences are the deployment's own.
         Drift = source.returnRevision == nil ? drift : []

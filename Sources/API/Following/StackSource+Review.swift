@@ -61,6 +61,7 @@ extension StackSource {
     /// Leaves out the facts that a node is too old to read.
     public mutating func dropUnreadable(in tables: ClusterTables) {
         guard StoredFeature.refusal(of: [.commitReview], in: tables) != nil else { return }
+        awaitsPoll = false
         attempt?.warnings = []
         for index in history.indices { (history[index].warnings, history[index].inputs) = ([], nil) }
     }

@@ -28,6 +28,7 @@ extension StackSource {
     /// Asks for a poll. The request may announce the image that a commit waits for, so that commit is tried again.
     public mutating func requestPoll(deploys: Bool, now: Timestamp) {
         pollRequests &+= 1
+        awaitsPoll = true
         if deploys { deployRequests &+= 1 }
         if attempt?.fault?.cause == .imageMissing { attempt?.retryAt = now }
     }

@@ -25,6 +25,16 @@ enum ChangeWords {
         }
     }
 
+    /// The detail of an entry in the audit log, such as `image web:1 → web:2, replicas 1 → 2`.
+    static func plain(auditDetail text: String) -> String {
+        text.split(separator: ", ").map { part in
+            guard part.contains("@sha256:") else { return String(part) }
+            let words = withoutDigests(String(part)).split(separator: " ")
+            let isRebuilt = words.count == 4 && words[0] == "image" && words[1] == words[3]
+            return isRebuilt ? "another build of \(words[1])" : words.joined(separator: " ")
+        }.joined(separator: ", ")
+    }
+
     private static let ownLabels = ["labels.swarm.stack.", "labels.com.docker.stack."]
 
     /// Removes an image's digest, a tag that is a commit or a hash, and the version of a stack's secret or config.

@@ -62,7 +62,7 @@ struct DashboardHistory: Codable, Hashable {
                 subject: run?.Subject, committer: run?.Author, changes: changes,
                 exactChanges: exact == changes ? [] : exact,
                 rollback: rollback.isEmpty ? lines(revisions.first, revision, text: ChangeWords.exact) : rollback,
-                failed: revision.Failed ?? [])
+                failed: revision.Failed ?? (revision.Partial == true ? ["deployed in part"] : []))
         }
         let deployed = revisions.first { $0.Number == source?.Deployed?.Revision }
         let differences = revisions.first.map { lines(deployed, $0) } ?? []
@@ -70,7 +70,13 @@ struct DashboardHistory: Codable, Hashable {
         drift = source.map { $0.Drift.isEmpty || differences.isEmpty ? $0.Drift : differences } ?? []
         self.source = source
         self.previews = previews
-        self.activity = activity.reversed().map(AuditListing.row)
+        self.activity = activity.reversed().map { entry in
+            var plain = entry
+            plain.Detail = ChangeWords.plain(auditDetail: entry.Detail)
+            var row = AuditListing.row(plain)
+            if plain != entry { row["Digests"] = entry.Detail }
+            return row
+        }
     }
 }
 

@@ -43,6 +43,8 @@ extension AccessJSON {
         public var Since: String
         public var Services: [Docker.ServiceSpec]
         public var Failed: [String]?
+        /// True if a deployment has left the stack like this, half way.
+        public var Partial: Bool?
         public var RollbackTarget: Bool?
         public var Author: String?
         public var Commit: String?

@@ -192,6 +192,8 @@ public struct DeploymentView: Codable, Hashable, Sendable {
     /// Whether the leader has its plan, so that it ends without its client.
     public var HasPlan: Bool?
     public var CanRetry: Bool?
+    /// The services whose former version is still starting after the rollback; nil if there are none.
+    public var Restoring: [String]?
     /// The ID of the failed deployment that this one retries.
     public var RetryOf: String?
     public var Steps: [DeploymentStepView]

@@ -72,6 +72,8 @@ public struct SourceView: Codable, Hashable, Sendable {
     public var Deployed: Deployment?
     /// The commit that is being deployed, waits or has failed.
     public var Attempt: Deployment?
+    /// True after a sync or a webhook, until the state is that of the commit that its poll finds.
+    public var AwaitsPoll: Bool?
     /// Successful deployments, newest first. Not in lists.
     public var History: [Deployment]?
     /// The services that differ from the deployed commit, sorted.

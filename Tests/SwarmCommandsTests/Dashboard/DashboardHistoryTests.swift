@@ -37,6 +37,13 @@ import Testing
         #expect(history.drift == [changed])
     }
 
+    @Test func `The activity has its digests apart`() {
+        var entry = AccessJSON.AuditEntry()
+        entry.Detail = "image web:1@sha256:a1 → web:1@sha256:b2, replicas 1 → 2"
+        let row = DashboardHistory([], source: nil, previews: [], activity: [entry], networks: [:]).activity[0]
+        #expect(row["Summary"] == "another build of web:1, replicas 1 → 2" && row["Digests"] == entry.Detail)
+    }
+
     @Test func `Changes are told in words, with their digests apart`() throws {
         let (old, new) = (String(repeating: "a1", count: 32), String(repeating: "b2", count: 32))
         var source = SourceView(Stack: "shop", Kind: .followed, Branch: "main", State: .deployed)

@@ -107,13 +107,16 @@ extension EngineAPI {
 
     /// Ends the deployments that no user watches or that run a hook, after a user has taken charge of the stack. The leader would
     /// otherwise continue them, or roll them back.
-    func cancelUnattendedDeployments(ofStack name: String) async throws {
+    ///
+    /// - Parameter sparesBuilds: whether one that has not begun to change the stack goes on.
+    func cancelUnattendedDeployments(ofStack name: String, sparesBuilds: Bool = false) async throws {
         try await writeBesideLeader { tables in
             tables.deployments(ofStack: name)
                 .filter {
                     !$0.isFinished && ($0.rollsBack || $0.isExecuting)
                         && ($0.isOfCommit || $0.client != .attached || $0.events.last?.kind == .hookStarted)
                 }
+                .filter { !sparesBuilds || $0.phase != .preparing }
                 .map { stored in
                     var deployment = stored
                     deployment.cancel(by: caller.author.name, now: cluster.now())
@@ -127,6 +130,9 @@ extension EngineAPI {
         if deployment.turn == .queued { view.Ahead = queue.ahead(of: deployment).map(DeploymentView.Holder.init) }
         view.Overtaken = queue.overtaken(deployment)
         view.CanRetry = queue.obstacle(toRetrying: deployment) == nil
+        if case let names = queue.restoring(after: deployment, now: cluster.now()), !names.isEmpty {
+            view.Restoring = names
+        }
         return view
     }
 

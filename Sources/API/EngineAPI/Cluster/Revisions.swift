@@ -263,6 +263,7 @@ extension RevisionHistory {
             var revision = AccessJSON.Revision(
                 Number: entry.number, Since: entry.since.rfc3339, Services: specs.map(Docker.ServiceSpec.init))
             revision.Failed = entry.failed.isEmpty ? nil : entry.failed.sorted()
+            revision.Partial = entry.isPartial ? true : nil
             revision.Author = entry.author?.name
             revision.Commit = entry.author.flatMap { $0.commit.isEmpty ? nil : $0.commit }
             if case .stack(let name) = subject, rights.mayDeploy(name), !entry.procedures.isEmpty {

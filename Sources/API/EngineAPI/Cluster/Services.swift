@@ -110,10 +110,16 @@ extension Service: UpdatableKind {
         // `history=keep` is for clients that remove all services of a stack to deploy others, and want to keep its
         // revisions.
         let keepsHistory = exchange.query["history"] == "keep"
+        var removedStack: String?
         try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
-            return [.delete(.service(service.id), version: nil)]
-                + (keepsHistory ? [] : tables.revisions(goingWith: service))
+            let history = keepsHistory ? [] : tables.revisions(goingWith: service)
+            removedStack = history.isEmpty ? nil : service.spec.stack
+            return [.delete(.service(service.id), version: nil)] + history
+        }
+        // Docker's client removes a stack service by service.
+        if let removedStack, api.deploymentID == nil {
+            try await api.cancelUnattendedDeployments(ofStack: removedStack, sparesBuilds: true)
         }
         return Reply.empty()
     }

@@ -22,8 +22,9 @@ const breaking = texts => texts.flatMap((text, index) => index ? [element("br"),
 // A wildcard is no address that a browser can open.
 const siteLinks = texts => texts.filter(text => /^https?:\/\//.test(text)).map(text => text.includes("*") ? text : link(text, text));
 const attemptTitles = {deploying: "Being deployed", failed: "Failed commit", held: "Held commit"};
-const revisionChanges = row => [...breaking(row.changes), ...row.exactChanges.length ? [element("details", {className: "digests"},
-  element("summary", {}, "Digests"), ...breaking(row.exactChanges))] : []];
+const foldedDigests = lines => lines.length ? [element("details", {className: "digests"},
+  element("summary", {}, "Digests"), ...breaking(lines))] : [];
+const revisionChanges = row => [...breaking(row.changes), ...foldedDigests(row.exactChanges)];
 
 function stacksView(closed) {
   const problem = element("p", {className: "bad"});
@@ -103,7 +104,7 @@ const cancelDeployment = ({Stack, ID}, done) => act({
 const retryDeployment = ({Stack, ID, RollsBack}, done) => act({
   title: `Retry the deployment of ${Stack}`, verb: "Retry", path: "stack/retry", done,
   same: () => command("stack", "retry", Stack), wish: () => ({name: Stack, deployment: ID}),
-  cost: () => "The managers deploy the same services again, and run the hooks of those that they change."
+  cost: () => "The managers deploy the same services again, and run the hooks that have not completed."
     + (RollsBack ? " If that fails, it is rolled back." : ""),
 });
 
@@ -146,7 +147,8 @@ function deploymentPart(name, refresh) {
 
 const activityTable = () => table([
   {title: "Time", text: row => clock(row.Time)}, field("User", "User"), longField("From", "Origin"), longField("Action", "Action"),
-  longField("Subject", "Subject"), {title: "Details", isLong: true, text: row => row.Summary, mood: row => row.Refusal && "bad"},
+  longField("Subject", "Subject"), {title: "Details", isLong: true, parts: row =>
+    [element("span", {className: row.Refusal ? "bad" : ""}, row.Summary), ...foldedDigests(row.Digests ? [row.Digests] : [])]},
 ], "");
 
 // The parts of a stack's view that tell where it comes from: `controls` for its heading, `above` and `below` its services.

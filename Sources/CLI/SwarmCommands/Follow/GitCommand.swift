@@ -125,7 +125,7 @@ struct GitSync: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "sync", abstract: "Poll a stack's repository now",
         discussion: """
-            Returns at once; `swarmctl git ls` shows the outcome.
+            Returns at once; `swarmctl stack wait` waits for the outcome.
 
             EXAMPLES
               swarmctl git sync shop

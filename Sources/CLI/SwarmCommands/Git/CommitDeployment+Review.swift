@@ -1,3 +1,4 @@
+import AccessSchema
 import ClusterModel
 import Compose
 import Deploying
@@ -39,10 +40,23 @@ extension CommitDeployment {
         var message: String
     }
 
+    /// The services of the deployed commit, with the changes of later commits that were cancelled.
+    ///
     /// - Returns: nil if no commit has been deployed, or its revision is gone.
     func committedServices() async throws -> [Docker.ServiceSpec]? {
         guard let number = job.Baseline?.Revision else { return nil }
-        return try await engine.rememberedRevisions(ofStack: job.Stack).first { $0.Number == number }?.Services
+        let revisions = try await engine.rememberedRevisions(ofStack: job.Stack).filter { $0.Number >= number }
+        guard let deployed = revisions.last, deployed.Number == number else { return nil }
+        var services = deployed.Services
+        guard revisions.dropLast().contains(where: { $0.Commit != nil }) else { return services }
+        let cancelled = try await engine.deployments(ofStack: job.Stack).filter { $0.cause == .cancelled }
+        for (revision, before) in zip(revisions, revisions.dropFirst()).reversed() where revision.Commit != nil {
+            let names = cancelled.filter { $0.Commit == revision.Commit }.flatMap(\.Changed)
+            for spec in revision.Services where names.contains(spec.Name ?? "") && !before.Services.contains(spec) {
+                services = services.filter { $0.Name != spec.Name } + [spec]
+            }
+        }
+        return services
     }
 
     /// Warns of what the commit takes away.
@@ -130,8 +144,8 @@ extension CommitDeployment {
 
 extension EngineClient {
     /// Empty for a stack that has been removed.
-    fileprivate func rememberedRevisions(ofStack name: String) async throws -> [Docker.Revision] {
-        do { return try await revisions(ofStack: name) } catch let failure as CommandFailure
+    fileprivate func rememberedRevisions(ofStack name: String) async throws -> [AccessJSON.Revision] {
+        do { return try await get(["stacks", name, "revisions"]) } catch let failure as CommandFailure
             where failure.httpStatus == 404
         {
             return []

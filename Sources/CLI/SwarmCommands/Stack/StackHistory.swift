@@ -57,7 +57,7 @@ struct StackRollbackCommand: EngineCommand {
         commandName: "rollback", abstract: "Return a whole stack to an earlier revision",
         discussion: """
             All services return together, or none: removed ones are created again, and newer ones are removed. Without --to, the \
-            stack returns to the last revision that differs from the current one and has not failed. Networks, \
+            stack returns to the last revision that differs from the current one and is neither failed nor partial. Networks, \
             secrets and configs are not changed.
 
             If a service that would be removed writes to a volume that another one gets, scale it to 0 first.
@@ -104,8 +104,9 @@ package enum RevisionListing {
         let rows = revisions.enumerated().map { index, revision in
             let before = index + 1 < revisions.count ? revisions[index + 1] : nil
             let failed = revision.Failed?.joined(separator: ", ")
+            let status = failed.map { "failed: " + $0 } ?? (revision.Partial == true ? "partial" : "")
             return [
-                "Failed": failed ?? "", "Status": failed.map { "failed: " + $0 } ?? "",
+                "Failed": failed ?? "", "Status": status,
                 "Revision": String(revision.Number), "Since": Humanize.ago(revision.Since, now: now),
                 "CreatedAt": revision.Since, "Services": String(revision.Services.count),
                 "Changes": before.map { changes(from: $0.plain, to: revision.plain) { names[$0] ?? $0 } } ?? "",
@@ -115,7 +116,7 @@ package enum RevisionListing {
         var listing = Listing(
             columns: [("REVISION", "Revision"), ("SINCE", "Since"), ("SERVICES", "Services"), ("CHANGES", "Changes")],
             rows: rows, key: "Revision")
-        if revisions.contains(where: { $0.Failed != nil }) { listing.columns.append(("STATUS", "Status")) }
+        if rows.contains(where: { $0["Status"] != "" }) { listing.columns.append(("STATUS", "Status")) }
         let authors = [("AUTHOR", "Author"), ("COMMIT", "Commit")].filter { _, field in
             rows.contains { $0[field] != "" }
         }

@@ -9,7 +9,8 @@ package struct StackRemove: EngineCommand {
     package static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove stacks",
         discussion: """
-            Removes the services, networks, secrets and configs, and waits until all tasks have stopped. Volumes are kept.
+            Cancels running deployments, removes the services, networks, secrets and configs, and waits until all tasks \
+            have stopped. Volumes are kept.
 
             EXAMPLES
               swarmctl stack rm shop
@@ -29,6 +30,7 @@ package struct StackRemove: EngineCommand {
         var removed: [String: String] = [:]
         var found: Set<String> = []
         for name in names {
+            try await cancelDeployments(of: name, engine)
             let services = try await engine.get(
                 ["services"], try EngineClient.filters([EngineClient.stackFilter(name)]), as: [Docker.Service].self)
             for service in services.sorted(by: { ($0.Spec.Name ?? "") < ($1.Spec.Name ?? "") }) {
@@ -53,6 +55,21 @@ package struct StackRemove: EngineCommand {
 
     private func say(_ text: String) {
         if !wait.quiet { Console.line(text) }
+    }
+
+    /// A running deployment, or its rollback, would create services again.
+    private func cancelDeployments(of name: String, _ engine: EngineClient) async throws {
+        do {
+            for deployment in try await engine.deployments(ofStack: name) where !deployment.isFinished {
+                do {
+                    try await engine.send("POST", ["stacks", name, "deployments", deployment.ID, "cancel"])
+                } catch let failure as CommandFailure where [404, 409].contains(failure.httpStatus) {
+                    // It has ended meanwhile.
+                }
+            }
+        } catch let failure as CommandFailure where failure.lacksDeployments {
+            // The removal's own requests report a lack of rights.
+        }
     }
 
     /// Fails only for a lack of rights, because such a user may see no service of a stack that runs. Older daemons have

@@ -11,6 +11,9 @@ struct AuthorRights {
     /// For the audit log: the client that asked for the changes, and the manager that it asked.
     var origin = "leader"
     var manager = ""
+    /// Whether the changes only take back the deployment's own. An author who has lost rights since keeps them for that,
+    /// because the stack would otherwise stay half deployed. A deployer is still held to the stack's present policy.
+    var undoes = false
 
     /// The changes in the author's name.
     ///
@@ -45,7 +48,7 @@ struct AuthorRights {
     private func caller() throws(Failure) -> Caller {
         var rights: Rights =
             deployment.isOfAdministrator ? .administrator : .limited(deploy: [deployment.stack], view: [])
-        if let id = deployment.user {
+        if let id = deployment.user, !undoes {
             guard let user = tables.users[id], user.expiresAt.map({ now < $0 }) ?? true else {
                 throw Failure(.permissionDenied, "the user \(deployment.author.name) was removed or has expired")
             }

@@ -5,13 +5,15 @@ import Primitives
 /// The leader's next step for a deployment that has neither a client nor a plan left to execute. One that has written all
 /// services is watched to its end. One that has failed, or was left half done, is rolled back if it asked for that.
 ///
-/// Each step is one transaction, which also writes the deployment. It is admitted with the author's present rights.
+/// Each step is one transaction, which also writes the deployment. It is admitted by ``AuthorRights``.
 struct DeploymentEnding {
     private let deployment: StoredDeployment
     private let tables: ClusterTables
     private let now: Timestamp
     private let queue: DeploymentQueue
-    private var rights: AuthorRights { AuthorRights(deployment: deployment, tables: tables, now: now) }
+    private var rights: AuthorRights {
+        AuthorRights(deployment: deployment, tables: tables, now: now, undoes: deployment.phase == .rollingBack)
+    }
 
     init(_ deployment: StoredDeployment, in tables: ClusterTables, now: Timestamp) {
         (self.deployment, self.tables, self.now) = (deployment, tables, now)

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import ClusterState
-import Primitives
+import Deploying
+public import Primitives
 
 /// What the rollback of a deployment returns to: the stack as it is, without the deployment's own changes. Pure; used
 /// for the rollbacks of clients and of the leader.
@@ -36,5 +37,26 @@ public struct DeploymentUndo: Sendable {
         forgets =
             queue.newer(than: deployment).allSatisfy { $0.returnTo == nil }
             && !queue.all.contains { !$0.isFinished && ($0.returnTo ?? 0) > (deployment.returnTo ?? .max) }
+    }
+}
+
+extension DeploymentQueue {
+    /// The names of the services that are still returning to their former version. The leader ends a deployment once
+    /// its rollback is written, so that neither a retry nor a commit waits for them.
+    public func restoring(after deployment: StoredDeployment, now: Timestamp) -> [String] {
+        let timeout = max(deployment.timeout ?? .zero, DeploymentLimits.rollbackTimeout)
+        guard deployment.isRolledBack, deployment.client != .attached, now - deployment.since < timeout else {
+            return []
+        }
+        let overtaken = overtaken(deployment)
+        return deployment.changes.filter { change in
+            guard !overtaken.contains(change.name), let service = tables.service(named: change.name),
+                service.spec.stack == deployment.stack, !service.spec.mode.isJob
+            else { return false }
+            if let update = service.update { return update.state == .rollbackStarted }
+            // The rollback has created it again.
+            return change.fingerprint == nil
+                && Convergence(tables.facts(of: service, for: deployment)).verdict == .working
+        }.map(\.name)
     }
 }

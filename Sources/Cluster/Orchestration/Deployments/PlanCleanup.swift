@@ -35,7 +35,7 @@ struct PlanCleanup {
             var next = batch.count == unused.count ? ended : deployment
             next.log += batch.map { "Removing \($0.title)" }
             next.clip()
-            let rights = AuthorRights(deployment: deployment, tables: tables, now: now)
+            let rights = AuthorRights(deployment: deployment, tables: tables, now: now, undoes: ended.isRolledBack)
             return try rights.transaction(
                 try rights.admitted(batch.map(\.change)), others + [.update(next)], random: &random)
         } catch {

@@ -122,6 +122,8 @@ struct PlanExecution {
     ) throws(Failure) -> [Change]? {
         var event = event
         let present = tables.service(named: step.name)
+        var rights = rights
+        rights.undoes = effect == .removeHook
         let changes: [Change]
         switch effect {
         case .remove:
@@ -132,7 +134,11 @@ struct PlanExecution {
         case .startHook:
             guard let job = step.hook?.job else { return nil }
             if let other = tables.service(named: job.name), other.spec.isHook, other.spec.stack == deployment.stack {
-                return try outwait(other, random: &random)
+                guard isOfRetriedDeployment(other), JobProgress(other, in: tables).failure == nil else {
+                    return try outwait(other, random: &random)
+                }
+                (event.service, event.lines) = (other.id, ["Continuing with x-pre-deploy of service \(step.name)"])
+                return try transaction([], event, by: rights, random: &random)
             }
             _ = try rights.admitted(try write(step, present, random: &random))
             try validate(job, tables)
@@ -155,7 +161,7 @@ struct PlanExecution {
             if written != nil { event.earliestVersion = tables.index + 1 }
             event.virtualIPWarnings = written.map(tables.delaysOfVirtualIPs)?.map(\.text) ?? []
         }
-        return try transaction(admitted, event, random: &random)
+        return try transaction(admitted, event, by: rights, random: &random)
     }
 
     private var rights: AuthorRights {
@@ -164,7 +170,9 @@ struct PlanExecution {
         )
     }
 
-    private func transaction(_ admitted: [Change], _ event: DeploymentEvent?, random: inout SeededRandom)
+    private func transaction(
+        _ admitted: [Change], _ event: DeploymentEvent?, by rights: AuthorRights, random: inout SeededRandom
+    )
         throws(Failure) -> [Change]
     {
         var next = deployment
@@ -233,13 +241,21 @@ struct PlanExecution {
         guard !changes.isEmpty else { return nil }
         let steps = StackRollback.steps(services: [], history: changes, in: tables)
         let event = steps.count == 1 ? DeploymentEvent(.remembered, subject, at: elapsed) : nil
-        return try transaction(try rights.admitted(steps[0]), event, random: &random)
+        return try transaction(try rights.admitted(steps[0]), event, by: rights, random: &random)
+    }
+
+    /// Whether an earlier execution of the same plan has started the job.
+    private func isOfRetriedDeployment(_ job: Service) -> Bool {
+        sequence(first: deployment) { [tables] in $0.retries.flatMap { tables.deployments[$0] } }
+            .prefix(queue.all.count)
+            .contains { $0.events.contains { $0.kind == .hookStarted && $0.service == job.id } }
     }
 
     /// Lets the hook of a cancelled deployment run to its end, and then removes its job.
     private mutating func outwait(_ job: Service, random: inout SeededRandom) throws(Failure) -> [Change]? {
         if JobProgress(job, in: tables).isOver {
-            return try transaction(try rights.admitted([.delete(.service(job.id), version: nil)]), nil, random: &random)
+            return try transaction(
+                try rights.admitted([.delete(.service(job.id), version: nil)]), nil, by: rights, random: &random)
         }
         let start = max(
             deployment.meta.createdAt + (deployment.events.last?.time ?? .zero), deployment.since, steadySince)

@@ -108,6 +108,10 @@ extension DeploymentQueue {
         for index in plan.services.indices {
             let step = plan.services[index]
             try plan.services[index].rebase(on: tables)
+            if former.steps.contains(where: { $0.kind == .hook && $0.subject == step.name && $0.state == .done }) {
+                plan.services[index].hook = nil
+                plan.services[index].notes = ["Not repeating x-pre-deploy of service \(step.name), which has completed"]
+            }
             guard plan.services[index].action.isChange, let present = tables.service(named: step.name),
                 step.overwritesOthers(in: present, besides: former)
             else { continue }

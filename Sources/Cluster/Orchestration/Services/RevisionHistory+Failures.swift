@@ -95,6 +95,26 @@ extension RevisionHistory {
         }
     }
 
+    /// Marks the newest revision if it is exactly what the last deployment has left half way. A user who changes or
+    /// deploys that state has adopted it.
+    mutating func markPartial(by deployments: [StoredDeployment]) {
+        let last = deployments.last {
+            $0.hasPlan && !$0.isRolledBack && ($0.phase == .succeeded || !$0.changes.isEmpty)
+        }
+        guard let last, let index = entries.indices.last else { return }
+        entries[index].isPartial = false
+        guard last.rollsBack, last.phase != .succeeded,
+            last.steps.contains(where: { $0.kind == .service && $0.state != .done && $0.state != .unchanged }),
+            let before = ([.beginning] + entries.dropLast()).first(where: { $0.number == last.returnTo })
+        else { return }
+        func fingerprints(_ entry: Entry) -> [String: UInt64] {
+            Dictionary(entry.services.map { ($0.name, $0.fingerprint) }) { first, _ in first }
+        }
+        var left = fingerprints(before)
+        for change in last.changes { left[change.name] = change.fingerprint }
+        entries[index].isPartial = left == fingerprints(entries[index]) && left != fingerprints(before)
+    }
+
     /// The changes that store a service's outcome in its history and in that of its stack; empty if they have it, or
     /// while some node cannot read it.
     public static func changes(
@@ -123,17 +143,19 @@ extension RevisionHistory {
         if !isSkipped(nearest) || entries.allSatisfy(isSkipped) { return nearest }
         let working = entries.last { $0.number < nearest.number && !isSkipped($0) }
         if let working, !working.isSame(as: entries.last?.services ?? []) { return working }
+        let fault = nearest.isPartial ? "was deployed only in part" : "has failed"
         let rest = working.map { "it already is as in revision \($0.number)" } ?? "no earlier one has worked"
         throw Failure(
             .failedPrecondition,
-            "nothing was rolled back: revision \(nearest.number) of \(subject) has failed, and \(rest); "
+            "nothing was rolled back: revision \(nearest.number) of \(subject) \(fault), and \(rest); "
                 + "to try it again, repeat its update, or use swarmctl's --to")
     }
 
-    /// Whether the revision has a failed version, except for one that the users live with: skipping its revisions would
-    /// undo all deployments of other services since.
+    /// Whether the revision is partial or has a failed version, except for one that the users live with: skipping its
+    /// revisions would undo all deployments of other services since.
     private func isSkipped(_ entry: Entry) -> Bool {
-        entry.services.contains { spec in
+        if entry.isPartial { return true }
+        return entry.services.contains { spec in
             guard entry.failed.contains(spec.name) else { return false }
             let outlasted = zip(entries, entries.dropFirst()).count { old, new in
                 old.has(spec) && new.has(spec) && old.failed.contains(spec.name) && !new.services.allSatisfy(old.has)

@@ -14,6 +14,8 @@ public struct RevisionHistory: Sendable {
         public var services: [ServiceSpec]
         /// Names of the services whose version has failed; see ``VersionOutcome``.
         public var failed: Set<String> = []
+        /// See ``Revision/isPartial``.
+        public var isPartial = false
         public var author: Author?
         /// Ordered by name.
         public var procedures: [ServiceProcedure] = []
@@ -41,7 +43,8 @@ public struct RevisionHistory: Sendable {
             entries.append(
                 Entry(
                     number: revision.number, since: revision.since, services: services.sorted { $0.name < $1.name },
-                    failed: Set(revision.failed), author: revision.author, procedures: revision.procedures))
+                    failed: Set(revision.failed), isPartial: revision.isPartial, author: revision.author,
+                    procedures: revision.procedures))
         }
         entries.reverse()
     }
@@ -110,6 +113,7 @@ public struct RevisionHistory: Sendable {
             revision.unchanged = entry.services.filter(isUnchanged).map(\.name)
             revision.failed = storesFailures ? entry.failed.sorted() : []
             (revision.author, revision.procedures) = (entry.author, entry.procedures)
+            revision.isPartial = entry.isPartial
             if known == nil {
                 changes.append(.create(.revision(revision)))
             } else if known != revision {
@@ -155,6 +159,7 @@ extension RevisionHistory {
             VersionOutcome(of: $0, in: tables, now: now, isReplaced: isReplaced)
         }
         note(outcomes: outcomes, since: now, author: lastAuthor(among: services, of: name, in: tables))
+        markPartial(by: tables.deployments(ofStack: name))
     }
 
     /// Who last made a stack's services differ from its newest revision. The client that stores the next revision may

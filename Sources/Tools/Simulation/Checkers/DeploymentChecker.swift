@@ -18,6 +18,9 @@ struct DeploymentChecker {
         var isDisturbed = false
         /// The jobs of its hooks, by the names of their services.
         var hooks: [String: ServiceID] = [:]
+        /// The jobs of the deployments that it retries, and the services that any of them has written after its hook.
+        var formerHooks: [String: ServiceID] = [:]
+        var passedHooks: Set<String> = []
         /// The deployments that it has taken over, with theirs.
         var inherited: [DeploymentID] = []
 
@@ -79,6 +82,10 @@ struct DeploymentChecker {
         }
         for (_, new) in records {
             guard var run = runs[new.id] else { continue }
+            if run.order == nil, let former = new.retries.flatMap({ runs[$0] }) {
+                run.formerHooks = former.formerHooks.merging(former.hooks) { $1 }
+                run.passedHooks = former.passedHooks
+            }
             (run.order, run.isSubmitted) = (run.order ?? tables.index, run.isSubmitted || new.hasPlan)
             runs[new.id] = run
         }
@@ -104,7 +111,7 @@ struct DeploymentChecker {
         _ job: Service, of id: DeploymentID?, _ tables: ClusterTables, _ coverage: CoverageCounter
     ) throws(Violation) {
         let name = job.spec.labels[ServiceSpec.hookLabel] ?? ""
-        guard let id, let run = runs[id], run.hooks[name] == nil else {
+        guard let id, let run = runs[id], run.hooks[name] == nil, !run.passedHooks.contains(name) else {
             throw .safety("the hook \(job.spec.name) of release \(job.spec.task.release ?? 0) is started twice")
         }
         try checkTurn(of: id, at: job.spec.name, tables, coverage)
@@ -133,9 +140,10 @@ struct DeploymentChecker {
             }
             try checkDependencies(of: name, in: run.wish, coverage)
             if run.wish.parts.contains(where: { $0.name == name && $0.hook != nil }) {
-                guard let job = run.hooks[name], completedHooks.contains(job) else {
+                guard let job = run.hooks[name] ?? run.formerHooks[name], completedHooks.contains(job) else {
                     throw .safety("deployment \(id) writes \(name) before its hook has succeeded")
                 }
+                runs[id]?.passedHooks.insert(name)
                 coverage.note(.writtenAfterHook)
             }
             // A version that is still on trial may be undone together with the one that replaces it.

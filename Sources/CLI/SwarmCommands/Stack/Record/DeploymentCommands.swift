@@ -75,7 +75,7 @@ struct StackWaitCommand: WaitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "wait", abstract: "Wait for the newest deployment of a stack to end",
         discussion: """
-            Exits with 0 if it has succeeded, with 1 if it was refused or its commit is held, \
+            Exits with 0 if it has succeeded, with 1 if it was refused or its commit is held or cannot be read, \
             with 3 after a timeout, and otherwise with 2.
 
             EXAMPLES
@@ -95,7 +95,12 @@ struct StackWaitCommand: WaitingCommand {
     func run(_ engine: EngineClient) async throws {
         let limit = Duration.nanoseconds(try FlagValue.duration(timeout))
         let (name, start) = (try await choice.stack.resolved(engine), ContinuousClock.now)
-        if choice.deployment == nil { try await engine.awaitCommit(ofStack: name, within: limit, isQuiet: quiet) }
+        if choice.deployment == nil,
+            let commit = try await engine.awaitCommit(ofStack: name, within: limit, isQuiet: quiet)
+        {
+            if !quiet { Console.line("\(name): commit \(RevisionListing.short(commit)) is deployed") }
+            return
+        }
         let newest = try await choice.deployments(of: name, engine)[0]
         try await engine.awaitEnd(of: newest, within: limit, since: start, isQuiet: quiet)
     }
@@ -112,7 +117,7 @@ extension EngineClient {
         let title = "deployment \(deployment.ID) of stack \(deployment.Stack)"
         var printer = ProgressPrinter(isQuiet: quiet)
         defer { printer.end() }
-        while !deployment.isFinished {
+        while !deployment.isFinished || deployment.Restoring != nil {
             let state = DeploymentText.state(of: deployment)
             printer.show("\(deployment.Stack): \(state)", problems: [])
             if limit > .zero, ContinuousClock.now - start >= limit {
@@ -171,8 +176,10 @@ package enum DeploymentText {
     /// `applying: hook shop_web`, or `failed (timed-out), rolled back`
     package static func state(of deployment: DeploymentView) -> String {
         if deployment.isFinished {
+            let rollback =
+                deployment.Restoring.map { ", rolling back: " + $0.joined(separator: ", ") } ?? ", rolled back"
             return deployment.Phase + (deployment.Cause.map { " (\($0))" } ?? "")
-                + (deployment.RolledBack ? ", rolled back" : "")
+                + (deployment.RolledBack ? rollback : "")
         }
         if deployment.isQueued { return "queued" + (deployment.Ahead.map { " behind \($0.ID)" } ?? "") }
         let phase = deployment.Phase == "\(StoredDeployment.Phase.rollingBack)" ? "rolling back" : deployment.Phase

@@ -346,9 +346,9 @@ extension CommandFailure {
             ?? CommandFailure("\(error)")
     }
 
-    /// Whether a first report was refused by an older daemon, for an older node, or by a proxy. A user without rights
+    /// Whether deployments were refused by an older daemon, for an older node, or by a proxy. A user without rights
     /// learns more from the refusals of the deployment's own requests.
-    fileprivate var lacksDeployments: Bool { [400, 401, 403, 404, 405, 501].contains(httpStatus) }
+    var lacksDeployments: Bool { [400, 401, 403, 404, 405, 501].contains(httpStatus) }
 
     var deploymentCause: DeploymentCause {
         if isOvertaken { return .superseded }

@@ -8,7 +8,7 @@ struct StackRetry: WaitingCommand {
         commandName: "retry", abstract: "Run the failed last deployment of a stack again",
         discussion: """
             The managers run its plan again, so the compose files are not needed. Services that are already as planned \
-            stay, and the x-pre-deploy of the others runs again. Its --timeout and --on-failure apply as before. If you \
+            stay, and no completed x-pre-deploy runs again. Its --timeout and --on-failure apply as before. If you \
             interrupt this command, the deployment goes on; `stack cancel` stops it.
 
             EXAMPLES
