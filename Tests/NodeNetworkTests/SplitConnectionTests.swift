@@ -56,8 +56,8 @@ import Testing
     @Test func aWindowIsRenewedOnlyForWhatTheLaneTakes() throws {
         send([head(1)] + body(1, frames: 60), from: client)
         #expect(try take(client) == [.window(StreamFrame.defaultWindow, stream: 1)])
-        #expect(connection.wantsInput(of: client, isMemoryScarce: false))
-        #expect(!connection.wantsInput(of: client, isMemoryScarce: true))
+        #expect(connection.wantsInput(of: client, heldBytes: SplitterLimits.scarceBytes))
+        #expect(!connection.wantsInput(of: client, heldBytes: SplitterLimits.totalBytes))
         send(body(1, frames: 8), from: client)
         #expect(try take(client).last == .reset(.flowControl, stream: 1))
         #expect(lanes[0].isClosed && connection.held.requests == 0)
@@ -99,7 +99,7 @@ import Testing
     @Test func anUnreadResponseTimesOutAndAQuietStreamStays() throws {
         send([.settings([.window: 0]), head(1), head(3)], from: client)
         send([head(1)] + body(1, frames: 9), from: lanes[0])
-        #expect(!connection.wantsInput(of: lanes[0], isMemoryScarce: false))
+        #expect(!connection.wantsInput(of: lanes[0], heldBytes: SplitterLimits.scarceBytes))
         for seconds in [0, ProxyLimits.clientSilenceSeconds] { tick(seconds) }
         #expect(lanes.map(\.isClosed) == [true, false])
     }

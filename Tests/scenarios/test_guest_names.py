@@ -19,7 +19,7 @@ class GuestNames(LabCase):
         path = self.write("team.yml", {"services": guests, "networks": {"default": {"external": True, "name": network}}})
         deploy = ("--context", "lab", "stack", "deploy", "-d", "--resolve-image=never", "-c", path, team)
         result = run(self.lab.swarmctl, *deploy, must_succeed=False, **folder)
-        return result.output if result.status else ""
+        return result.stdout if result.returncode else ""
 
     def test_host_names_that_are_only_labels_stay_free(self) -> None:
         labelled, numbered = TASK | {"hostname": "shop"}, TASK | {"hostname": "web{{.Task.Slot}}"}

@@ -23,10 +23,13 @@ final class SplitConnection {
 
     init(now: Instant) { client = .client(now: now) }
 
-    func wantsInput(of link: SplitLink, isMemoryScarce: Bool) -> Bool {
+    /// - Parameter heldBytes: the sum of ``held`` over all connections.
+    func wantsInput(of link: SplitLink, heldBytes: Int) -> Bool {
         guard link.output.count < SplitterLimits.outputBytes else { return false }
-        if link === client { return !isMemoryScarce || held.requests < SplitterLimits.scarceRequestBytes }
-        return link.stream?.response.bytes ?? 0 <= (isMemoryScarce ? 0 : SplitterLimits.responseBytes)
+        let waiting = link === client ? held.requests : link.stream?.response.bytes ?? 0
+        if heldBytes >= SplitterLimits.totalBytes { return waiting == 0 }
+        guard link === client else { return waiting <= SplitterLimits.responseBytes }
+        return heldBytes < SplitterLimits.scarceBytes || waiting <= SplitterLimits.shareBytes
     }
 
     // MARK: Events

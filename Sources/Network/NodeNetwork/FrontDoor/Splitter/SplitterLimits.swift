@@ -12,10 +12,11 @@ enum SplitterLimits {
     static let smallBodyBytes = ProxyLimits.bufferBytes / 2
     /// The part of a response that waits for the client's window.
     static let responseBytes = 128 << 10
-    /// The bytes of all streams together from which on memory is scarce.
-    static let totalBytes = 256 << 20
-    /// While memory is scarce, a client is not read if this much of its requests waits.
-    static let scarceRequestBytes = 64 << 10
+    /// Once all streams together hold this much, a client with more than its share of waiting requests is not read.
+    static let scarceBytes = 256 << 20
+    static let shareBytes = 2 * ProxyLimits.uploadWindowBytes
+    /// From this much on, no peer is read while its earlier data waits.
+    static let totalBytes = 384 << 20
     /// The size of one read, and the output of a socket up to which streams add to it.
     static let batchBytes = 64 << 10
     /// A peer that leaves this much unread is not read either, which limits the answers to its pings.

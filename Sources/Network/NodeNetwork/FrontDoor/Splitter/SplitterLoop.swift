@@ -13,6 +13,7 @@ final class SplitterLoop {
         let link: SplitLink
         let connection: SplitConnection
         var interest: EventQueue.Interest = []
+        var pausedSince: Instant?
 
         init(_ descriptor: consuming OwnedDescriptor, _ link: SplitLink, _ connection: SplitConnection) {
             self.descriptor = descriptor
@@ -32,6 +33,8 @@ final class SplitterLoop {
     private var sockets: [UInt64: Socket] = [:]
     private var buffer = [UInt8](repeating: 0, count: SplitterLimits.batchBytes)
     private var heldBytes = 0
+    /// The most that a tick has seen held since free memory was last returned to the kernel.
+    private var peakBytes = 0
     private var now = Clock.now
 
     init() throws(Errno) {
@@ -75,9 +78,17 @@ final class SplitterLoop {
         if let listener { try events.change(listener.descriptor, token: Self.listenerToken, .readable) }
         for socket in sockets.values where socket.link === socket.connection.client {
             if let drainsAt, now >= drainsAt { socket.connection.drain() }
+            // A client that is not read may have left, which shows only after its data.
+            if let since = socket.pausedSince, now - since >= .seconds(ProxyLimits.clientSilenceSeconds) {
+                socket.connection.onEnd(of: socket.link, .excessive)
+            }
             socket.connection.onTick(now: now)
             settle(socket.connection)
         }
+        peakBytes = max(peakBytes, heldBytes)
+        guard peakBytes - heldBytes > ProxyLimits.spareHeapBytes else { return }
+        CurrentProcess.trimMemory()
+        peakBytes = heldBytes
     }
 
     private func accept() throws(Errno) -> Socket? {
@@ -158,9 +169,10 @@ final class SplitterLoop {
 
     private func watch(_ socket: Socket) throws(Errno) {
         var interest: EventQueue.Interest = socket.link.output.isEmpty ? [] : .writable
-        if socket.connection.wantsInput(of: socket.link, isMemoryScarce: heldBytes >= SplitterLimits.totalBytes) {
+        if socket.connection.wantsInput(of: socket.link, heldBytes: heldBytes) {
             interest.insert(.readable)
         }
+        socket.pausedSince = interest.contains(.readable) ? nil : socket.pausedSince ?? now
         if interest == socket.interest { return }
         // epoll reports a closed peer even without an interest.
         if interest.isEmpty {
