@@ -127,11 +127,13 @@ class TwoArchitectures(BuildCase):
         tolerant = {"update_config": {"failure_action": "continue"}}
         self.refused(stack(tolerant, volumes=["data:/data"], platform="linux/amd64"), "its volumes are on node n2")
         move = ("volume", "move", f"{self.name}_data", "n1")
-        self.assertIn("platforms", self.swarmctl(*move, must_succeed=False).stderr)
-        # The refusal's advice.
+        self.assertIn("unsupported platform", self.swarmctl(*move, must_succeed=False).stderr)
         self.up(stack(volumes=["data:/data"], platform="linux/amd64"), "--detach")
         self.assertEqual(self.places(), ON_ARM)
+        # The refusal's advice.
+        self.up(stack({"replicas": 0}, volumes=["data:/data"], platform="linux/amd64"))
         self.swarmctl(*move)
+        self.up(stack(volumes=["data:/data"], platform="linux/amd64"))
         self.becomes(self.places, ON_X86)
         self.swarmctl("exec", f"{self.web}.1", "ls", "/data/kept")
 
@@ -145,6 +147,22 @@ class TwoArchitectures(BuildCase):
             self.swarmctl("git", "sync", self.name)
             self.becomes(lambda: self.bed.get(f"/stacks/{self.name}/source").get("Deployed", {}).get("Commit"), commit)
             self.assertEqual(self.places(), places)
+
+    def test_hook_of_a_commit_runs_where_its_built_image_does(self) -> None:
+        repository = Repository(self.forge.folder / self.name)
+        shutil.copy(self.image_archive, repository.folder)
+        file = stack(image="tools", platform="linux/arm64")
+        hook = {"x-pre-deploy": {"image": "tools", "command": ["sh", "-c", "test $$NODE = n2"]}}
+        file["services"]["other"] = stack(environment={"NODE": "{{.Node.Hostname}}"}, **hook)["services"]["web"]
+        commit = repository.commit({"Dockerfile": DOCKERFILE, "compose.yml": json.dumps(file)})
+        self.swarmctl("git", "follow", self.name, self.forge.url(self.name))
+        self.becomes(lambda: self.bed.get(f"/stacks/{self.name}/source").get("Deployed", {}).get("Commit"), commit)
+
+    def test_errors_of_the_other_manager_reach_the_client(self) -> None:
+        (self.folder / "large").write_bytes(os.urandom(30 << 20))
+        for line, reason in (("RUN echo $((6 * 7)) faults; false", "42 faults"), ("COPPY a b", "COPPY")):
+            self.write("Dockerfile", DOCKERFILE + line)
+            self.assertIn(reason, self.up(stack(platform="linux/arm64"), must_succeed=False))
 
     def test_earlier_build_of_the_own_manager_does_not_return(self) -> None:
         image = f"{self.name}:1"
