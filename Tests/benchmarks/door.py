@@ -5,8 +5,8 @@ All three proxies run on the only node of a lab, listen in its host's network, a
 answers two bytes. The peers have the smallest configuration that adds X-Forwarded-For and reuses connections. wrk
 (HTTP/1.1) and h2load (HTTP/2 with TLS) keep CONNECTIONS (64) busy for SECONDS (5), in ROUNDS (5) that alternate between
 the proxies. Prints the ranges and medians of the rates, and of each proxy's processor time for a request. Then curl uploads
-by HTTP/2 through a relay that adds DELAY_MS (40), to an ordinary host and to one for gRPC. The front door of the BASELINE
-runs in a second lab.
+by HTTP/2 through a relay that adds DELAY_MS (40), to an ordinary host and to one for gRPC, and h2load calls the latter.
+The front door of the BASELINE runs in a second lab.
 """
 import contextlib
 import json
@@ -103,6 +103,14 @@ def processor_microseconds(lab, pattern):
     return sum(map(int, subprocess.run(command, capture_output=True, check=True).stdout.split())) / 1000
 
 
+def generate(lab, command):
+    """Runs a load generator, and returns its output."""
+    output = subprocess.run(on_node(lab, *command), capture_output=True, text=True, check=True).stdout
+    if re.search(r"Non-2xx|Socket errors|[1-9]\d* (failed|3xx|4xx|5xx)", output):
+        sys.exit(f"door.py: requests to {command[-1]} have failed:\n{output}")
+    return output
+
+
 def load(lab, port, is_tls, pattern):
     """Returns the requests a second, and the microseconds for each of the proxy whose command matches the pattern."""
     before = processor_microseconds(lab, pattern)
@@ -110,9 +118,7 @@ def load(lab, port, is_tls, pattern):
         command = ["h2load", "-t1", f"-c{CONNECTIONS}", f"-D{SECONDS}", f"https://localhost:{port}/"]
     else:
         command = ["wrk", "-t1", f"-c{CONNECTIONS}", f"-d{SECONDS}s", f"http://127.0.0.1:{port}/"]
-    output = subprocess.run(on_node(lab, *command), capture_output=True, text=True, check=True).stdout
-    if re.search(r"Non-2xx|Socket errors|[1-9]\d* (failed|3xx|4xx|5xx)", output):
-        sys.exit(f"door.py: requests to port {port} have failed:\n{output}")
+    output = generate(lab, command)
     requests = int(re.search(r"(\d+) (succeeded|requests in)", output)[1])
     rate = float(re.search(r"([\d.]+) req/s" if is_tls else r"Requests/sec: +([\d.]+)", output)[1])
     return rate, (processor_microseconds(lab, pattern) - before) / requests
@@ -151,6 +157,13 @@ def uploads(lab, work):
         return {protocol: [upload(host) for _ in range(ROUNDS)] for protocol, host in UPLOAD_HOSTS.items()}
 
 
+def small_calls(lab):
+    """Returns the requests a second of each round at the route for gRPC, with eight streams on each connection."""
+    command = ["h2load", "-t1", f"-c{max(1, CONNECTIONS // 8)}", "-m8", f"-D{SECONDS}", "--connect-to=127.0.0.1:443",
+               f"https://{UPLOAD_HOSTS['grpc']}/"]
+    return [float(re.search(r"([\d.]+) req/s", generate(lab, command))[1]) for _ in range(ROUNDS)]
+
+
 def spread(values, digits=0):
     return f"{min(values):,.{digits}f} to {max(values):,.{digits}f} ({median(values):,.{digits}f})"
 
@@ -186,15 +199,18 @@ def main():
                         rates[name][is_tls].append(rate)
                         times[name][is_tls].append(microseconds)
         uploaded = {side.label("front door"): uploads(own, folder) for side, own, folder in zip(sides, labs, works)}
+        called = {side.label("front door"): small_calls(own) for side, own in zip(sides, labs)}
     report("requests a second", rates, lambda own, peer: own / peer)
     report("processor µs a request", times, lambda own, peer: peer / own)
     table([(f"MB/s of an upload at {DELAY_MS} ms", *UPLOAD_HOSTS)]
           + [(name, *(spread(values, 1) for values in both.values())) for name, both in uploaded.items()])
+    table([("small calls a second", "grpc")] + [(name, spread(values)) for name, values in called.items()])
     figures = {f"{title}, {protocol}: {name}": round(median(values), 1)
                for title, found in (("requests/s", rates), ("µs a request", times))
                for name, both in found.items() for protocol, values in zip(PROTOCOLS, both)}
     figures |= {f"upload MB/s, {protocol}: {name}": round(median(values), 1)
                 for name, both in uploaded.items() for protocol, values in both.items()}
+    figures |= {f"calls/s, grpc: {name}": round(median(values), 1) for name, values in called.items()}
     print(json.dumps(figures | compare(sides, figures)))
 
 

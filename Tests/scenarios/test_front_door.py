@@ -22,11 +22,10 @@ ROUTES = [
     {"host": ["site.test", "rated.test", "guarded.test", "once.test"]},
     {"host": "rated.test", "path": "/push", "rate": "10000/s"},
     {"host": "once.test", "path": "/push", "rate": "2/h"},
-    {"host": "open.test"},
-    {"host": "open.test", "path": "/push"},
     {"host": "api.test", "path": "/api"},
     *({"host": "guarded.test", "path": path, "allow": OFFICE} for path in GUARDED),
 ]
+OPEN_ROUTES = [{"host": "tls.test", "certificate": "own"}, {"host": "open.test"}, {"host": "open.test", "path": "/push"}]
 STREAM_ROUTES = [
     {"host": "grpc.test", "certificate": "own"},
     {"host": "h2c.test"},
@@ -60,7 +59,7 @@ class FrontDoor(LabCase):
 
         services = {
             "web": service([route | {"port": HTTP1_PORT} for route in ROUTES]),
-            "tls": service([{"host": "tls.test", "port": HTTP1_PORT, "certificate": "own"}]),
+            "tls": service([route | {"port": HTTP1_PORT} for route in OPEN_ROUTES]),
             "rpc": service([route | {"port": HTTP2_PORT, "protocol": "grpc"} for route in STREAM_ROUTES]),
         }
         stack = cls.bed.work / "door.yml"
