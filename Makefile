@@ -4,6 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
 RELEASE := .build/release
+UNOPTIMIZED := .build/unoptimized
 SWIFT_RELEASE := Tests/scripts/build.sh
 SEEDS ?= 1000
 FIRST ?= 1
@@ -83,8 +84,8 @@ client-deps: test-deps ## Install the third-party programs that `make test-all` 
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/moto.new $(MOTO) && \
 	    mv .build/moto.new .build/moto; }
 
-.PHONY: build
-build: ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf adds line numbers for profiles.
+.PHONY: check-tools
+check-tools:
 	@command -v swift >/dev/null || { \
 	    echo "swift is not in PATH: https://swift.org/install/linux/swiftly has Swift 6.3" >&2; exit 1; }
 	@# Check early: the compiler would report this only minutes later.
@@ -92,6 +93,9 @@ build: ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf
 	    echo "some of these libraries are missing: $(LIBRARIES); on Debian install them with: sudo make deps" >&2; exit 1; }
 	@[ -d /usr/share/nodejs/xterm/lib ] || { \
 	    echo "xterm.js is missing, which the dashboard's shell uses; on Debian install it with: sudo make deps" >&2; exit 1; }
+
+.PHONY: build
+build: check-tools ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf adds line numbers for profiles.
 	$(SWIFT_RELEASE)
 
 .PHONY: build-arm64
@@ -136,12 +140,18 @@ uninstall: ## Stop the node's containers, and remove what `make install` has ins
 	@deploy/activate.sh forget "$(DESTDIR)" "$(PREFIX)"
 
 .PHONY: demo
-demo: deps build ## Start a cluster on this machine and use it, step by step.
-	@LAB_DIR=$(LAB_DIR) deploy/demo.sh $(RELEASE)
+demo: deps check-tools ## Start a cluster on this machine and use it, step by step.
+	@programs=$(RELEASE) option=; \
+	if [ ! -e $(RELEASE)/swarmd ] && [ ! -e "$$(Tests/scripts/cache-folder.sh)/swarm/.build/release/swarmd" ]; then \
+	    echo "Building without optimization, which takes half as long. These programs are slow: 'make build' makes the real ones."; \
+	    programs=$(UNOPTIMIZED) option=--unoptimized; \
+	fi; \
+	$(SWIFT_RELEASE) $$option; \
+	LAB_DIR=$(LAB_DIR) deploy/demo.sh $$programs
 
 .PHONY: demo-down
 demo-down: ## Remove what `make demo` left running.
-	@$(RELEASE)/swarmctl lab down --dir $(LAB_DIR)
+	@programs=$(RELEASE); [ -e $$programs/swarmctl ] || programs=$(UNOPTIMIZED); $$programs/swarmctl lab down --dir $(LAB_DIR)
 
 .PHONY: test
 test: test-deps build ## Run the tests that every change must pass, including those that need root.

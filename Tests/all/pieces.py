@@ -62,6 +62,8 @@ def all_pieces(root: Path) -> list[Piece]:
     kubernetes = f"{INSIDE} Tests/kubernetes/export.py {PROGRAMS} .build/kubernetes/bin"
     machines = f"{INSIDE} Tests/machines/machines.py {PROGRAMS}"
     arm64 = "make --no-print-directory package ARCH=arm64 && Tests/machines/arm64-disk.sh"
+    # A folder of its own spares the cluster of `make demo`.
+    demo = f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/demo.sh"
     return [
         *tests(),
         Piece("promise", f"Tests/scenarios/run.py {PROGRAMS} --promise --lanes=3", 1200),
@@ -99,8 +101,8 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("power", f"{SCRIPTS}/power.sh", 600, ("bench-deps",)),
         Piece("runtimes", runtimes, 300, ("bench-deps",), frozenset({"runtime-bench"})),
         Piece("clone", f"{SCRIPTS}/clone.sh {PROGRAMS}", 90),
-        # A folder of its own spares the cluster of `make demo`.
-        Piece("demo", f"LAB_DIR=/run/swarm-test-all {INSIDE} deploy/demo.sh {PROGRAMS}", 120),
+        Piece("demo", f"{demo} {PROGRAMS}", 120),
+        Piece("demo/unoptimized", f"{SCRIPTS}/build.sh --unoptimized && {demo} .build/unoptimized", 1200),
         Piece("dashboard", dashboard, 300, ("client-deps",)),
         Piece("dashboard/people", f"{INSIDE} Tests/dashboard/people.sh {PROGRAMS}", 200, ("client-deps",)),
     ]
