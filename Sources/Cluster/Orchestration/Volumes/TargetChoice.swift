@@ -74,7 +74,9 @@ struct TargetChoice {
             ranked.append(
                 (node, (handicap(of: node, for: group), candidate.isFailing ? 1 : 0, vacancy, fitness, candidate)))
         }
-        for (node, _) in ranked.sorted(by: { $0.rank < $1.rank })
+        for (node, _) in ranked.sorted(by: {
+            isMutant("FULL_DISK_CHOSEN") ? $0.node.id < $1.node.id : $0.rank < $1.rank
+        })
         where obstacle(to: group, from: source, on: node) == nil {
             // Count the tasks there, so that the next group goes elsewhere.
             for task in group.tasks { round?.expect(task, on: node.id) }

@@ -36,9 +36,10 @@ extension ClusterTables {
             || task.spec.container.hasUnnamedDatabase
             || (users?.services.contains(service.id) ?? handsOnVolumes(service))
         guard isTied, task.slot == 1 || !isMutant("ONLY_FIRST_REPLICA_STICKS") else { return nil }
-        let isBound = !task.isOfJob && !isMutant("BINDING_IGNORED") && !isMutant("VOLUME_LEFT_BEHIND")
+        let isBound = !task.isOfJob && !isMutant("VOLUME_LEFT_BEHIND")
         guard isBound else { return SlotData(home: homeByName(of: task, service, users)) }
         var pass = SlotPass(rule: rule, users: users, node: node)
+        if isMutant("BINDING_IGNORED") { return pass.run([]) }
         return pass.run(service.volumeBindings.filter { $0.slot == task.slot } + proposals)
     }
 }
@@ -182,7 +183,7 @@ private struct SlotPass {
     /// The data that the mount's name stands for by another service's binding, or else by a protected volume's record.
     /// A new user of the name gets the same data, or waits for it too.
     private func recorded(_ mount: Mount, on place: NodeID?) -> VolumeBinding? {
-        guard node == nil, let index = rule.index else { return nil }
+        guard node == nil, !isMutant("BINDING_IGNORED"), let index = rule.index else { return nil }
         let name = rule.name(of: mount, on: place)
         let found = place.flatMap { rule.usable(name, on: $0) }
         let isOwn = found?.volume.usedBy == rule.slotName
