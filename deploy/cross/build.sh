@@ -20,7 +20,10 @@ deploy/cross/toolchain.sh "$cache/arm64/toolchain"
 
 # Unchanged files keep their times, by which SwiftPM decides what to compile.
 copy() { rsync --recursive --copy-links --executability --checksum --delete --mkpath "$@"; }
-copy Package.swift Sources deploy/cross "$mirror/"
+# Package.swift makes imports public for this compiler, which then refuses a mix with narrower ones.
+copy Sources "$cache/arm64/"
+find "$cache/arm64/Sources" -name '*.swift' -exec sed -Ei 's/^(package|internal) import /import /' {} +
+copy Package.swift "$cache/arm64/Sources" deploy/cross "$mirror/"
 copy /usr/share/nodejs/xterm/lib "$root/usr/share/nodejs/xterm/"
 # Fetch outside of the chroot, where git has this machine's settings and certificates.
 PROGRAMS_ONLY=1 swift package --package-path "$mirror" resolve

@@ -14,6 +14,6 @@ extension ClusterTables {
         for spec in revisions(of: .service(service.id)).reversed().flatMap(\.services) {
             earlier += spec.task.container.logins(for: container).filter { !(present + earlier).contains($0) }
         }
-        return present + shared + earlier.prefix(OrchestrationLimits.earlierAccounts)
+        return present + shared + Array(earlier.prefix(OrchestrationLimits.earlierAccounts))
     }
 }

@@ -65,8 +65,10 @@ struct GELFEncoder: LineEncoder {
         guard count <= chunksMax else { return [] }
         let mark = withUnsafeBytes(of: id.bigEndian) { Array($0) }
         return (0..<count).map { index in
-            [0x1e, 0x0f] + mark + [UInt8(index), UInt8(count)]
-                + message[(index * room)..<min(message.count, (index + 1) * room)]
+            var chunk: [UInt8] = [0x1e, 0x0f] + mark
+            chunk += [UInt8(index), UInt8(count)]
+            chunk += message[(index * room)...].prefix(room)
+            return chunk
         }
     }
 

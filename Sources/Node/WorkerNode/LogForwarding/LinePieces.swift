@@ -41,6 +41,6 @@ struct LinePieces {
     /// A line's id: stable across resends, and unique because a container's log timestamps are.
     private func id(of entry: ContainerLogEntry) -> String {
         let time = String(entry.time.nanoseconds, radix: 16)
-        return containerID.prefix(48) + String(repeating: "0", count: max(0, 16 - time.count)) + time
+        return String(containerID.prefix(48)) + String(repeating: "0", count: max(0, 16 - time.count)) + time
     }
 }
