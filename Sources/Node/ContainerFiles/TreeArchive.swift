@@ -163,7 +163,7 @@ struct TreeArchive: ArchiveMaking {
             piece.writeBytes(TarFormat.header(of: LayerEntry(path: mark, .file, status)))
         }
         let names = try folder.descriptor.names()
-        let place = level.place + path.dropFirst(level.prefix.count) + slash
+        let place = level.place + Array(path.dropFirst(level.prefix.count)) + slash
         levels.append(Level(folder: folder, names: names[...], prefix: path + slash, place: place))
     }
 

@@ -43,7 +43,7 @@ enum PrettyInspection {
             let node = try await engine.get(["nodes", try await engine.nodeName(name)], as: Docker.Node.self)
             let row = NodeList.row(node, own: "", tls: nil, forQuiet: true)
             let description = node.Description
-            var lines = [
+            var lines: [(String, String)] = [
                 ("id", node.ID), ("role", node.Spec.Role ?? ""), ("manager", row["ManagerStatus"] ?? ""),
                 (
                     "status",

@@ -80,7 +80,7 @@ struct TaskLogOptions: ParsableArguments {
             hasTime: timestamps, isRaw: isRaw)
         var asked: Set<String> = []
         var hasFailed = false
-        func show(_ frame: LogDemultiplexer.Frame) async throws {
+        nonisolated(nonsending) func show(_ frame: LogDemultiplexer.Frame) async throws {
             // Fetch the names again for a task that was created or placed since the last fetch.
             if !noResolve, let id = printer.unknownID(of: frame), !asked.contains(id) {
                 printer.names.merge(try await names(in: path, query, engine)) { _, new in new }

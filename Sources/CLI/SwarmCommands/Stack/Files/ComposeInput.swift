@@ -35,7 +35,7 @@ struct ComposeInput {
 
     /// Loads the plan, and from then on keeps its decrypted values out of all messages and diffs.
     func plan(stack: String?, _ keyring: Keyring, _ engine: EngineClient) async throws -> StackPlan {
-        func load(translatesGuards: Bool) async throws -> (StackPlan, ClearText) {
+        nonisolated(nonsending) func load(translatesGuards: Bool) async throws -> (StackPlan, ClearText) {
             try await read(keyring, engine, stack: stack) { loader, files throws(ComposeError) in
                 var loader = loader
                 (loader.stack, loader.translatesGuards) = (stack, translatesGuards)
