@@ -86,13 +86,15 @@ class RabbitMQ:
         self.channel = pika.BlockingConnection(pika.URLParameters(address)).channel()
         self.channel.confirm_delivery()
         # Without a type, so that the example's default counts.
-        self.channel.queue_declare("numbers", durable=True)
+        self.queue = self.channel.queue_declare("numbers", durable=True).method
 
     def write(self, number: int) -> None:
         self.channel.basic_publish("", "numbers", str(number), mandatory=True)
 
     def read(self) -> list[object]:
         """Consumes up to its own message, because a queue's count may be stale. Adds what earlier calls got."""
+        if self.queue.consumer_count:
+            raise OSError("an earlier reader is still connected, and may hold messages")
         self.write(last := time.time_ns())
         self.channel.basic_qos(prefetch_count=500)
         with (LEDGER / "received").open("a+", buffering=1) as file:
@@ -101,6 +103,8 @@ class RabbitMQ:
                 self.channel.basic_ack(delivery.delivery_tag)
                 if int(body) == last:
                     break
+            else:
+                raise OSError("the broker cancelled the consumer before the end of the queue")
             self.channel.connection.close()
             file.seek(0)
             return file.read().split()
