@@ -92,7 +92,7 @@ class RabbitMQ:
         self.channel.basic_publish("", "numbers", str(number), mandatory=True)
 
     def read(self) -> list[object]:
-        """Consumes up to its own message, because a queue's count may be stale. Adds what earlier calls got."""
+        """Consumes up to its own message: while a node is lost, a full queue may count 0. Adds earlier calls' reads."""
         if self.queue.consumer_count:
             raise OSError("an earlier reader is still connected, and may hold messages")
         self.write(last := time.time_ns())
