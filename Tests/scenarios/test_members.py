@@ -177,27 +177,43 @@ class Quorums(MemberCase):
     def message(self, key: str) -> str:
         return self.bed.get(f"/services/{self.name}_{key}").get("UpdateStatus", {}).get("Message", "")
 
+    def serving(self) -> int:
+        return sum(len(self.ids(key)) for key in "abc")
+
+    def assert_updated_in_turn(self) -> None:
+        for waiting in (2, 1, 0):
+            self.becomes(lambda: sum("other members of trio" in self.message(key) for key in "abc"), waiting)
+            self.becomes(self.serving, 2)
+            (key,) = [key for key in "abc" if not self.ids(key)]
+            self.becomes(lambda key=key: self.inside(f"{key}.1", "touch /tmp/ready") or len(self.ids(key)), 1)
+
+    def test_members_whose_volumes_get_new_options_stop_one_at_a_time(self) -> None:
+        def file(check: str, size: str) -> dict[str, Any]:
+            options = {"type": "tmpfs", "device": "tmpfs", "o": f"size={size}"}
+            return {
+                "services": {key: member(check, volumes=[f"{key}:/data"], **{"x-quorum": "trio"}) for key in "abc"},
+                "volumes": {key: {"driver_opts": options} for key in "abc"},
+            }
+
+        self.deploy(file("true", "1m"))
+        self.deploy(file("test -e /tmp/ready", "2m"), "--detach")
+        self.assert_updated_in_turn()
+        self.swarmctl("stack", "rm", self.name)
+
     def test_members_that_are_a_service_each_stop_one_at_a_time(self) -> None:
         def file(check: str) -> dict[str, Any]:
             place = {"placement": {"constraints": ["node.role==worker"], "max_replicas_per_node": 1}}
             keys = {"x-quorum": "trio", "x-sticky": True}
             return {"services": {key: member(check, deploy=place, **keys) for key in "abc"}}
 
-        def serving() -> int:
-            return sum(len(self.ids(key)) for key in "abc")
-
         self.deploy(file("true"))
         self.deploy(file("test -e /tmp/ready"), "--detach")
-        for waiting in (2, 1, 0):
-            self.becomes(lambda: sum("other members of trio" in self.message(key) for key in "abc"), waiting)
-            self.becomes(serving, 2)
-            (key,) = [key for key in "abc" if not self.ids(key)]
-            self.becomes(lambda key=key: self.inside(f"{key}.1", "touch /tmp/ready") or len(self.ids(key)), 1)
+        self.assert_updated_in_turn()
 
         self.addCleanup(self.swarmctl, "node", "activate", "n2")
         self.assertRegex(self.swarmctl("node", "drain", "n2").stderr, rf"delayed, .*: {self.name}_a \(1 of 3\)")
         self.becomes(lambda: len(self.bed.get("/containers/json", "n2")), 2)
-        self.assertEqual(serving(), 2)
+        self.assertEqual(self.serving(), 2)
 
     def test_an_update_during_a_drain_warns_or_waits(self) -> None:
         service = f"{self.name}_db"

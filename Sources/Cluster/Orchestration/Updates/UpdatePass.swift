@@ -60,17 +60,17 @@ struct UpdatePass {
         if vacateHomes(&random) { return }
         relievePredecessors()
         finishTransitions(&reach, toleratingFailures: true, keepingFailed: isTooMuch(failures.count))
-        if let task = awaitingMembers { return awaitMembers(for: task) }
+        if let task = awaitingMembers { return awaitMembers(since: task.meta.createdAt) }
         if hasTakenTurn, !service.isRollingBack { return write(.updating, "update in progress") }
         if !awaitsReach { startBatch(&random) }
         completeIfDone()
     }
 
     /// Unlike a drain, an update can be given up, so it pauses at the end of its wait.
-    private mutating func awaitMembers(for task: ClusterTask) {
+    private mutating func awaitMembers(since start: Timestamp) {
         let (kind, limit) = (service.isRollingBack ? "rollback" : "update", DrainDelay.startTimeout)
         let members = "the other members of \(service.spec.memberGroup ?? "")"
-        guard task.meta.createdAt.past(at: now) + limit <= now else {
+        guard start.past(at: now) + limit <= now else {
             return write(.updating, "\(kind) in progress: waiting for \(members), for up to \(limit.inWords)")
         }
         write(
@@ -78,6 +78,20 @@ struct UpdatePass {
             "\(kind) paused, because \(members) were not all ready within \(limit.inWords): bring them back and "
                 + "repeat it, or remove x-quorum (the label \(MemberGroup.label))",
             cause: Cause(UpdateCause.other, subject: ""))
+    }
+
+    /// Whether a member has to wait before it stops without a prepared successor, which would show its claim to the others.
+    private mutating func awaitsTurnWithoutSuccessor() -> Bool {
+        guard service.spec.memberGroup != nil, let budget = service.spec.disruptionBudget else { return false }
+        if tables.absentReplicas(of: service, besides: nil).count >= budget {
+            let steps = progress.slots.flatMap(\.current).map(\.meta.createdAt)
+            awaitMembers(since: steps.reduce(service.update?.startedAt ?? now) { max($0, $1) })
+        } else if batch.count == 0 {
+            // Otherwise this run may have stopped another member, which the tables do not show yet.
+            return false
+        }
+        progress.wake(at: now + OrchestrationLimits.drainBudgetInterval)
+        return true
     }
 
     // MARK: Failure
@@ -274,6 +288,7 @@ struct UpdatePass {
         var note: String?
         if let first = todo.first, let sharing = slotsSharingRedefinedVolume(with: first, among: todo) {
             guard room > 0, spare > 0 || !sharing.contains(where: \.isOutdatedServing) else { return }
+            if sharing.contains(where: \.isOutdatedServing), awaitsTurnWithoutSuccessor() { return }
             for slot in sharing { stopAtOnce(slot, &random) }
             return write(
                 .updating, "update in progress: a node's tasks are stopped first, because a volume has new options")
