@@ -39,6 +39,8 @@ extension Simulation {
             propose(volumeOperation(tables), through: process)
         } else if chance.perMinute(options.listenerOperations, every: Self.interval) {
             propose(listenerOperation(tables), through: process)
+        } else if chance.perMinute(options.quorumOperations, every: Self.interval) {
+            propose(quorumOperation(tables), through: process)
         } else if chance.perMinute(options.operations, every: Self.interval) {
             let (changes, interest) = operation(tables)
             propose(changes, through: process, as: interest)
@@ -199,6 +201,7 @@ extension Simulation {
         }
         if options.limitsReplicas, spec.mode != .global { spec.task.placement.maxReplicasPerNode = 1 }
         if options.volumePercent > 0, chance.percent(options.volumePercent) { giveVolume(to: &spec, tables) }
+        if options.kind == .quorums { makeMember(of: &spec) }
         return Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
     }
 
@@ -223,7 +226,7 @@ extension Simulation {
 
     func workers(_ tables: ClusterTables) -> [Node] { tables.nodes.sorted.filter { !isMachine($0.id) } }
 
-    private func set(_ availability: NodeAvailability, _ node: Node) -> [Change] {
+    func set(_ availability: NodeAvailability, _ node: Node) -> [Change] {
         var node = node
         guard node.spec.availability != availability else { return [] }
         node.spec.availability = availability

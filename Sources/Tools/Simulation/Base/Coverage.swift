@@ -50,7 +50,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case nodeLeft, nodeVacated, lastRefreshFailed, tookOverAfterOrderlyEnd
     case sickNodeAvoided, rejectingNodeAvoided, handedOverBesideFirewall
     case stickyReplicaKeptData, replicaKeptData, replicaLeftData, replicaMoved, replicaTookOver
-    case stickyReplicaKeptAddress, replicaDrainedWithinBudget
+    case stickyReplicaKeptAddress, replicaDrainedWithinBudget, memberDrainedInTurn, memberUpdatedInTurn
     case startedOnOneInstant, anonymousVolumeKeptBesideOthers, volumesMovedTogether, volumesTookOverTogether
     case movedOffFullDisk, fullDiskAvoided, longWaitExplained, takeoverAwaited
     case deploymentEndedWhole, deploymentRolledBack, deploymentTakenOver, deploymentCancelled, deploymentRetried

@@ -125,6 +125,10 @@ public struct SimulationOptions: Sendable {
     /// Deployments of stacks, and changes by hand or cancellations meanwhile, per minute.
     public let deployments: Int
     public let interventions: Int
+    /// Updates of all members of an `x-quorum`, and drains of several nodes, per minute.
+    public let quorumOperations: Int
+    /// The number of those members that may be away at a time.
+    public let quorumBudget: UInt64
 
     public init(seed: UInt64) {
         let chance = Chance(seed: seed)
@@ -145,17 +149,19 @@ public struct SimulationOptions: Sendable {
         let isOfListeners = seed % 24 == 23
         let isOfSickness = seed % 24 == 20
         let isOfStacks = [0, 19].contains(seed % 48)
+        let isOfQuorums = seed % 24 == 9
+        let isLong = isOfListeners || isOfSickness || isOfStacks || isOfQuorums
         managers = chance.pick(isBadDay ? [1, 1, 3] : [1, 2, 3, 3, 3, 3, 3, 4, 5, 5]) ?? 1
         let changesMembership = chance.percent(50) && !isBadDay
         joiners = changesMembership ? chance.pick(1...3) : 0
         promotesLearners = chance.percent(60)
         clients = isBadDay ? 0 : chance.pick(2...6)
         keys = chance.pick(1...4)
-        faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isOfListeners || isOfSickness || isOfStacks ? 2 : 1)
+        faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isLong ? 2 : 1)
         workers =
-            isOfVolumes || limitsReplicas || isOfListeners || isOfSickness || isOfStacks
+            isOfVolumes || limitsReplicas || isLong
             ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
-        services = chance.pick(1...3)
+        services = chance.pick(1...3) + (isOfQuorums ? 1 : 0)
         operations = isOfTakeovers || isOfStacks ? 0 : chance.pick(5...(isOfListeners || isBadDay ? 15 : 60))
         heartbeatSeconds = chance.pick(1...4)
         taskFailuresPerMille = rate(60)
@@ -164,7 +170,7 @@ public struct SimulationOptions: Sendable {
         agentCutOffs = isOfTakeovers ? 0 : rate(8)
         readPercent = chance.pick(20...70)
         thinkMilliseconds =
-            chance.pick(10...400) + (isOfVolumes || isOfListeners || isOfSickness || isOfStacks ? 2_000 : 0)
+            chance.pick(10...400) + (isOfVolumes || isLong ? 2_000 : 0)
         valueBytes = chance.pick(0...200)
         entriesBetweenSnapshots = UInt64(chance.pick(8...150) + (isBadDay ? 100 : 0))
         entriesKeptBehindSnapshot = UInt64(chance.percent(30) ? 0 : chance.pick(0...40))
@@ -204,7 +210,7 @@ public struct SimulationOptions: Sendable {
         spareMachines = replacements > 0 ? chance.pick(0...2) : 0
         snapshotPaceMicroseconds = chance.pick(0...([2_000, 2_000, 400_000, 400_000, 3_000_000][chance.pick(0...4)]))
         networkPercent = rate(60)
-        jobPercent = isOfSickness ? 40 : rate(60)
+        jobPercent = isOfSickness ? 40 : isOfQuorums ? 0 : rate(60)
         volumePercent = isOfSickness ? 0 : rate(60)
         lateWithdrawalPercent = rate(100)
         volumeOperations = isOfVolumes ? chance.pick(6...40) : 0
@@ -220,12 +226,14 @@ public struct SimulationOptions: Sendable {
         clusterRestores = badDayRate(1)
         agentClockErrorSeconds = badDayRate(1_200)
         stubbornPercent = badDayRate(100)
-        sparesManagers = (isBadDay || isOfTakeovers || isOfSickness || isOfStacks) && chance.percent(50)
+        sparesManagers = (isBadDay || isOfTakeovers || isOfSickness || isOfStacks || isOfQuorums) && chance.percent(50)
         ailments = isOfSickness ? chance.pick(4...15) : 0
         mountPercent = hasMounts ? 100 : hasReplicas ? rate(60) : 0
         fullDataDisks = third == nil ? 0 : rate(3)
         deployments = isOfStacks ? chance.pick(6...25) : 0
         interventions = isOfStacks ? rate(20) : 0
+        quorumOperations = isOfQuorums ? chance.pick(6...25) : 0
+        quorumBudget = isOfQuorums && chance.percent(25) ? 2 : 1
     }
 }
 

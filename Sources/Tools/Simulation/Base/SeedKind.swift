@@ -1,12 +1,13 @@
 /// What a run is about.
 public enum SeedKind: String, Sendable {
     case managers, services, volumes, badDay, takeovers, waitingReplicas, closedPorts, sickNodes, replicas, mounts
-    case deployments
+    case deployments, quorums
 }
 
 extension SimulationOptions {
     public var kind: SeedKind {
         if deployments > 0 { return .deployments }
+        if quorumOperations > 0 { return .quorums }
         if hasReplicas { return .replicas }
         if mountPercent > 0 { return .mounts }
         if isBadDay { return .badDay }

@@ -4,7 +4,8 @@ import Orchestration
 import Primitives
 
 /// Checks what the leader decides for replicas with data of their own: a sticky one keeps its address, and drains take
-/// no more of them away than the update's parallelism allows.
+/// no more of them away than the update's parallelism allows. In an `x-quorum`, that limit holds for all loops and
+/// services together.
 struct MemberChecker {
     /// A drain may ignore the budget after 120 s. Clocks that drift or jump by less than the difference do not matter.
     private static let leastDelay = Duration.seconds(100)
@@ -20,6 +21,7 @@ struct MemberChecker {
         _ coverage: CoverageCounter
     ) throws(Violation) {
         if kind == .allocation { try checkAddresses(changes, tables, coverage) }
+        try checkQuorums(changes, of: kind, in: tables, at: now, coverage)
         guard kind == .nodes || kind == .volumes else { return }
         var stopped: Set<TaskSlot> = []
         for task in departures(changes, of: kind, tables) {
@@ -42,6 +44,40 @@ struct MemberChecker {
                     "the drain of node \(node.hostname) stops task \(task.id), and so \(away) of \(replicas) replicas of "
                         + "\(service.spec.name) are away")
             }
+        }
+    }
+
+    private func checkQuorums(
+        _ changes: [Change], of kind: ControlLoopKind, in tables: ClusterTables, at now: Timestamp,
+        _ coverage: CoverageCounter
+    ) throws(Violation) {
+        var stopped: Set<TaskID> = []
+        for case .update(.task(let task), _) in changes where task.desiredState > .running {
+            guard let spec = tables.services[task.serviceID]?.spec, let group = spec.labels[MemberGroup.label],
+                let node = task.nodeID.flatMap({ tables.nodes[$0] })
+            else { continue }
+            let before = absentMembers(of: group, without: stopped, tables)
+            stopped.insert(task.id)
+            let away = absentMembers(of: group, without: stopped, tables)
+            guard away > before else { continue }
+            if away <= Int(spec.update.parallelism) {
+                if kind == .nodes { coverage.note(.memberDrainedInTurn) }
+                if kind == .updates { coverage.note(.memberUpdatedInTurn) }
+            } else if kind != .nodes || now < drainedSince[node.id, default: now] + Self.leastDelay {
+                throw .safety("the loop \(kind) stops task \(task.name), and so \(away) members of a quorum are away")
+            }
+        }
+    }
+
+    private func absentMembers(of group: String, without stopped: Set<TaskID>, _ tables: ClusterTables) -> Int {
+        tables.services.sorted.reduce(0) { count, service in
+            guard service.spec.labels[MemberGroup.label] == group, case .replicated(let replicas) = service.spec.mode
+            else { return count }
+            let serving = tables.tasks(of: service.id).filter { task in
+                task.desiredState <= .running && task.status.isServing && !stopped.contains(task.id)
+                    && task.nodeID.flatMap { tables.nodes[$0] }?.status.state == .ready
+            }
+            return count + max(0, Int(replicas) - Set(serving.map(\.slot)).count)
         }
     }
 
@@ -75,7 +111,8 @@ struct MemberChecker {
             // With start-first, two tasks of a slot run at once.
             guard let spec = tables.services[task.serviceID]?.spec, spec.isSticky, spec.update.order == .stopFirst
             else { continue }
-            for attachment in task.networks {
+            // Peers do not meet in `ingress`, where no address is promised.
+            for attachment in task.networks where tables.networks[attachment.network]?.spec.isIngress != true {
                 let former = tables.tasks(in: TaskSlot(of: task)).flatMap(\.networks)
                     .filter { $0.network == attachment.network }.map(\.address)
                 if former.isEmpty { continue }
