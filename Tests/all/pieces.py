@@ -87,7 +87,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("machines", f"{machines} long", 700),
         # Ten runs in a row, because its faults have been races.
         Piece("machines/tutorial", f"{machines}{' tutorial' * 10}", 900),
-        Piece("machines/release", f"{machines} signed_release", 200, ("package-deps",)),
+        Piece("machines/release", f"{machines} signed_release", 250, ("package-deps",)),
         Piece("arm64", f"{arm64} && {machines} mixed_cluster", 3600, ("arm64-deps",)),
         *benchmarks((root / "Makefile").read_text()),
         Piece("package/files", f"{SCRIPTS}/package.sh files", 300, ("package-deps",)),

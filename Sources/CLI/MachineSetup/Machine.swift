@@ -143,7 +143,8 @@ package struct Machine: Sendable {
             }
             guard upload.status == 0 else { throw CommandFailure("cannot store the package: \(upload.lastWords)") }
         } catch { throw CommandFailure(error, on: name) }
-        let number = try await run(MachineScripts.unpack(package.kind), to: "unpack \(package.name)")
+        let number = try await run(
+            MachineScripts.unpack(package.kind), to: "unpack \(package.name)", seconds: MachineLimits.installSeconds)
         return Int(number).flatMap { MachineArchitecture(elf: $0) }
     }
 }
