@@ -29,6 +29,9 @@ enum FlowTracking {
     private static let folder = "/proc/sys/net/netfilter/nf_conntrack_"
     fileprivate static let liberalPath = folder + "tcp_be_liberal"
 
+    /// Whether the calling thread's namespace is known to have no flow.
+    static var isEmpty: Bool { (try? File.readText(folder + "count"))?.split(separator: "\n") == ["0"] }
+
     /// Applies the settings in the calling thread's namespace. Errors are ignored, so that nothing else fails because
     /// of them.
     static func adapt() {

@@ -229,6 +229,8 @@ final class ServiceTranslator: Sendable {
     }
 
     private func sweep(_ task: TaskID, _ container: Container) throws {
+        // Each dump walks the table of the whole machine, even for an idle container.
+        if FlowTracking.isEmpty { return }
         let former = container.unswept ?? VirtualIPTable()
         var flows = try NetlinkSocket(.netfilter)
         // TCP connections may be numerous, and need sweeping only when a task has exited.
