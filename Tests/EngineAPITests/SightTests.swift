@@ -108,6 +108,15 @@ import Testing
         }
     }
 
+    @Test func aBuilderLearnsTheWholeAuthor() throws {
+        for var caller in TwoTeams.Role.allCases.map(\.caller) {
+            (caller.author.commit, caller.user) = ("abc", nil)
+            let text = try #require(try ForwardedCaller.text(of: caller, isForBuilder: true))
+            #expect(try ForwardedCaller.caller(in: text) == caller)
+            #expect(try (ForwardedCaller.text(of: caller) == nil) == caller.isAdministrator)
+        }
+    }
+
     @Test func clientsCannotNameTheirCaller() async throws {
         try await TwoTeams.serve { teams async throws in
             let text = try #require(try ForwardedCaller.text(of: TwoTeams.Role.deployer.caller))

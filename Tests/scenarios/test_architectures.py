@@ -140,6 +140,7 @@ class TwoArchitectures(BuildCase):
     def test_commits_run_on_either_architecture_under_one_leader(self) -> None:
         repository = Repository(self.forge.folder / self.name)
         shutil.copy(self.image_archive, repository.folder)
+        self.swarmctl("user", "add", self.name, "--view", self.name)
         for node, places in (("n2", ON_ARM), ("n1", ON_X86)):
             file = json.dumps(stack(on(node)))
             commit = repository.commit({"Dockerfile": DOCKERFILE, ".dockerignore": "*.yml", "compose.yml": file})
@@ -147,6 +148,8 @@ class TwoArchitectures(BuildCase):
             self.swarmctl("git", "sync", self.name)
             self.becomes(lambda: self.bed.get(f"/stacks/{self.name}/source").get("Deployed", {}).get("Commit"), commit)
             self.assertEqual(self.places(), places)
+            audited = {it["Action"] for it in self.bed.get("/audit")["Entries"] if it.get("Commit") == commit}
+            self.assertLessEqual({"build", "image push"}, audited)
 
     def test_hook_of_a_commit_runs_where_its_built_image_does(self) -> None:
         repository = Repository(self.forge.folder / self.name)

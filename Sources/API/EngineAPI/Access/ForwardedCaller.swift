@@ -3,8 +3,7 @@ import ClusterModel
 import DockerSchema
 import Primitives
 
-/// The caller of a request that a manager forwards to another node, which applies its rights. Requests of
-/// administrators have none.
+/// The caller of a request that a manager forwards to another node, which applies its rights.
 struct ForwardedCaller: Codable {
     static let header = "X-Swarm-Caller"
 
@@ -12,11 +11,17 @@ struct ForwardedCaller: Codable {
     private var origin: String
     private var deploy: [String]
     private var view: [String]
+    private var commit: String?
+    private var isAdministrator: Bool?
 
-    /// The header's value; nil for an administrator.
-    static func text(of caller: Caller) throws -> String? {
-        guard case .limited(let deploy, let view) = caller.rights else { return nil }
-        let fields = ForwardedCaller(name: caller.author.name, origin: caller.origin, deploy: deploy, view: view)
+    /// The header's value; nil for an administrator, whom a node of 0.5.0 would take for a caller without rights.
+    ///
+    /// - Parameter isForBuilder: also names an administrator and a commit, because the builder records the push.
+    static func text(of caller: Caller, isForBuilder: Bool = false) throws -> String? {
+        guard isForBuilder || !caller.isAdministrator else { return nil }
+        var fields = ForwardedCaller(name: caller.author.name, origin: caller.origin, deploy: [], view: [])
+        if case .limited(let deploy, let view) = caller.rights { (fields.deploy, fields.view) = (deploy, view) }
+        if isForBuilder { (fields.commit, fields.isAdministrator) = (caller.author.commit, caller.isAdministrator) }
         return String(decoding: try DockerJSON.encode(fields), as: UTF8.self).percentEncoded
     }
 
@@ -26,7 +31,9 @@ struct ForwardedCaller: Codable {
         }
         let fields = try DockerJSON.decode(ForwardedCaller.self, from: json.utf8)
         return Caller(
-            author: Author(name: fields.name), rights: .limited(deploy: fields.deploy, view: fields.view),
+            author: Author(name: fields.name, commit: fields.commit ?? ""),
+            rights: fields.isAdministrator == true
+                ? .administrator : .limited(deploy: fields.deploy, view: fields.view),
             origin: fields.origin)
     }
 }

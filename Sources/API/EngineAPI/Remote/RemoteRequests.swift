@@ -113,7 +113,7 @@ final class RemoteRequests: ChannelDuplexHandler {
                         let method = HTTPRequest.Method(head.method.rawValue) ?? .options
                         try await api.authorize(forwarding: method, head.uri, body: body, to: place)
                         await api.record(AuditedCall(method, head.uri, execBody: body), forwardedTo: place)
-                        let caller = try ForwardedCaller.text(of: api.caller)
+                        let caller = try ForwardedCaller.text(of: api.caller, isForBuilder: target.isForBuilder)
                         return RemoteCall(
                             channel: try await port.connect(to: place, on: loop), place: place, caller: caller,
                             isChunked: head.headers.contains(name: "Transfer-Encoding"), target: target)

@@ -40,6 +40,8 @@ struct RemoteTarget: Sendable {
         index = first + 1
     }
 
+    var isForBuilder: Bool { if case .builder = subject { true } else { false } }
+
     /// The id of the exec that the request starts.
     var startedExec: String? {
         guard case .exec(let id) = subject, segments.dropFirst(index + 1) == ["start"] else { return nil }
