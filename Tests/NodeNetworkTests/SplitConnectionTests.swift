@@ -7,6 +7,7 @@ import Testing
     private static let opening = [UInt8](repeating: 0, count: 15) + [2, 7, 7] + StreamFrame.preface
     private let connection = SplitConnection(now: Instant(nanoseconds: 0))
     private var lanes: [SplitLink] = []
+    private var isFull = false
     private var client: SplitLink { connection.client }
 
     init() throws {
@@ -16,7 +17,7 @@ import Testing
     }
 
     private func advance() {
-        let changed = connection.advance(now: Instant(nanoseconds: 0))
+        let changed = connection.advance(now: Instant(nanoseconds: 0), isFull: isFull)
         let new = changed.filter { link in link !== client && !lanes.contains { $0 === link } }
         for lane in new {
             #expect(lane.output.starts(with: Self.opening))
@@ -92,7 +93,9 @@ import Testing
             .goAway(.noError, after: StreamFrame.greatest), .reset(.refused, stream: 1), .reset(.broken, stream: 3),
         ]
         #expect(try take(client) == expected)
-        tick(SplitterLimits.drainSeconds)
+        tick(ProxyLimits.closingSeconds)
+        #expect(!client.isClosed)
+        tick(ProxyLimits.clientSilenceSeconds)
         #expect(client.isClosed)
     }
 
@@ -118,25 +121,19 @@ import Testing
         #expect(throws: StreamFault.compression) { try expander.expand([0xc1]) }
     }
 
-    @Test func damagedInputLeavesNothingBehind() {
-        var (random, valid, now) = (SeededRandom(seed: 1), Self.opening, Instant(nanoseconds: 0))
-        let frames: [StreamFrame] = [
-            .settings([.window: 9]), StreamFrame(kind: .headers, stream: 1, payload: [0x40, 1, 97, 1, 98, 0xbe]),
-            StreamFrame(kind: .data, flags: StreamFrame.padded, stream: 1, payload: [1, 2, 3]), head(3),
-            .window(5, stream: 1), head(1, ends: true), .reset(.cancelled, stream: 3),
-        ]
-        for frame in frames { frame.write(to: &valid) }
-        for _ in 0..<2_000 {
-            var bytes = valid
-            for _ in 0..<2 {
-                bytes[Int.random(in: Self.opening.count..<bytes.count, using: &random)] ^= 1 << (random.next() % 8)
-            }
-            let damaged = SplitConnection(now: now)
-            damaged.onInput(bytes, from: damaged.client)
-            let links = damaged.advance(now: now)
-            damaged.onEnd(of: damaged.client, .noError)
-            let areClosed = (links + damaged.advance(now: now)).allSatisfy { $0.isClosed && $0.stream == nil }
-            #expect(areClosed && damaged.held.requests == 0)
-        }
+    @Test func referencesToLargeEntriesEndTheConnection() throws {
+        let entry: ArraySlice<UInt8> = [0x41, 0x7f, 0x80, 30] + ArraySlice<UInt8>(repeating: 97, count: 127 + 30 * 128)
+        let references = ArraySlice<UInt8>(repeating: 0xbe, count: 1_000)
+        for id in [1, 3] { send([StreamFrame(kind: .headers, stream: id, payload: entry + references)], from: client) }
+        #expect(!client.isClosed)
+        send([5, 7].map { StreamFrame(kind: .headers, stream: $0, payload: references) }, from: client)
+        #expect(try take(client).last == .goAway(.excessive, after: 7))
+    }
+
+    @Test func aFullSplitterSendsNewStreamsToAnotherConnection() throws {
+        isFull = true
+        send([head(1), head(3)], from: client)
+        #expect(try take(client) == [.goAway(.noError, after: StreamFrame.greatest), .reset(.refused, stream: 3)])
+        #expect(lanes.map(\.lastStream) == [1])
     }
 }

@@ -6,7 +6,9 @@ import contextlib
 import http.client
 import json
 import random
+import socket
 import ssl
+import time
 from collections.abc import AsyncIterator
 from pathlib import Path
 from urllib.parse import quote
@@ -158,6 +160,29 @@ class FrontDoor(LabCase):
 
         asyncio.run(call())
 
+    @slow
+    def test_a_slow_download_outlives_a_reload(self) -> None:
+        """The end of the response waits in socket buffers, and the client's window updates must not reset them."""
+        piece, slow_bytes, pause_seconds = http_peers.FRAME_BYTES, 400_000, 0.3
+
+        async def call() -> None:
+            async with self.connect("http", "h2c.test") as connection:
+                connection.writer.transport.max_size = piece
+                connection.writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * piece)
+                stream, missing = connection.request("http", "h2c.test", "/large"), LARGE_BYTES
+                for window in (0, stream):
+                    connection.frame(http_peers.WINDOW_UPDATE, 0, window, LARGE_BYTES.to_bytes(4, "big"))
+                async for chunk in connection.chunks(stream):
+                    if missing == LARGE_BYTES:
+                        self.swarmctl("service", "update", "-d", "--label-add=swarm.http.headers=E: f", "door_tls")
+                        eventually(lambda: self.assertIn("e: f", self.curl("https://tls.test/")))
+                    missing -= len(chunk)
+                    if missing < slow_bytes:
+                        time.sleep(pause_seconds * len(chunk) / piece)
+                self.assertEqual(missing, 0)
+
+        asyncio.run(call())
+
     def splitter(self) -> str:
         return self.on("n1", "sh", "-c", "pgrep --ns $$ --nslist mnt -x swarm-splitter", must_succeed=False).text
 
@@ -259,6 +284,10 @@ class FrontDoor(LabCase):
             self.assertEqual(self.get("open.test", path), (200, path))
         for host, path in (("open.test", "/push/%u002e%u002e/x"), ("guarded.test", "/%6xdmin/"), ("api.test", "/api/%")):
             self.assertEqual(self.get(host, path)[0], 400, path)
+
+    def test_stray_percent_signs_do_not_hide_the_end_of_a_path(self) -> None:
+        paths = ["/push/" + "x" * offset + "%--" * 7000 + "/..%2f..%2fprivate" for offset in range(5)]
+        self.assertEqual([self.get("open.test", path)[0] for path in paths], [400] * 5)
 
     def test_a_path_that_may_mean_any_counts_for_the_rate(self) -> None:
         paths = ["/x/%252e%252e/push", "/files/.%23draft", "/;a%2fb/push", "/x/..%20/push", "/files/a%3Bb%2Fc"]

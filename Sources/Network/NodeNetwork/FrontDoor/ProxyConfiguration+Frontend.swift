@@ -212,8 +212,9 @@ extension ProxyConfiguration {
         add("http-request set-var(txn.lenient) var(txn.host),concat(,txn.path),lower if \(Self.isStrict) \(isPlain)")
     }
 
-    /// The converter that encodes a `%` which begins no escape, not even `%u002e` or `%%32e`. Strict hosts refuse it later.
-    private static let encodingPercentSigns = #"regsub("%(?![0-9a-f]{2}|u|.?%)",%25,gi)"#
+    /// The converter that masks a `%` which begins no escape, not even `%u002e` or `%%32e`. Strict hosts refuse it later.
+    /// The path must not grow, because `regsub` silently cuts off what exceeds a buffer. No route's path has a `*`.
+    private static let maskingPercentSigns = #"regsub("%(?![0-9a-f]{2}|u|.?%)",*,gi)"#
 
     /// Routes by the path as a task would read it, so that no spelling of it avoids a route's login. Clients resolve the
     /// segments `.` and `..` themselves, so no file has such a path.
@@ -221,7 +222,7 @@ extension ProxyConfiguration {
         add(
             #"""
             http-request deny deny_status 400 if \#(Self.isByPath) { path_reg -i '%00|/([.]|%2e){1,2}(/|$)' }
-            http-request set-var(txn.path) 'path,\#(Self.encodingPercentSigns),url_dec,\#
+            http-request set-var(txn.path) 'path,\#(Self.maskingPercentSigns),url_dec,\#
             regsub(";[^/\x5c]*",,g),regsub("[/\x5c]+",/,g),concat(/)' \#
             if \#(Self.isByPath)
             http-request deny deny_status 400 if \#(Self.isByPath) !{ var(txn.path) -m found }

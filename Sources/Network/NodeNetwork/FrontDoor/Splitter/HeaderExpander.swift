@@ -20,6 +20,8 @@ struct HeaderExpander {
     /// The newest entry is the last.
     private var entries: [Entry] = []
     private var leastSize = 0
+    /// The bytes of the fields that may still be expanded. One byte of a block can stand for 16 KiB.
+    var allowance = SplitterLimits.expandedBytes
 
     /// - Returns: nil if the result exceeds ``SplitterLimits/blockBytes``.
     mutating func expand(_ block: ArraySlice<UInt8>) throws(StreamFault) -> [UInt8]? {
@@ -38,6 +40,8 @@ struct HeaderExpander {
                 field = name + (try Self.string(&rest))
                 if isAdded { add(Entry(field: field, nameBytes: name.count)) }
             }
+            allowance -= field.count
+            guard allowance >= 0 else { throw .excessive }
             if result.count <= SplitterLimits.blockBytes { result += field }
         }
         return result.count <= SplitterLimits.blockBytes ? result : nil

@@ -2,7 +2,7 @@ import Primitives
 
 /// Splits a client's HTTP/2 connection into lanes, and renews a stream's window only for data that its lane has taken.
 ///
-/// It does no I/O. The caller reports events, then calls ``advance(now:)``, and makes the sockets follow the links that
+/// It does no I/O. The caller reports events, then calls ``advance(now:isFull:)``, and makes the sockets follow the links that
 /// this returns. One lane always stays open, so that HAProxy's GOAWAY after a reload or a timeout reaches the client.
 final class SplitConnection {
     let client: SplitLink
@@ -18,7 +18,7 @@ final class SplitConnection {
     private var expander = HeaderExpander()
     /// A client that has set the size of its header table expects the next block to confirm a size.
     private var owesTableSize = false
-    /// The bytes that waited in all streams after the last ``advance(now:)``.
+    /// The bytes that waited in all streams after the last ``advance(now:isFull:)``.
     private(set) var held = (requests: 0, responses: 0)
 
     init(now: Instant) { client = .client(now: now) }
@@ -37,12 +37,15 @@ final class SplitConnection {
     func onInput(_ bytes: [UInt8], from link: SplitLink) {
         link.reader.append(bytes)
         onRoom(in: link)
+        expander.allowance = SplitterLimits.expandedBytes
+        let window = client.streamWindow
         do throws(StreamFault) {
             if opening == nil { opening = try readOpening() }
             while opening != nil, let frame = try link.receive() {
                 if link === client { try onClient(frame) } else { onLane(link, frame) }
             }
         } catch { onEnd(of: link, error) }
+        if client.streamWindow > window { streams.values.forEach(enqueue) }
     }
 
     /// Some of the link's output was written.
@@ -83,10 +86,12 @@ final class SplitConnection {
             client.idleSince = now
             return
         }
+        // Megabytes of a response may still be in socket buffers. After a close, the client's next window update would
+        // reset the connection and discard them, so the client closes first.
         let seconds =
             opening == nil
             ? ProxyLimits.headSeconds
-            : client.output.isEmpty ? SplitterLimits.drainSeconds : ProxyLimits.clientSilenceSeconds
+            : client.lastStream == 0 ? SplitterLimits.drainSeconds : ProxyLimits.clientSilenceSeconds
         if now - client.idleSince >= .seconds(seconds) { onEnd(of: client, .noError) }
     }
 
@@ -106,10 +111,7 @@ final class SplitConnection {
 
     private func onClient(_ received: StreamFrame) throws(StreamFault) {
         var frame = received
-        if frame.kind == .settings {
-            if frame.value(of: .tableSize) != nil { owesTableSize = true }
-            if frame.value(of: .window) != nil { streams.values.forEach(enqueue) }
-        }
+        if frame.kind == .settings, frame.value(of: .tableSize) != nil { owesTableSize = true }
         if frame.stream == 0 || frame.kind == .priority { return }
         let isNew = frame.stream > client.lastStream
         if isNew {
@@ -161,14 +163,15 @@ final class SplitConnection {
 
     /// Passes on all that can be. Responses take turns, a frame at a time.
     ///
+    /// - Parameter isFull: refuses the streams that need a new lane. Their client repeats them on a new connection.
     /// - Returns: the links that are new or closed, or whose output or wish for input may have changed.
-    func advance(now: Instant) -> [SplitLink] {
+    func advance(now: Instant, isFull: Bool = false) -> [SplitLink] {
         var turns = exchange(&queue, with: []).filter { streams[$0.id] != nil }
         let all = turns
         for stream in all { stream.isQueued = false }
         while !turns.isEmpty { turns = turns.filter(deliver) }
         for stream in all {
-            if !stream.isStarted { start(stream, now: now) }
+            if !stream.isStarted { start(stream, now: now, isFull: isFull) }
             forward(stream, now: now)
             if stream.lane == nil, stream.response.isEmpty { finish(stream) }
         }
@@ -195,7 +198,11 @@ final class SplitConnection {
         return true
     }
 
-    private func start(_ stream: SplitStream, now: Instant) {
+    private func start(_ stream: SplitStream, now: Instant, isFull: Bool) {
+        if isFull, idleLanes.isEmpty {
+            stream.fault = .refused
+            return drain()
+        }
         let lane = idleLanes.popLast() ?? openLane(now: now)
         (stream.isStarted, stream.lane, lane.stream) = (true, lane, stream)
         lane.lastStream = stream.id

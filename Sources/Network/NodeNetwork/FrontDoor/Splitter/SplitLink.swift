@@ -6,7 +6,7 @@ final class SplitLink {
     var output: [UInt8]
     /// The socket gets one more attempt to write the output.
     var isClosed = false
-    /// Whether the link is among the changes that ``SplitConnection/advance(now:)`` returns next.
+    /// Whether the link is among the changes that ``SplitConnection/advance(now:isFull:)`` returns next.
     var isChanged = false
     /// Whether either side has sent GOAWAY.
     var isDraining = false

@@ -82,7 +82,7 @@ final class SplitStream {
     var blockage = Blockage.impossible
     /// The reset that the client gets after the queued response.
     var fault: StreamFault?
-    /// Whether the stream is waiting for its turn in ``SplitConnection/advance(now:)``.
+    /// Whether the stream is waiting for its turn in ``SplitConnection/advance(now:isFull:)``.
     var isQueued = false
     /// The first tick that found the response waiting since the client last took some of it.
     var unreadSince: Instant?

@@ -6,8 +6,12 @@ enum SplitterLimits {
     static let heldStreams = 2 * streams
     /// HAProxy's connections, including lanes, from which on new ones bypass the splitter.
     static let proxyConnections = 20_000
+    /// The clients and lanes from which on no more are added. The rest of HAProxy's connections is for other hosts.
+    static let sockets = 30_000
     /// An encoded header block, and a frame of HAProxy. HAProxy's own limit is lower.
     static let blockBytes = 2 * ProxyLimits.bufferBytes
+    /// The expanded headers from one read, which limits how long a client can occupy the thread.
+    static let expandedBytes = streams * blockBytes
     /// A request body up to this size fits into HAProxy's buffer, and so cannot block its lane.
     static let smallBodyBytes = ProxyLimits.bufferBytes / 2
     /// The part of a response that waits for the client's window.
@@ -27,7 +31,7 @@ enum SplitterLimits {
     /// The interval at which timeouts are checked.
     static let tickMilliseconds: Int32 = 1_000
     static let idleLaneSeconds = 5
-    /// How long a connection without streams stays open after GOAWAY, for requests that were already under way.
+    /// How long a connection that never had a stream stays open after GOAWAY, for requests under way.
     static let drainSeconds = 2
     /// The time for a successor to listen, and for HAProxy to notice it. Clients are asked to reconnect only then.
     static let handoverSeconds = 5

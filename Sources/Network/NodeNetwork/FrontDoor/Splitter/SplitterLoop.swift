@@ -37,6 +37,8 @@ final class SplitterLoop {
     private var peakBytes = 0
     private var now = Clock.now
 
+    private var isFull: Bool { sockets.count >= SplitterLimits.sockets }
+
     init() throws(Errno) {
         let socket = SharedDescriptor(try Self.open(Self.clientAddress) { bind($0, $1, $2) })
         guard listen(socket.descriptor.number, ProxyLimits.backlog) == 0 else { throw Errno.current }
@@ -99,8 +101,11 @@ final class SplitterLoop {
             if Errno.current != .tryAgain { try events.change(listener.descriptor, token: Self.listenerToken, []) }
             return nil
         }
+        let descriptor = OwnedDescriptor(adopting: number)
+        // This fails HAProxy's health check, so that even a new worker, which has few connections, bypasses the splitter.
+        if isFull { return nil }
         let connection = SplitConnection(now: now)
-        let socket = Socket(OwnedDescriptor(adopting: number), connection.client, connection)
+        let socket = Socket(descriptor, connection.client, connection)
         try socket.descriptor.setNonBlocking()
         sockets[Self.token(of: socket.link)] = socket
         return socket
@@ -121,7 +126,7 @@ final class SplitterLoop {
         var goesOn = true
         while exchange(&goesOn, with: false) {
             heldBytes -= connection.held.requests + connection.held.responses
-            let links = connection.advance(now: now)
+            let links = connection.advance(now: now, isFull: isFull)
             heldBytes += connection.held.requests + connection.held.responses
             for link in links where follow(link, of: connection) { goesOn = true }
         }
