@@ -92,7 +92,7 @@ class RabbitMQ:
         self.channel.basic_publish("", "numbers", str(number), mandatory=True)
 
     def read(self) -> list[object]:
-        """Consumes up to its own message: while a node is lost, a full queue may count 0. Adds earlier calls' reads."""
+        """Consumes up to its own message: while a node is lost, a full queue may count 0. Adds earlier reads."""
         if self.queue.consumer_count:
             raise OSError("an earlier reader is still connected, and may hold messages")
         self.write(last := time.time_ns())
