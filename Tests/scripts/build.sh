@@ -4,7 +4,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 tree=.build folder=.build/release
-[ "$*" != --unoptimized ] || tree=.build/unoptimized folder=.build/unoptimized
+[ "$*" != --unoptimized ] || tree=.build/demo folder=.build/unoptimized
 if [ $# = 0 ] || [ "$*" = --unoptimized ]; then
     export PROGRAMS_ONLY=1
     programs=(swarmd swarmctl container-init)

@@ -11,7 +11,7 @@ options=(-c release --disable-xctest -debug-info-format "${DEBUG_INFO:-none}")
 tree=.build c_level=-O2
 if [ "${1:-}" = --unoptimized ]; then
     shift
-    tree=.build/unoptimized c_level=-O0
+    tree=.build/demo c_level=-O0
     options+=(--scratch-path "$tree" -Xcc "$c_level")
     # Without optimization, the compiler would read each module a second time to write its interface.
     for word in -Onone -assert-config Release -no-emit-module-separately-wmo -Xfrontend -disable-llvm-verify; do
