@@ -69,6 +69,8 @@ ip link set eth0 up
 ip route add default via ${ADDRESS%.*}.1
 mkdir /root/root/.ssh
 echo "ssh-ed25519 $KEY" >/root/root/.ssh/authorized_keys
+# On a whole Debian, kmod-static-nodes.service provides this device.
+mkdir /dev/net && mknod -m 666 /dev/net/tun c 10 200
 mount --move /dev /root/dev
 exec switch_root /root /lib/systemd/systemd --unit=lab.target
 END
