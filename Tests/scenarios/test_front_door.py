@@ -178,7 +178,7 @@ class FrontDoor(LabCase):
                         eventually(lambda: self.assertIn("e: f", self.curl("https://tls.test/")))
                     missing -= len(chunk)
                     if missing < slow_bytes:
-                        time.sleep(pause_seconds * len(chunk) / piece)
+                        time.sleep(pause_seconds * len(chunk) / piece)  # noqa: ASYNC251 (also pauses the socket)
                 self.assertEqual(missing, 0)
 
         asyncio.run(call())
