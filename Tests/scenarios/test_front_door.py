@@ -27,7 +27,11 @@ ROUTES = [
     {"host": "api.test", "path": "/api"},
     *({"host": "guarded.test", "path": path, "allow": OFFICE} for path in GUARDED),
 ]
-OPEN_ROUTES = [{"host": "tls.test", "certificate": "own"}, {"host": "open.test"}, {"host": "open.test", "path": "/push"}]
+OPEN_ROUTES = [
+    {"host": "tls.test", "certificate": "own"},
+    {"host": "open.test"},
+    {"host": "open.test", "path": "/push"},
+]
 STREAM_ROUTES = [
     {"host": "grpc.test", "certificate": "own"},
     {"host": "h2c.test"},
@@ -282,7 +286,8 @@ class FrontDoor(LabCase):
     def test_a_stray_percent_sign_passes_where_no_guard_depends_on_the_path(self) -> None:
         for path in ("/files/100%", "/push/5%off/a%20b"):
             self.assertEqual(self.get("open.test", path), (200, path))
-        for host, path in (("open.test", "/push/%u002e%u002e/x"), ("guarded.test", "/%6xdmin/"), ("api.test", "/api/%")):
+        refused = {"open.test": "/push/%u002e%u002e/x", "guarded.test": "/%6xdmin/", "api.test": "/api/%"}
+        for host, path in refused.items():
             self.assertEqual(self.get(host, path)[0], 400, path)
 
     def test_stray_percent_signs_do_not_hide_the_end_of_a_path(self) -> None:

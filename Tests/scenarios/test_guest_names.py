@@ -16,7 +16,8 @@ class GuestNames(LabCase):
         self.swarmctl("stack", "allow", team, "--network", network)
         folder = {"DOCKER_CONFIG": str(self.folder)}
         run(self.lab.swarmctl, "context", "add", "lab", next(w for w in words if w.startswith("SWMINV-")), **folder)
-        path = self.write("team.yml", {"services": guests, "networks": {"default": {"external": True, "name": network}}})
+        networks = {"default": {"external": True, "name": network}}
+        path = self.write("team.yml", {"services": guests, "networks": networks})
         deploy = ("--context", "lab", "stack", "deploy", "-d", "--resolve-image=never", "-c", path, team)
         result = run(self.lab.swarmctl, *deploy, must_succeed=False, **folder)
         return result.stdout if result.returncode else ""
