@@ -247,6 +247,21 @@ private func mounts(_ name: String) -> [Mount] {
         try expect(image == "other" ? .startsEmpty : .waits(.volumeRenamed))
     }
 
+    @Test(arguments: [0, 1, 2]) mutating func `A renamed service is offered the newest data`(newest: Int) throws {
+        try startAnonymous()
+        let old = try world.stored(db)
+        for number in nodes.indices {
+            var anonymous = volume(number == newest ? moved : first, name: "0a1b")
+            anonymous.service = old.id
+            anonymous.data?.target = "/data"
+            try report(number, [anonymous])
+        }
+        db = try world.service("postgres") { $0.task = old.spec.task }
+        try world.apply([.delete(.service(old.id), version: nil)])
+        try expect(.waits(.volumeRenamed))
+        #expect(try world.stored(db).volumeBindings.map(\.node) == [nodes[newest]])
+    }
+
     @Test mutating func aServiceThatIsRenamedAtZeroReplicasWaitsLater() throws {
         try startAnonymous()
         let old = try world.stored(db)

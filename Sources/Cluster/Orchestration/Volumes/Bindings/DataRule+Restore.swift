@@ -120,7 +120,10 @@ extension DataRule {
                 $0.serviceName != task.serviceName && orphan.volume.usedBy == "\($0.serviceName).\(task.slot)"
                     && $0.spec.stack == task.spec.stack && $0.imageRepository == task.imageRepository
             }
-        }.sorted { $0.volume.name < $1.volume.name }.map { orphan in
+        }.sorted { a, b in
+            // After a restore, a node that is not heard yet may still be listed with a volume that has moved on.
+            (a.volume.name, b.identity.generation, a.node) < (b.volume.name, a.identity.generation, b.node)
+        }.map { orphan in
             var binding = orphan.binding(slot: task.slot, target: orphan.data.target)
             binding.kind = .proposed
             return binding
