@@ -86,6 +86,23 @@ import Testing
         #expect(test.created == ["n1/data-1", "n2/data-2"])
     }
 
+    @Test(arguments: [1, 120]) mutating func `A volume follows a changed constraint as the refusal says`(seconds: Int)
+        throws
+    {
+        let db = try test.deploy { $0.task.placement.constraints = [Constraint(key: .hostname, .equal("n1"))] }
+        try test.update(db) { $0.task.placement.constraints = [Constraint(key: .hostname, .equal("n3"))] }
+        try test.play(for: seconds)
+        #expect(test.refusal { try $0.move(from: 0, to: 2) }.contains("`swarmctl service scale db=0`"))
+        #expect(!test.refusal { try $0.move(from: 0, to: 1) }.contains("scale"))
+        try test.update(db) { $0.mode = .replicated(0) }
+        try test.play()
+        try test.move(from: 0, to: 2)
+        try test.play()
+        try test.update(db) { $0.mode = .replicated(1) }
+        try test.play()
+        #expect(test.places(db) == [2] && test.created == ["n1/data"])
+    }
+
     @Test mutating func anAnonymousVolumeMoves() throws {
         let db = try test.deploy("db", [])
         try test.move("anonymous", from: 0, to: 2)

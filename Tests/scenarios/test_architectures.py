@@ -131,9 +131,10 @@ class TwoArchitectures(BuildCase):
         self.up(stack(volumes=["data:/data"], platform="linux/amd64"), "--detach")
         self.assertEqual(self.places(), ON_ARM)
         # The refusal's advice.
-        self.up(stack({"replicas": 0}, volumes=["data:/data"], platform="linux/amd64"))
+        self.assertIn(f"service scale {self.web}=0", self.swarmctl(*move, must_succeed=False).stderr)
+        self.swarmctl("service", "scale", f"{self.web}=0")
         self.swarmctl(*move)
-        self.up(stack(volumes=["data:/data"], platform="linux/amd64"))
+        self.swarmctl("service", "scale", f"{self.web}=1")
         self.becomes(self.places, ON_X86)
         self.swarmctl("exec", f"{self.web}.1", "ls", "/data/kept")
 

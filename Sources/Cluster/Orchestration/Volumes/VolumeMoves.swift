@@ -73,7 +73,7 @@ public enum VolumeMoves {
             cluster.transfers = cluster.transfers.map { $0.id == other.id ? tables.withdrawn($0, "", at: now) : $0 }
         }
         if let obstacle = group.obstacle ?? choice.obstacle(to: group, from: source, on: target) {
-            throw refuse(obstacle)
+            throw refuse(obstacle + adviceOnFormerVersion(in: group, on: target, tables))
         }
         if let obstacle = rival(of: move, on: target, tables) { throw refuse(obstacle) }
         if let standby, standby.volumes == move.volumes { (move.id, move.sender) = (standby.id, standby.sender) }
@@ -122,6 +122,18 @@ public enum VolumeMoves {
             slots: group.slots,
             dataTime: dataTime)
         return try adding(transfer, to: cluster)
+    }
+
+    /// Says how to move to a node that only a service's new version fits. Its task does not simply follow, because a
+    /// failed update could then not return to the former version.
+    private static func adviceOnFormerVersion(in group: VolumeGroup, on target: Node, _ tables: ClusterTables) -> String
+    {
+        let former = group.tasks.map(tables.withCurrentPlacement).first { task in
+            guard task.slot > 0, let service = tables.services[task.serviceID] else { return false }
+            return !target.satisfies(task.spec.placement) && target.satisfies(service.spec.task.placement)
+        }
+        guard let name = former?.serviceName else { return "" }
+        return "; only its new version can: run `swarmctl service scale \(name)=0`, move the volume, and scale back"
     }
 
     /// Says how to go on without a down node, for a user who has named a target without a complete copy.
