@@ -200,6 +200,26 @@ class Quorums(MemberCase):
         self.assert_updated_in_turn()
         self.swarmctl("stack", "rm", self.name)
 
+    def test_members_do_not_stop_together_to_swap_their_ports(self) -> None:
+        def file(**ports: int) -> dict[str, Any]:
+            quorum = {"x-quorum": "pair"}
+            return {"services": {key: member(hostname=key, ports=[f"{ports[key]}:80"], **quorum) for key in ports}}
+
+        def answers() -> list[str]:
+            address = self.bed.get("/nodes/n1")["Status"]["Addr"]
+            return [self.inside("a.1", f"timeout 2 wget -qO- {address}:{port}") for port in (8081, 8082)]
+
+        self.deploy(file(a=8081, b=8082))
+        before = self.ids("a") | self.ids("b")
+        self.assertIn("a free port first", self.deploy(file(a=8082, b=8081), must_succeed=False).output)
+        self.assertEqual(self.ids("a") | self.ids("b"), before)
+        self.becomes(answers, ["a", "b"])
+        self.deploy(file(a=8081, b=8083))
+        self.deploy(file(a=8082, b=8083))
+        self.deploy(file(a=8082, b=8081))
+        self.becomes(answers, ["b", "a"])
+        self.swarmctl("stack", "rm", self.name)
+
     def test_members_that_are_a_service_each_stop_one_at_a_time(self) -> None:
         def file(check: str) -> dict[str, Any]:
             place = {"placement": {"constraints": ["node.role==worker"], "max_replicas_per_node": 1}}

@@ -121,28 +121,29 @@ enum PublishedPorts {
         return number
     }
 
-    /// Whether the service is in a cycle of services that wait for each other's ports. This is a deadlock as long as
-    /// each keeps its tasks until their successors have a port.
-    static func isInCircle(_ service: Service, _ tables: ClusterTables) -> Bool {
+    /// A cycle of services that wait for each other's ports, beginning with this one. It is a deadlock as long as each
+    /// keeps its tasks until their successors have a port.
+    static func circle(of service: Service, _ tables: ClusterTables) -> [Service]? {
         func waits(_ service: Service) -> Bool { !service.hasChosenPorts }
-        guard waits(service) else { return false }
+        guard waits(service) else { return nil }
         // Each service of a cycle waits, so the tasks of the others do not matter.
         var holders: [ClusterTask] = []
         tables.services.forEachUnordered { other in
             if waits(other) { holders += tables.activeTasks(of: other.id).filter(\.holdsPorts) }
         }
         var seen: Set<ServiceID> = []
-        var waiting = [service]
-        while let next = waiting.popLast() {
+        var waiting = [[service]]
+        holders.sort { $0.id < $1.id }
+        while let path = waiting.popLast(), let next = path.last {
             for task in holders where task.serviceID != next.id && isInTheWay(task, of: next) {
-                if task.serviceID == service.id { return true }
+                if task.serviceID == service.id { return path }
                 guard seen.insert(task.serviceID).inserted, let other = tables.services[task.serviceID],
                     waits(other), !other.isUpdatePaused
                 else { continue }
-                waiting.append(other)
+                waiting.append(path + [other])
             }
         }
-        return false
+        return nil
     }
 
     private static func isInTheWay(_ task: ClusterTask, of service: Service) -> Bool {

@@ -73,10 +73,15 @@ struct UpdatePass {
         guard start.past(at: now) + limit <= now else {
             return write(.updating, "\(kind) in progress: waiting for \(members), for up to \(limit.inWords)")
         }
+        pause(
+            because: "\(members) were not all ready within \(limit.inWords): bring them back and repeat it, or remove "
+                + "x-quorum (the label \(MemberGroup.label))")
+    }
+
+    private mutating func pause(because reason: String) {
         write(
             service.isRollingBack ? .rollbackPaused : .paused,
-            "\(kind) paused, because \(members) were not all ready within \(limit.inWords): bring them back and "
-                + "repeat it, or remove x-quorum (the label \(MemberGroup.label))",
+            "\(service.isRollingBack ? "rollback" : "update") paused, because \(reason)",
             cause: Cause(UpdateCause.other, subject: ""))
     }
 
@@ -268,7 +273,12 @@ struct UpdatePass {
             progress.wake(at: now + OrchestrationLimits.rollbackOrderInterval)
             return write(.updating, "rollback in progress: waiting for service \(other.spec.name)")
         }
-        if PublishedPorts.isInCircle(service, tables) {
+        if let circle = PublishedPorts.circle(of: service, tables) {
+            if let member = circle.first(where: { $0.spec.memberGroup != nil && $0.spec.disruptionBudget != nil }) {
+                return pause(
+                    because: "swapping ports would stop all tasks of \(member.spec.name), which has x-quorum: give one "
+                        + "of the services a free port first")
+            }
             for slot in todo where !batch.isFull { stopAtOnce(slot, &random) }
             return write(
                 .updating,
