@@ -58,9 +58,10 @@ extension StackSource {
     }
 
     /// Refuses new credentials whose request would also reset what is deployed. Clients before 0.6.0 send the default
-    /// for each option that they are not given.
-    public func checkNothingIsReset(by settings: SourceSettings) throws(Failure) {
-        guard let repository, repository.url == settings.URL, settings.Rotate == true || settings.Token != nil
+    /// for each option that they are not given. A script that states all settings repeats the stored token each time.
+    public func checkNothingIsReset(by settings: SourceSettings, storedToken: String?) throws(Failure) {
+        let isNewToken = settings.Token.map { $0 != storedToken ?? "" } ?? false
+        guard let repository, repository.url == settings.URL, settings.Rotate == true || isNewToken
         else { return }
         let resets: [(option: String, isReset: Bool)] = [
             ("--branch", branch != settings.Branch && settings.Branch == SourceSettings.usualBranch),

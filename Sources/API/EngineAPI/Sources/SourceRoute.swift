@@ -190,7 +190,9 @@ extension EngineAPI {
         var removedOfPreviews: [String] = []
         try await changeSource(name) { stored, tables in
             var (source, settings) = (stored ?? StackSource(), settings)
-            if !isComplete { try source.checkNothingIsReset(by: settings) }
+            if !isComplete {
+                try source.checkNothingIsReset(by: settings, storedToken: source.repository?.account?.token)
+            }
             if settings.Token == nil, settings.Username != nil, source.repository?.url == settings.URL {
                 settings.Token = source.repository?.account?.token
             }
