@@ -134,6 +134,7 @@ extension EngineAPI {
         warnings += try check(spec, try write.ports.applied(for: spec, to: tables, now: now))
         warnings += try OwnCertificate.check(spec, in: tables, now: now)
         warnings += Confinement.warnings(ofJoining: spec, former: former, in: tables)
+        warnings += Confinement.warnings(ofHiddenReplicasNear: spec, in: tables)
         return write
     }
 

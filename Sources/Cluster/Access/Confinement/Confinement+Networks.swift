@@ -84,6 +84,28 @@ extension Confinement {
         }
     }
 
+    /// Warns both sides if one stack's alias hides the host name of a replica in the network of another.
+    public static func warnings(ofHiddenReplicasNear spec: ServiceSpec, in tables: ClusterTables) -> [String] {
+        spec.task.networks.compactMap { tables.networks[$0.network] }.flatMap { network -> [String] in
+            let owners = [nil, network.spec.labels[ClusterTask.stackLabel]]
+            let own = owners.contains(spec.stack) ? spec.numberedHostnames : []
+            if own.isEmpty, owners.contains(spec.stack) { return [] }
+            var texts: [String] = []
+            tables.services.forEachUnordered { service in
+                let (host, guest) = own.isEmpty ? (service.spec, spec) : (spec, service.spec)
+                guard owners.contains(host.stack), host.stack != guest.stack, host.memberGroup == nil,
+                    host.task.networks.contains(where: { $0.network == network.id })
+                else { return }
+                let replicas = own.isEmpty ? host.numberedHostnames : own
+                texts += guest.aliases(in: network.id).filter(replicas.contains).map {
+                    "in the network \(network.spec.name), the name \($0) leads to the service \(guest.name), and not to "
+                        + "the replica of \(host.name) with that host name: rename one of them"
+                }
+            }
+            return texts.sorted()
+        }
+    }
+
     /// The service's aliases and host name in the network that need an exception which the stack lacks.
     private func unfreeNames(of spec: ServiceSpec, in network: Network, taken: Set<String>) -> [String] {
         let attachments = spec.task.networks.filter { $0.network == network.id }
@@ -95,8 +117,9 @@ extension Confinement {
                 && !taken.contains { name.mayEqual(TaskText(exactly: $0)) }
         }
         // An alias wins over a host name even in that name's own stack, whose replicas call each other by theirs.
-        let replicas = residents(of: network).filter { !TaskText($0.task.container.hostname, of: $0).isExact }
-            .flatMap(\.replicaHostnames)
+        // A service keeps an alias that it has, because the refusal of its update would not give the name back.
+        let replicas = Set(residents(of: network).flatMap(\.numberedHostnames))
+            .subtracting(tables.service(named: spec.name)?.spec.aliases(in: network.id) ?? [])
         var found = attachments.flatMap(\.aliases).filter { alias in
             let isOwn = owns(network) || prefix + alias == spec.name || alias.hasPrefix(prefix)
             return !isOwn || !isFree(TaskText(exactly: alias)) || replicas.contains(alias.lowercased())
@@ -144,5 +167,17 @@ extension Confinement {
             for attachment in node.attachments where attachment.network == network.id { names += attachment.names }
         }
         return names.isEmpty ? nil : Set(names.map { $0.lowercased() })
+    }
+}
+
+extension ServiceSpec {
+    /// Empty if all replicas have the same host name.
+    fileprivate var numberedHostnames: [String] {
+        TaskText(task.container.hostname, of: self).isExact ? [] : replicaHostnames
+    }
+
+    /// In lower case.
+    fileprivate func aliases(in network: NetworkID) -> [String] {
+        task.networks.filter { $0.network == network }.flatMap(\.aliases).map { $0.lowercased() }
     }
 }
