@@ -146,6 +146,9 @@ public struct ComposeLoader: Sendable {
         var diagnostics = reader.diagnostics
         let disabled = try Profiles.apply(activeProfiles, to: &root, asked: profiles, &diagnostics)
         diagnostics.unsetVariables(in: root, path: "")
+        if checkout != nil {
+            diagnostics.noteDefaults(inCommandsOf: root) { reader.environments[$0.file] ?? environment }
+        }
         return Project(
             root: Field(root: root), folder: folder, environments: reader.environments, disabled: disabled,
             diagnostics: diagnostics)

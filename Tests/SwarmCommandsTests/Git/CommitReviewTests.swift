@@ -37,7 +37,7 @@ import Testing
         CommitLosses(
             plan: new, running: specs(old), committed: isTakeover ? nil : specs(old),
             baseline: isTakeover ? CommitBaseline() : baseline(after: old), procedures: old.services.map(\.procedure)
-        ).all { _ in true }
+        ).all { _ in true }.filter(\.holds)
     }
 
     // MARK: Holding
@@ -47,7 +47,8 @@ import Testing
         ("environment: {A: 'db://u:${PW}@h'}", true), ("command: 'serve --password ${PW}'", true),
         ("healthcheck: {test: 'ping -a ${PW}'}", true), ("labels: ['key=${PW}']", true), ("user: '${PW}'", true),
         ("volumes: ['/srv/${PW}/db:/db']", true), ("environment: {A: '${PW:-}'}", false),
-        ("environment: {A: '${PW:-changeme}'}", false), ("env_file: [{path: .env, required: false}]", true),
+        ("environment: {A: '${PW:-changeme}'}", false), ("env_file: [{path: .env, required: false}]", false),
+        ("command: 'a --pw=${PW:-changeme} b'", false), ("x-pre-deploy: [a, '${PW:-changeme}']", false),
         ("x-pre-deploy: {command: a, environment: {A: 'u:${PW}'}}", true), ("x-pre-deploy: 'a ${PW}'", true),
     ])
     func aMissingVariableHoldsATakeoverAndUnlessOptionalALaterCommit(settings: String, isRequired: Bool) throws {
@@ -89,13 +90,13 @@ import Testing
     }
 
     @Test(arguments: ["environment: {A: '${PW:-changeme}'}", "profiles: [prod]"])
-    func aRemovedDotEnvHoldsAndARemovedLineDoesNot(settings: String) throws {
+    func aRemovedDotEnvWarnsAndARemovedLineDoesNot(settings: String) throws {
         let (old, new) = (try plan(settings, [".env": "PW=hunter2\nCOMPOSE_PROFILES=prod"]), try plan(settings))
         #expect(losses(old, new, isTakeover: true).count == 1)
         var later = CommitLosses(plan: new, running: specs(old), committed: specs(old), baseline: baseline(after: old))
         #expect(later.all { _ in true } == [])
         later.hasDotEnv = false
-        #expect(later.all { _ in true }.count == 1)
+        #expect(later.all { _ in true }.map(\.holds) == [false])
         later.baseline.UnsetVariables = CommitLosses.inputs(of: old, dotEnv: ["OTHER"])
         #expect(later.all { _ in true } == [])
         let many = Set((0...CommitLimits.listedVariables).map { "V\($0)" })

@@ -168,7 +168,9 @@ enum Merging {
             if let index = scalar.text.firstIndex(where: { separators.contains($0) }) {
                 entry.key = String(scalar.text[..<index])
                 let value = String(scalar.text[scalar.text.index(after: index)...])
-                entry.value.content = .scalar(Element.Scalar(text: value, isPlain: false, unset: scalar.unset))
+                let written = scalar.written.map { String($0.trimmingPrefix(scalar.text[...index])) }
+                entry.value.content = .scalar(
+                    Element.Scalar(text: value, isPlain: false, unset: scalar.unset, writtenInList: written))
             }
             if let index = positions[entry.key] {
                 entries[index] = entry

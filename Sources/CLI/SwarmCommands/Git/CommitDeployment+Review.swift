@@ -77,7 +77,7 @@ extension CommitDeployment {
             plan: review.plan, running: review.running, committed: review.committed,
             baseline: job.Baseline ?? CommitBaseline(), procedures: procedures, hasDotEnv: review.hasDotEnv
         ).all(holdsData: review.holdsData)
-        guard let baseline = job.Baseline, baseline.Approved != commit.id, !losses.isEmpty else {
+        guard let baseline = job.Baseline, baseline.Approved != commit.id, losses.contains(where: \.holds) else {
             for loss in losses { Console.warning("deployed although \(loss.summary)") }
             return
         }

@@ -1,3 +1,4 @@
+import Access
 import ClusterModel
 import Compose
 import DockerSchema
@@ -11,6 +12,8 @@ struct CommitLosses {
         var summary: String
         /// The cause and the remedy.
         var detail: String
+        /// False if the commit asks for it: it deletes the env file that gave the value, and its files allow for that.
+        var holds = true
     }
 
     var plan: StackPlan
@@ -53,7 +56,8 @@ struct CommitLosses {
             return cutSettings(of: service, old) + reinterpretedLines(of: service, old)
                 + Self.replacedBinds(of: service, old).filter(holdsData).map { Self.loss(of: $0, in: service) }
         }
-        return (losses + cutPayloads + disabledServices).filter { seen.insert($0.summary).inserted }
+        let found = losses + cutPayloads + disabledServices
+        return (found.filter(\.holds) + found.filter { !$0.holds }).filter { seen.insert($0.summary).inserted }
     }
 
     private var pruned: [Docker.ServiceSpec] {
@@ -112,7 +116,10 @@ struct CommitLosses {
             guard let missing = plan.missingValues.first(where: { $0.path == path }), hasLostSource(missing) else {
                 return nil
             }
-            return Loss(summary: "service \(name) would be removed, as no profile is active", detail: missing.detail)
+            let isByHand = committed?.contains { $0.Name == name } == false
+            return Loss(
+                summary: "service \(name) would be removed, as no profile is active", detail: missing.detail,
+                holds: isTakeover || isByHand)
         }
     }
 
@@ -154,10 +161,37 @@ struct CommitLosses {
                 let (before, after) = (old[field] ?? "", new[field] ?? "")
                 let isByHand = deployed.map { $0[field] != before }
                 guard loses(before, to: after, of: field, by: missing, isByHand: isByHand) else { return nil }
+                // A list of a hook's variables has their names in its scalars.
+                let key = field.trimmingPrefix(setting).dropFirst() + "="
+                let defaults = missingValues.filter { $0.path == missing.path }
+                if missing.pattern != nil, !Self.differ("\(key)\(before)", "\(key)\(after)", onlyIn: defaults) {
+                    return nil
+                }
                 let effect = after.isEmpty ? "become empty" : missing.id == nil ? "get its default" : "be cut"
-                return Loss(summary: "\(field) of service \(service.spec.name) would \(effect)", detail: missing.detail)
+                return Loss(
+                    summary: "\(field) of service \(service.spec.name) would \(effect)", detail: missing.detail,
+                    holds: missing.id != nil || isTakeover || isByHand == true)
             }
         }
+    }
+
+    /// Whether the running command is the new one with other values in place of its defaults. Any other difference is
+    /// the commit's own.
+    private static func differ(_ old: String, _ new: String, onlyIn defaults: [MissingValue]) -> Bool {
+        // A command is split into a list in JSON after its variables are replaced.
+        func bare(_ text: String) -> String {
+            text.replacing("\\n", with: "").filter { !$0.isWhitespace && !",'\"\\".contains($0) }
+        }
+        var pattern = bare(new)
+        for value in defaults.sorted(by: { $0.text.count > $1.text.count }) {
+            guard let wild = value.pattern else { continue }
+            if !bare(value.text).isEmpty {
+                pattern = pattern.replacing(bare(value.text), with: bare(wild))
+            } else if bare(old).includesInOrder(bare(new)) {
+                return true
+            }
+        }
+        return Rights.pattern(pattern, matches: bare(old))
     }
 
     /// - Parameter isByHand: whether the running value differs from the deployed commit's; nil if that is not known.
