@@ -430,7 +430,10 @@ let shells: [Target] = [
     module("CConformances"),
     program(
         "swarmctl", ["RootCommand", "COlderGlibc", "CConformances"], linking: .staticSwift, exportsSymbols: false,
-        wrapping: ["swift_conformsToProtocol", "swift_conformsToProtocolWithExecutionContext"]),
+        wrapping: [
+            "swift_conformsToProtocol", "swift_conformsToProtocolCommon",
+            "swift_conformsToProtocolWithExecutionContext",
+        ]),
     // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
     tests(
         "SwarmCommands",

@@ -1,8 +1,8 @@
 // An index of the program's protocol conformances. Swift's runtime scans all 14,000 records for each new pair of type and
 // protocol, which is a third of a short command's time.
 //
-// The linker's --wrap sends the runtime's lookups here. The index answers only for structs and enums that have no record
-// for the protocol, or a single unconditional one; the runtime answers the rest. All Swift code must be linked statically.
+// The linker's --wrap sends the runtime's lookups here. The index answers only for types that inherit nothing and have no
+// record for the protocol, or a single unconditional one; the runtime answers the rest. All Swift code must be linked statically.
 // The layouts are those of Swift's stable ABI, and Tests/scripts/conformances.py compares the answers with the runtime's.
 #include <stdbool.h>
 #include <stdint.h>
@@ -14,16 +14,23 @@ struct conformance {
     uint32_t flags;
 };
 
-struct value_metadata {
+struct metadata {
     uintptr_t kind;
-    // A type's descriptor begins with its flags.
-    const uint32_t *descriptor;
+};
+
+struct descriptor {
+    uint32_t flags;
+    int32_t parent, name, accessor, fields;
+    // Only classes have this field. It is 0 for a root class.
+    int32_t superclass;
 };
 
 enum {
+    KIND_CLASS = 0,
     KIND_STRUCT = 0x200,
     KIND_ENUM = 0x201,
     KIND_OPTIONAL = 0x202,
+    KIND_EXISTENTIAL = 0x303,
     // Types imported from C lack this flag: they have several descriptors, which the runtime compares by name.
     DESCRIPTOR_IS_UNIQUE = 1 << 6,
     TYPE_IS_INDIRECT = 1 << 3,
@@ -36,6 +43,7 @@ enum {
 };
 
 extern const int32_t __start_swift5_protocol_conformances[], __stop_swift5_protocol_conformances[];
+const struct descriptor *swift_getTypeContextDescriptor(const struct metadata *);
 const void *swift_getWitnessTable(const struct conformance *, const void *type, const void *const *conditions);
 const void *__real_swift_conformsToProtocol(const void *type, const void *protocol);
 const void *__real_swift_conformsToProtocolWithExecutionContext(const void *type, const void *protocol, void *context);
@@ -86,15 +94,26 @@ __attribute__((constructor)) static void build_index(void) {
     slots = table;
 }
 
-// Returns false if the runtime must answer. Otherwise sets the witness table, or NULL if the type does not conform.
-static bool look_up(const struct value_metadata *type, const void *protocol, const void **witnesses) {
+// Returns the descriptor that every record which applies to the type must name, or NULL if there may be several.
+static const void *sole_descriptor(const struct metadata *type, const void *protocol) {
+    // An existential conforms only if its protocol conforms to itself, as Error does.
+    if (type->kind == KIND_EXISTENTIAL) return protocol;
     bool is_value = type->kind == KIND_STRUCT || type->kind == KIND_ENUM || type->kind == KIND_OPTIONAL;
-    if (!slots || !is_value || !(*type->descriptor & DESCRIPTOR_IS_UNIQUE)) return false;
+    if (!is_value && type->kind != KIND_CLASS) return NULL;
+    const struct descriptor *descriptor = swift_getTypeContextDescriptor(type);
+    if (!descriptor || !(descriptor->flags & DESCRIPTOR_IS_UNIQUE)) return NULL;
+    return is_value || !descriptor->superclass ? descriptor : NULL;
+}
+
+// Returns false if the runtime must answer. Otherwise sets the witness table, or NULL if the type does not conform.
+static bool look_up(const struct metadata *type, const void *protocol, const void **witnesses) {
+    const void *descriptor = sole_descriptor(type, protocol);
+    if (!slots || !descriptor) return false;
     const struct conformance *match = NULL;
-    for (size_t slot = first_slot(type->descriptor, protocol); slots[slot]; slot = (slot + 1) & slot_mask) {
+    for (size_t slot = first_slot(descriptor, protocol); slots[slot]; slot = (slot + 1) & slot_mask) {
         const struct conformance *found = record(slots[slot]);
-        if (type_of(found) != type->descriptor || protocol_of(found) != protocol) continue;
-        if (match || found->flags & ~PLAIN_FLAGS) return false;
+        if (type_of(found) != descriptor || protocol_of(found) != protocol) continue;
+        if (match || found->flags & ~PLAIN_FLAGS || type->kind == KIND_EXISTENTIAL) return false;
         match = found;
     }
     *witnesses = match ? swift_getWitnessTable(match, type, NULL) : NULL;
@@ -104,6 +123,11 @@ static bool look_up(const struct value_metadata *type, const void *protocol, con
 const void *__wrap_swift_conformsToProtocol(const void *type, const void *protocol) {
     const void *witnesses;
     return look_up(type, protocol, &witnesses) ? witnesses : __real_swift_conformsToProtocol(type, protocol);
+}
+
+// The runtime uses this name for the same function when it resolves an associated type.
+const void *__wrap_swift_conformsToProtocolCommon(const void *type, const void *protocol) {
+    return __wrap_swift_conformsToProtocol(type, protocol);
 }
 
 const void *__wrap_swift_conformsToProtocolWithExecutionContext(const void *type, const void *protocol, void *context) {
