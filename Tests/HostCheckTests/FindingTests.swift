@@ -24,6 +24,8 @@ import Testing
             ("problem kernel", { $0.kernel = KernelVersion(5, 10) }),
             ("problem modules", { $0.missingParts = [.masquerade] }),
             ("warning modules", { $0.hasLostModules = true }),
+            ("warning modules", { $0.hasTUNDevice = false }),
+            ("problem modules", { ($0.hasTUNDevice, $0.missingParts) = (false, [.tun]) }),
             ("problem cgroups", { $0.cgroups = .none }),
             ("warning cgroups", { $0.cgroups = .version1(controllers: ["cpu", "pids"]) }),
             ("note apparmor", { $0.appArmor = .off }), ("warning apparmor", { $0.appArmor = .withoutParser }),

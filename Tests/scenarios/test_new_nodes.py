@@ -34,6 +34,21 @@ class NewNodes(Rejoining, LabCase):
         self.assertRegex(self.join_again().stderr, "(?s)haproxy has the version 2.4.*restic has the version 0.12")
         self.assertNotIn("haproxy", self.join_again("--no-check").stderr)
 
+    def test_missing_tun_device_is_named_with_its_remedy(self) -> None:
+        self.on("n2", "mount", "-t", "tmpfs", "tmpfs", "/dev/net")
+        self.addCleanup(self.on, "n2", "umount", "--lazy", "/dev/net")
+        advice = "(?s)/dev/net/tun.*modprobe tun"
+        self.swarmctl("network", "create", "--driver", "overlay", self.name)
+        options = ("--name", self.name, "--network", self.name, "--constraint", "node.hostname==n2", "--init")
+        self.swarmctl("service", "create", "--detach", *options, IMAGE, "sleep", "600")
+        self.addCleanup(self.swarmctl, "service", "rm", self.name)
+        eventually(lambda: self.assertRegex(self.swarmctl("service", "ps", "--no-trunc", self.name).stdout, advice))
+        self.assertRegex(self.on("n2", "swarmctl", "check", must_succeed=False).output, advice)
+
+        self.on("n2", "mknod", "/dev/net/tun", "c", "10", "200")
+        self.assertNotRegex(self.on("n2", "swarmctl", "check", must_succeed=False).output, advice)
+        eventually(lambda: self.assertIn("running", [task["Status"]["State"] for task in self.tasks(self.name)]))
+
     def test_traffic_that_is_lost_in_either_direction_is_named(self) -> None:
         # The rules are on the other node, so only a measurement finds them.
         for hook in ("input", "output"):

@@ -9,6 +9,8 @@ public struct HostReadings: Hashable, Sendable {
     public var missingParts: [KernelPart] = []
     /// The kernel supports modules, but those of its release are missing, because it was upgraded since boot.
     public var hasLostModules = false
+    /// Whether /dev/net/tun exists. A container may lack it although the kernel has the module.
+    public var hasTUNDevice = true
     public var cgroups = Cgroups.version2(controllers: ["cpu", "cpuset", "io", "memory", "pids"])
     public var appArmor = AppArmor.usable
     /// The kind of container that the host itself runs in, such as `lxc`.

@@ -24,6 +24,16 @@ extension HostReadings {
         }
     }
 
+    /// A warning, because a problem would stop `init` on a machine that needs no overlay network.
+    var deviceFindings: [Finding] {
+        if hasTUNDevice || missingParts.contains(.tun) { return [] }
+        return [
+            Finding(
+                .modules, .warning, "/dev/net/tun is missing: overlay networks do not work",
+                "Run `modprobe tun`. If this machine is a container, let its host pass that device in.")
+        ]
+    }
+
     var cgroupFindings: [Finding] {
         let controllers: Set<String>
         switch cgroups {

@@ -52,6 +52,7 @@ struct HostReader {
                     !known.contains(part.rawValue) && !File.exists("/sys/module/\(part.rawValue)")
                 }
         }
+        host.hasTUNDevice = File.exists("/dev/net/tun")
         host.cgroups = HostReader.cgroups()
         let hasParser = ["/usr/sbin", "/sbin", "/usr/bin"].contains { File.exists($0 + "/apparmor_parser") }
         host.appArmor = !File.exists("/sys/kernel/security/apparmor") ? .off : hasParser ? .usable : .withoutParser

@@ -1,4 +1,5 @@
 import CLinux
+import Glibc
 public import Primitives
 
 /// Opening the TAP interfaces that a `Dataplane` serves.
@@ -15,6 +16,13 @@ public enum TAPDevice {
         name: String, persistent: Bool = false, hasQueues: Bool = false
     ) throws(Failure) -> Int32 {
         let descriptor = overlay_tap_open(name, hasQueues ? 1 : 0)
+        // The device's file is missing, its driver is missing, or a container's host forbids it.
+        if [ENOENT, ENODEV, ENXIO, EPERM, EACCES].contains(-descriptor) {
+            let cause = Dataplane.failure("opening TAP interface \(name) through /dev/net/tun", descriptor).message
+            throw Failure(
+                .unavailable,
+                "\(cause): run `modprobe tun` on this node, or if it is a container, let its host pass that device in")
+        }
         guard descriptor >= 0 else { throw Dataplane.failure("opening TAP interface \(name)", descriptor) }
         let status = overlay_tap_persist(descriptor, persistent ? 1 : 0)
         guard status >= 0 else {
