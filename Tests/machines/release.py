@@ -17,18 +17,20 @@ PROJECT = {
     ".dockerignore": "unwanted\n",
     "unwanted": "",
     ".env": "PORT=8080\n",
+    "shipped/file": "",
     "web.env": "WORD=word\n",
     "compose.yml": """services:
   web:
     build: .
     init: true
     env_file: web.env
+    volumes: ["./shipped:/shipped:ro"]
     ports: ["${PORT}:80"]
     command:
       - sh
       - -c
       - |
-        echo "$$BUILT,$$WORD,$$(ls /context/unwanted)." | tr '\\r' R >/www/index.html
+        echo "$$BUILT,$$WORD,$$(ls /shipped),$$(ls /context/unwanted)." | tr '\\r' R >/www/index.html
         exec httpd -f -h /www
 """,
 }
@@ -113,16 +115,41 @@ def installations(debian, other):
         )
 
 
+def absolute_paths(home, type_in):
+    """Moves the key to where ssh finds it only by IdentityFile, in a file that it finds only by Include."""
+    type_in("cd ~/.ssh && mkdir 'my keys' && mv id_ed25519 'my keys/prod'")
+    settings = (home / ".ssh/config").read_text()
+
+    def configure(included, key):
+        (home / ".ssh/config").write_text(f"{settings}Include {included}\n", newline="\r\n")
+        (home / ".ssh/more").write_text(f"IdentityFile={key}\n", newline="\r\n")
+
+    # PowerShell's function passes such a home.
+    windows = r"""docker() { command docker "${@/#LAPTOP_HOME=*/'LAPTOP_HOME=C:\Users\Ann (2)'}"; }"""
+    for included, key in [
+        ('"c:/users/ann (2)/.ssh/more"', r'"C:\Users\Ann (2)\.ssh\my keys\prod"'),
+        (r"~\.ssh\more", r'"C:\\Users\\Ann (2)\\.ssh\\my keys\\prod"'),
+    ]:
+        configure(included, key)
+        type_in(f"{windows}; swarmctl service ls")
+    configure("/home/ann/.ssh/more", '"/old/home/ann/.ssh/my keys/prod"')
+    assert "no such identity: /old/home/ann/" in type_in("! swarmctl service ls 2>&1")
+    configure("/home/ann/.ssh/more", r"/home/ann/.ssh/my\ keys/prod")
+    type_in("swarmctl service ls")
+
+
 def client_image(manager, laptop):
     """Uses the manual's shell function, with files as Windows has them. swarmd stands in for Docker Desktop."""
     lab, home = laptop.lab, path_on(laptop, "/home/ann")
-    files = {f"my projects/shop/{name}": text for name, text in PROJECT.items()}
+    # Docker's -v splits at colons, and its --mount at commas outside of quotes.
+    project = 'my projects: "new", old/shop'
+    files = {f"{project}/{name}": text for name, text in PROJECT.items()}
     files[".ssh/id_ed25519"] = (lab.folder / "key").read_text()
     files[".ssh/config"] = f"Host prod\nHostName {manager.address}\nUseKeychain yes\nStrictHostKeyChecking accept-new\n"
     for name, text in files.items():
         (home / name).parent.mkdir(parents=True, exist_ok=True)
         (home / name).write_text(text, newline="\r\n")
-    run("deploy/examples/web/image.sh", home / "my projects/shop")
+    run("deploy/examples/web/image.sh", home / project)
     shutil.copy(shutil.which("docker"), home)
     function = re.search(r"```sh\n(.*?)```", Path("docs/start/laptops.md").read_text(), re.DOTALL)[1]
     laptop.sh("chmod -R 777 /home/ann && chown -R admin /home/ann")
@@ -133,9 +160,9 @@ def client_image(manager, laptop):
 
     type_in("docker load -i /var/release/swarmctl-image-*.tgz")
     type_in("swarmctl context create prod --host ssh://root@prod && swarmctl context use prod")
-    type_in("swarmctl stack deploy -c compose.yml")
+    type_in("swarmctl stack deploy --ship-files -c compose.yml")
     page = wait_for("the site", lambda: manager.attempt("curl -fsS http://127.0.0.1:8080/").stdout)
-    assert page == "built,word,.\n", repr(page)
+    assert page == "built,word,file,.\n", repr(page)
     # A file outside of the project would vanish with the container.
     type_in("swarmctl image save -o kept.tar shop-web && test -s kept.tar && ! swarmctl image save -o ../lost shop-web")
 
@@ -144,6 +171,8 @@ def client_image(manager, laptop):
     type_in("COMPOSE_PROJECT_NAME=other swarmctl stack diff -c compose.yml | grep other_web")
     type_in("printf 'IgnoreUnknown Newer\\nNewer yes\\n' >>~/.ssh/config && swarmctl service ls")
     type_in("ln -s ../link ~/.ssh/linked && swarmctl --version 2>&1 | grep 'linked is a link' && rm ~/.ssh/linked")
+
+    absolute_paths(home, type_in)
 
     # From here on, the host's key must come from the volume.
     type_in("sed -i s/accept-new/yes/ ~/.ssh/config")
