@@ -12,11 +12,7 @@ SETTINGS = {
     "env": ("Variables", "MODE=live", {"MODE": "live"}, {}),
     "host-name": ("Host", "shop.test", "shop.test", None),
     "interval": ("Interval", "90500ms", "90500ms", None),
-    "notify": (
-        "Notify",
-        *[f"http://{LabCase.host_address}:8090/notices/private"] * 2,
-        None,
-    ),
+    "notify": ("Notify", *[f"http://{LabCase.host_address}:8090/notices/private"] * 2, None),
     "preview-domain": ("PreviewDomain", "try.test", "try.test", None),
     "preview-limit": ("PreviewLimit", "7", 7, 5),
     "previews": ("Previews", "try/*", ["try/*"], []),
@@ -24,16 +20,8 @@ SETTINGS = {
 
 
 def compose(environment: dict[str, str], **sections: object) -> str:
-    web = {
-        "image": IMAGE,
-        "command": "sleep 999",
-        "environment": environment,
-        "stop_signal": "KILL",
-    }
-    return json.dumps(
-        {"services": {"web": web | {"deploy": {"update_config": {"monitor": "1s"}}}}}
-        | sections
-    )
+    web = {"image": IMAGE, "command": "sleep 999", "environment": environment, "stop_signal": "KILL"}
+    return json.dumps({"services": {"web": web | {"deploy": {"update_config": {"monitor": "1s"}}}}} | sections)
 
 
 class GitCase(LabCase):
@@ -51,22 +39,13 @@ class GitCase(LabCase):
 
     def await_commit(self, commit: str, stack: str = "") -> None:
         def state() -> object:
-            views = [
-                view
-                for view in self.bed.get("/sources")
-                if view["Stack"] == (stack or self.name)
-            ]
-            return [
-                (view["State"], view.get("Why"), view.get("Deployed", {}).get("Commit"))
-                for view in views
-            ]
+            views = [view for view in self.bed.get("/sources") if view["Stack"] == (stack or self.name)]
+            return [(view["State"], view.get("Why"), view.get("Deployed", {}).get("Commit")) for view in views]
 
         self.becomes(state, [("deployed", None, commit)])
 
     def environment(self, stack: str) -> list[str]:
-        return self.bed.get(f"/services/{stack}_web")["Spec"]["TaskTemplate"][
-            "ContainerSpec"
-        ]["Env"]
+        return self.bed.get(f"/services/{stack}_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"]
 
 
 class Following(GitCase):
@@ -75,49 +54,26 @@ class Following(GitCase):
     def test_each_setting_is_kept_printed_and_removable(self) -> None:
         url = self.forge.url(self.name)
         self.follow(url, *(f"--{name}={row[1]}" for name, row in SETTINGS.items()))
-        expected = {"URL": url} | {
-            field: stored for field, _, stored, _ in SETTINGS.values()
-        }
+        expected = {"URL": url} | {field: stored for field, _, stored, _ in SETTINGS.values()}
         printed = self.follow(url, "--rotate")
         self.assertEqual(self.source()["Settings"], expected)
         self.assertNotIn("private", printed)
         for name, (field, value, _, default) in SETTINGS.items():
             self.assertIn(f"  {name}: {value.removesuffix('notices/private')}", printed)
             self.assertNotIn(f"  {name}:", self.follow("--unset", name))
-            expected |= {field: default} | (
-                {"PreviewLimit": None} if name == "previews" else {}
-            )
-            self.assertEqual(
-                self.source()["Settings"],
-                {key: it for key, it in expected.items() if it is not None},
-            )
+            expected |= {field: default} | ({"PreviewLimit": None} if name == "previews" else {})
+            self.assertEqual(self.source()["Settings"], {key: it for key, it in expected.items() if it is not None})
 
     def test_variables_change_one_by_one(self) -> None:
-        self.follow(
-            self.forge.url(self.name),
-            "-e",
-            "A=1",
-            "-e",
-            "B=2",
-            "-e",
-            "PASSWORD=hunter2",
-        )
+        self.follow(self.forge.url(self.name), "-e", "A=1", "-e", "B=2", "-e", "PASSWORD=hunter2")
         self.assertIn("env: PASSWORD=***", self.follow("-e", "A=3", "--env-rm", "B"))
-        self.assertEqual(
-            self.source()["Settings"]["Variables"], {"A": "3", "PASSWORD": "hunter2"}
-        )
-        self.assertIn(
-            "leave one out",
-            self.follow("--branch=a", "--unset=branch", must_succeed=False),
-        )
+        self.assertEqual(self.source()["Settings"]["Variables"], {"A": "3", "PASSWORD": "hunter2"})
+        self.assertIn("leave one out", self.follow("--branch=a", "--unset=branch", must_succeed=False))
 
     def test_credentials_and_trust_stay_with_their_address(self) -> None:
         def stored() -> list[str]:
             view = self.source()
-            found = [
-                view.get("TokenUser"),
-                *map(view["Settings"].get, ["Authorities", "KnownHosts"]),
-            ]
+            found = [view.get("TokenUser"), *map(view["Settings"].get, ["Authorities", "KnownHosts"])]
             return [text for text in found if text]
 
         web, file = self.forge.url(self.name), self.write("trust", "ann")
@@ -138,26 +94,11 @@ class Following(GitCase):
             self.assertNotEqual(self.source().get("DeployKey"), key)
 
     def test_new_token_deploys_the_same_branch_and_files(self) -> None:
-        repository, url = (
-            Repository(self.forge.folder / self.name),
-            self.forge.url(self.name, "private"),
-        )
-        commit = repository.commit(
-            {
-                "compose.yml": compose({"MODE": "test"}),
-                "prod.yml": compose({"MODE": "$MODE"}),
-            }
-        )
+        repository, url = Repository(self.forge.folder / self.name), self.forge.url(self.name, "private")
+        commit = repository.commit({"compose.yml": compose({"MODE": "test"}), "prod.yml": compose({"MODE": "$MODE"})})
         repository.git("branch", "release")
         repository.commit({"README": "newer"})
-        options = [
-            "--branch=release",
-            "-c",
-            "prod.yml",
-            "-e",
-            "MODE=live",
-            "--username=ann",
-        ]
+        options = ["--branch=release", "-c", "prod.yml", "-e", "MODE=live", "--username=ann"]
         self.follow(url, *options, "--token-stdin", input="expired")
         self.assertIn("username: ann", self.follow(url, "--token-stdin", input=TOKEN))
         self.assertEqual(self.source()["TokenUser"], "ann")
@@ -165,75 +106,43 @@ class Following(GitCase):
         self.await_commit(commit)
         self.assertEqual(self.environment(self.name), ["MODE=live"])
         # The request of `git follow --rotate` in 0.5.0.
-        bare = {
-            "URL": url,
-            "Branch": "main",
-            "Files": [],
-            "Variables": {},
-            "Previews": [],
-            "Rotate": True,
-        }
+        bare = {"URL": url, "Branch": "main", "Files": [], "Variables": {}, "Previews": [], "Rotate": True}
         for request in (bare, bare | {"Rotate": False, "Token": "newer"}):
-            with self.assertRaisesRegex(
-                Exception, "would also reset --branch, --compose-file, --env"
-            ):
+            with self.assertRaisesRegex(Exception, "would also reset --branch, --compose-file, --env"):
                 self.bed.call("PUT", f"/stacks/{self.name}/source", request)
 
     def test_repeating_all_settings_rotates_as_before(self) -> None:
         self.follow(self.forge.url(self.name), "--branch=release", "-c", "prod.yml")
         before = self.source()
-        after = self.bed.call(
-            "PUT", f"/stacks/{self.name}/source", before["Settings"] | {"Rotate": True}
-        )
+        after = self.bed.call("PUT", f"/stacks/{self.name}/source", before["Settings"] | {"Rotate": True})
         self.assertEqual(after["Settings"], before["Settings"])
         self.assertNotEqual(after["Webhook"], before["Webhook"])
 
     def test_script_that_repeats_its_token_removes_a_variable(self) -> None:
         path = f"/stacks/{self.name}/source"
-        settings = {
-            "URL": self.forge.url(self.name, "private"),
-            "Branch": "main",
-            "Token": TOKEN,
-        }
+        settings = {"URL": self.forge.url(self.name, "private"), "Branch": "main", "Token": TOKEN}
         self.bed.call("PUT", path, settings | {"Variables": {"DEBUG": "1"}})
-        self.assertEqual(
-            self.bed.call("PUT", path, settings)["Settings"]["Variables"], {}
-        )
+        self.assertEqual(self.bed.call("PUT", path, settings)["Settings"]["Variables"], {})
 
     def test_commit_prunes_only_what_deployments_made(self) -> None:
         def names(kind: str) -> list[str]:
-            return sorted(
-                item["Spec"]["Name"]
-                for item in self.bed.get(f"/{kind}s", filters={"label": [label]})
-            )
+            return sorted(item["Spec"]["Name"] for item in self.bed.get(f"/{kind}s", filters={"label": [label]}))
 
-        repository, label = (
-            Repository(self.forge.folder / self.name),
-            f"com.docker.stack.namespace={self.name}",
-        )
+        repository, label = Repository(self.forge.folder / self.name), f"com.docker.stack.namespace={self.name}"
         by_hand = [f"{self.name}_key", f"{self.name}_key-20260101"]
         for kind in ("secret", "config"):
             for name in by_hand:
-                self.swarmctl(
-                    kind, "create", "--label", label, name, "-", input="prepared"
-                )
-        made = {
-            "key": {"content": "a"},
-            "form": {"content": "b", "template_driver": "golang"},
-        }
+                self.swarmctl(kind, "create", "--label", label, name, "-", input="prepared")
+        made = {"key": {"content": "a"}, "form": {"content": "b", "template_driver": "golang"}}
         made["fixed"] = {"content": "c", "name": f"{self.name}_fixed"}
-        commit = repository.commit(
-            {"compose.yml": compose({}, secrets=made, configs=made)}
-        )
+        commit = repository.commit({"compose.yml": compose({}, secrets=made, configs=made)})
         self.follow(self.forge.url(self.name), "--interval=1s")
         self.await_commit(commit)
         self.assertEqual([len(names("secret")), len(names("config"))], [5, 5])
         self.await_commit(repository.commit({"compose.yml": compose({})}))
         self.assertEqual([names("secret"), names("config")], [by_hand, by_hand])
 
-    def test_preview_takes_the_files_beside_its_compose_file_and_at_the_top(
-        self,
-    ) -> None:
+    def test_preview_takes_the_files_beside_its_compose_file_and_at_the_top(self) -> None:
         repository = Repository(self.forge.folder / self.name)
         commit = repository.commit(
             {
@@ -243,19 +152,12 @@ class Following(GitCase):
             }
         )
         repository.git("branch", "try")
-        options = [
-            "-c",
-            "apps/shop/compose.yml",
-            "--previews=try",
-            "--preview-domain=a.test",
-        ]
+        options = ["-c", "apps/shop/compose.yml", "--previews=try", "--preview-domain=a.test"]
         self.follow(self.forge.url(self.name), *options)
         self.await_commit(commit)
         self.await_commit(commit, f"{self.name}--try")
         self.assertEqual(self.environment(self.name), ["DB=live", "MAIL=live"])
-        self.assertEqual(
-            self.environment(f"{self.name}--try"), ["DB=beside", "MAIL=top"]
-        )
+        self.assertEqual(self.environment(f"{self.name}--try"), ["DB=beside", "MAIL=top"])
 
 
 class Commits(GitCase):
@@ -272,30 +174,15 @@ class Commits(GitCase):
     def spec(self) -> dict:
         return self.bed.get(f"/services/{self.name}_web")["Spec"]
 
-    def test_commit_that_would_empty_a_password_waits_for_its_value_or_an_approval(
-        self,
-    ) -> None:
-        repository, file = (
-            Repository(self.forge.folder / self.name),
-            compose({"JWT": "${JWT}"}),
-        )
+    def test_commit_that_would_empty_a_password_waits_for_its_value_or_an_approval(self) -> None:
+        repository, file = Repository(self.forge.folder / self.name), compose({"JWT": "${JWT}"})
         variables = self.write("variables", "JWT=hunter2-long\n")
-        self.swarmctl(
-            "stack",
-            "deploy",
-            "-c",
-            self.write("compose.yml", file),
-            "--env-file",
-            variables,
-            self.name,
-        )
+        self.swarmctl("stack", "deploy", "-c", self.write("compose.yml", file), "--env-file", variables, self.name)
         commit = repository.commit({"compose.yml": file})
         self.follow(self.forge.url(self.name), "--interval=1s")
         # Clients before 0.6.0 cannot read the state `held`.
         self.assertEqual(self.await_hold(commit)["State"], "failed")
-        self.assertRegex(
-            self.swarmctl("git", "ls").output, f"{self.name} .* held .*environment.JWT"
-        )
+        self.assertRegex(self.swarmctl("git", "ls").output, f"{self.name} .* held .*environment.JWT")
         self.assertEqual(self.environment(self.name), ["JWT=hunter2-long"])
         self.follow("--env-file", variables)
         self.await_commit(commit)
@@ -303,21 +190,15 @@ class Commits(GitCase):
 
         misspelt = repository.commit({"compose.yml": compose({"JWT": "${JTW}"})})
         self.assertNotIn("hunter2", self.await_hold(misspelt)["Why"])
-        refusal = self.swarmctl(
-            "stack", "approve", self.name, commit, must_succeed=False
-        ).output
+        refusal = self.swarmctl("stack", "approve", self.name, commit, must_succeed=False).output
         self.assertIn(f"the held commit is {misspelt[:7]}", refusal)
         self.swarmctl("stack", "approve", self.name, misspelt[:7])
         self.await_commit(misspelt)
         self.assertEqual(self.environment(self.name), ["JWT="])
         self.assertIn("JTW is not set", self.source()["Deployed"]["Warnings"][0])
-        self.assertRegex(
-            self.swarmctl("git", "ls").output, f"{self.name} .* deployed .*2 warnings"
-        )
+        self.assertRegex(self.swarmctl("git", "ls").output, f"{self.name} .* deployed .*2 warnings")
 
-    def test_unrelated_commit_does_nothing_unless_asked_or_the_stack_is_gone(
-        self,
-    ) -> None:
+    def test_unrelated_commit_does_nothing_unless_asked_or_the_stack_is_gone(self) -> None:
         def replicas() -> int:
             return self.spec()["Mode"]["Replicated"]["Replicas"]
 
@@ -338,86 +219,30 @@ class Commits(GitCase):
         self.assertEqual(replicas(), 1)
 
     def test_dockerfile_keeps_its_variables_and_secrets(self) -> None:
-        repository, secret = (
-            Repository(self.forge.folder / self.name),
-            f"{self.name}_key",
-        )
-        dockerfile = (
-            f'FROM {IMAGE}\nCOPY version /\nSTOPSIGNAL SIGKILL\nCMD ["sleep", "999"]\n'
-        )
-        commit = repository.commit(
-            {"Dockerfile": dockerfile, "version": "1", ".env": "GONE=1\n"}
-        )
+        repository, secret = Repository(self.forge.folder / self.name), f"{self.name}_key"
+        dockerfile = f'FROM {IMAGE}\nCOPY version /\nSTOPSIGNAL SIGKILL\nCMD ["sleep", "999"]\n'
+        commit = repository.commit({"Dockerfile": dockerfile, "version": "1", ".env": "GONE=1\n"})
         self.follow(self.forge.url(self.name), "--interval=1s", "-e", "FOLLOW=1")
         self.await_commit(commit)
-        self.swarmctl(
-            "secret",
-            "create",
-            "--label",
-            f"com.docker.stack.namespace={self.name}",
-            secret,
-            "-",
-            input="a",
-        )
-        self.swarmctl(
-            "service",
-            "update",
-            "-d",
-            "--env-add=HAND=1",
-            "--secret-add",
-            secret,
-            f"{self.name}_web",
-        )
+        self.swarmctl("secret", "create", "--label", f"com.docker.stack.namespace={self.name}", secret, "-", input="a")
+        self.swarmctl("service", "update", "-d", "--env-add=HAND=1", "--secret-add", secret, f"{self.name}_web")
         self.await_commit(repository.commit({"version": "2", ".env": ""}))
         self.assertEqual(self.environment(self.name), ["FOLLOW=1", "HAND=1"])
-        self.assertEqual(
-            self.spec()["TaskTemplate"]["ContainerSpec"]["Secrets"][0]["SecretName"],
-            secret,
-        )
+        self.assertEqual(self.spec()["TaskTemplate"]["ContainerSpec"]["Secrets"][0]["SecretName"], secret)
 
     def test_preview_gets_only_the_variables_and_secrets_that_are_named(self) -> None:
-        repository, secret = (
-            Repository(self.forge.folder / self.name),
-            f"{self.name}_key",
-        )
-        self.swarmctl(
-            "secret",
-            "create",
-            "--label",
-            f"com.docker.stack.namespace={self.name}",
-            secret,
-            "-",
-            input="a",
-        )
-        file = json.loads(
-            compose(
-                {"A": "${A:-}", "B": "${B:-}"}, secrets={secret: {"external": True}}
-            )
-        )
+        repository, secret = Repository(self.forge.folder / self.name), f"{self.name}_key"
+        self.swarmctl("secret", "create", "--label", f"com.docker.stack.namespace={self.name}", secret, "-", input="a")
+        file = json.loads(compose({"A": "${A:-}", "B": "${B:-}"}, secrets={secret: {"external": True}}))
         file["services"]["web"]["secrets"] = [secret]
-        commit, preview = (
-            repository.commit({"compose.yml": json.dumps(file)}),
-            f"{self.name}--try",
-        )
+        commit, preview = repository.commit({"compose.yml": json.dumps(file)}), f"{self.name}--try"
         repository.git("branch", "try")
 
         def given() -> object:
-            container = self.bed.get(f"/services/{preview}_web")["Spec"][
-                "TaskTemplate"
-            ]["ContainerSpec"]
-            return container["Env"], [
-                use["SecretName"] for use in container.get("Secrets") or []
-            ]
+            container = self.bed.get(f"/services/{preview}_web")["Spec"]["TaskTemplate"]["ContainerSpec"]
+            return container["Env"], [use["SecretName"] for use in container.get("Secrets") or []]
 
-        self.follow(
-            self.forge.url(self.name),
-            "-e",
-            "A=1",
-            "-e",
-            "B=2",
-            "--previews=try",
-            "--preview-domain=b.test",
-        )
+        self.follow(self.forge.url(self.name), "-e", "A=1", "-e", "B=2", "--previews=try", "--preview-domain=b.test")
         self.await_commit(commit, preview)
         self.assertEqual(given(), (["A=", "B="], []))
         self.follow("--preview-env=A", "--preview-secret", secret)
@@ -429,18 +254,12 @@ class Commits(GitCase):
     def test_mend_takes_over_from_a_commit_whose_task_never_gets_healthy(self) -> None:
         def file(version: str, check: str) -> dict[str, str]:
             content = json.loads(compose({"V": version}))
-            content["services"]["web"]["healthcheck"] = {
-                "test": check,
-                "interval": "1s",
-                "start_period": "1h",
-            }
+            content["services"]["web"]["healthcheck"] = {"test": check, "interval": "1s", "start_period": "1h"}
             return {"compose.yml": json.dumps(content)}
 
         repository = Repository(self.forge.folder / self.name)
         commit = repository.commit(file("1", "true"))
-        self.follow(
-            self.forge.url(self.name), "--interval=1s", "-e", "SWARM_DEPLOY_TIMEOUT=25m"
-        )
+        self.follow(self.forge.url(self.name), "--interval=1s", "-e", "SWARM_DEPLOY_TIMEOUT=25m")
         self.await_commit(commit)
         repository.commit(file("2", "false"))
         self.becomes(lambda: self.environment(self.name), ["V=2"])
