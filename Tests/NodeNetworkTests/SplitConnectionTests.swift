@@ -64,6 +64,17 @@ import Testing
         #expect(lanes[0].isClosed && connection.held.requests == 0)
     }
 
+    @Test func aLanesOutputCountsAsHeld() throws {
+        send([head(1)] + body(1, frames: 3), from: client)
+        _ = try take(client)
+        let bytes = connection.recount()
+        #expect(connection.held.requests == 0 && bytes > 3 * StreamFrame.payloadBytes)
+        #expect(!connection.wantsInput(of: client, heldBytes: SplitterLimits.totalBytes))
+        _ = try take(lanes[0])
+        #expect(connection.recount() == -bytes)
+        #expect(connection.wantsInput(of: client, heldBytes: SplitterLimits.totalBytes))
+    }
+
     @Test func aLaneIsReusedOnlyOnceItsRequestWasRead() throws {
         send([head(1)] + body(1, frames: 2) + [head(1, ends: true)], from: client)
         send([head(1, ends: true)], from: lanes[0])

@@ -20,13 +20,24 @@ final class SplitConnection {
     private var owesTableSize = false
     /// The bytes that waited in all streams after the last ``advance(now:isFull:)``.
     private(set) var held = (requests: 0, responses: 0)
+    private var countedBytes = 0
+    private var resetsLeft = SplitterLimits.resetBurst
+
+    private var waitingRequestBytes: Int { lanes.reduce(held.requests) { $0 + $1.output.count } }
 
     init(now: Instant) { client = .client(now: now) }
 
-    /// - Parameter heldBytes: the sum of ``held`` over all connections.
+    /// Returns the growth of the data in streams and outputs since the last call.
+    func recount() -> Int {
+        let bytes = client.isClosed ? 0 : waitingRequestBytes + held.responses + client.output.count
+        return bytes - exchange(&countedBytes, with: bytes)
+    }
+
+    /// - Parameter heldBytes: the sum of ``recount()`` over all connections.
     func wantsInput(of link: SplitLink, heldBytes: Int) -> Bool {
         guard link.output.count < SplitterLimits.outputBytes else { return false }
-        let waiting = link === client ? held.requests : link.stream?.response.bytes ?? 0
+        if link === client, resetsLeft <= 0 { return false }
+        let waiting = link === client ? waitingRequestBytes + client.output.count : link.stream?.response.bytes ?? 0
         if heldBytes >= SplitterLimits.totalBytes { return waiting == 0 }
         guard link === client else { return waiting <= SplitterLimits.responseBytes }
         return heldBytes < SplitterLimits.scarceBytes || waiting <= SplitterLimits.shareBytes
@@ -73,6 +84,7 @@ final class SplitConnection {
     }
 
     func onTick(now: Instant) {
+        resetsLeft = min(resetsLeft + SplitterLimits.resetsPerTick, SplitterLimits.resetBurst)
         for lane in idleLanes where lanes.count > 1 && now - lane.idleSince >= .seconds(SplitterLimits.idleLaneSeconds)
         {
             close(lane)
@@ -164,7 +176,8 @@ final class SplitConnection {
     /// Passes on all that can be. Responses take turns, a frame at a time.
     ///
     /// - Parameter isFull: refuses the streams that need a new lane. Their client repeats them on a new connection.
-    /// - Returns: the links that are new or closed, or whose output or wish for input may have changed.
+    /// - Returns: the links that are new or closed, or whose output or wish for input may have changed. The client
+    ///   is the last, because its wish depends on what the lanes have written.
     func advance(now: Instant, isFull: Bool = false) -> [SplitLink] {
         var turns = exchange(&queue, with: []).filter { streams[$0.id] != nil }
         let all = turns
@@ -177,7 +190,8 @@ final class SplitConnection {
         }
         if lanes.isEmpty, opening != nil, !client.isDraining, !client.isClosed { idleLanes.append(openLane(now: now)) }
         held = streams.values.reduce((0, 0)) { ($0.0 + $1.request.bytes, $0.1 + $1.response.bytes) }
-        note(client)
+        changed.removeAll { $0 === client }
+        changed.append(client)
         for link in changed { link.isChanged = false }
         return exchange(&changed, with: [])
     }
@@ -238,6 +252,7 @@ final class SplitConnection {
         streams[stream.id] = nil
         stream.request.discard()
         guard let lane = stream.lane else { return }
+        resetsLeft -= 1
         lane.send(.reset(.cancelled, stream: stream.id))
         close(lane)
     }

@@ -4,6 +4,10 @@ enum SplitterLimits {
     static let streams = 100
     /// Includes the streams that have ended for the client while their request is still on its way to the task.
     static let heldStreams = 2 * streams
+    /// The requests that a client may cancel at once, and for each tick after that. Each costs a lane, and leaves its
+    /// task with work that ``streams`` no longer counts. A faster client is not read for a while.
+    static let resetBurst = 1_000
+    static let resetsPerTick = 500
     /// HAProxy's connections, including lanes, from which on new ones bypass the splitter.
     static let proxyConnections = 20_000
     /// The clients and lanes from which on no more are added. The rest of HAProxy's connections is for other hosts.
@@ -16,7 +20,7 @@ enum SplitterLimits {
     static let smallBodyBytes = ProxyLimits.bufferBytes / 2
     /// The part of a response that waits for the client's window.
     static let responseBytes = 128 << 10
-    /// Once all streams together hold this much, a client with more than its share of waiting requests is not read.
+    /// Once all streams and outputs hold this much, a client with more than its share of waiting requests is not read.
     static let scarceBytes = 256 << 20
     static let shareBytes = 2 * ProxyLimits.uploadWindowBytes
     /// From this much on, no peer is read while its earlier data waits.

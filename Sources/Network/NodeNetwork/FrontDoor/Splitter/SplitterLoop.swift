@@ -125,10 +125,9 @@ final class SplitterLoop {
     private func settle(_ connection: SplitConnection) {
         var goesOn = true
         while exchange(&goesOn, with: false) {
-            heldBytes -= connection.held.requests + connection.held.responses
             let links = connection.advance(now: now, isFull: isFull)
-            heldBytes += connection.held.requests + connection.held.responses
             for link in links where follow(link, of: connection) { goesOn = true }
+            heldBytes += connection.recount()
         }
     }
 
