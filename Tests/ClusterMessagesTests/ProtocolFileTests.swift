@@ -161,7 +161,7 @@ import Testing
             "ActiveManagersRequest", "BlobPiece", "RaftSnapshotPiece", "RaftStreamEnd", "SnapshotRecord",
             "SnapshotObjects", "SnapshotTrailer", "LinkFrame", "LinkWelcome", "RaftMessages", "Proposals", "Proposal",
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
-            "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
+            "OutdatedDoorsRequest", "OutdatedDoorsAnswer", "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
             "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer",
             "AttendRequest", "ReachRequest", "CallTicket", "AddressTestAnswer",
         ]

@@ -194,6 +194,8 @@ public actor FakeCluster: ClusterPort {
         return CertificateInfo(issuerSubject: [1, 2, 3], issuerPublicKey: root)
     }
 
+    public func outdatedDoors() -> [NodeID] { [] }
+
     public func managerHealth() -> [NodeID: ManagerHealth] {
         [NodeID(value: 77): ManagerHealth(isLeader: isLeader, isReachable: true, address: "10.1.0.1:2377")]
     }

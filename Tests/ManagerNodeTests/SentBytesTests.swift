@@ -66,6 +66,7 @@ import Testing
             (NodeCalls.attach.descriptor, "swarm.v1.Control/Attach"),
             (NodeCalls.findImage.descriptor, "swarm.v1.Control/FindImage"),
             (NodeCalls.activeManagers.descriptor, "swarm.v1.Control/ActiveManagers"),
+            (NodeCalls.outdatedDoors.descriptor, "swarm.v1.Control/OutdatedDoors"),
             (NodeCalls.readBlob.descriptor, "swarm.v1.Images/Read"),
             (NodeCalls.neededImages.descriptor, "swarm.v1.Control/NeededImages"),
             (NodeCalls.namedVolumes.descriptor, "swarm.v1.Control/NamedVolumes"),

@@ -1,5 +1,5 @@
 import ClusterMessages
-import ClusterModel
+public import ClusterModel
 public import ClusterState
 public import ClusterWire
 public import Consensus
@@ -329,6 +329,13 @@ public final class Manager: Sendable {
         if let members = activeMembers { return members }
         guard let address = leaderAddress else { return nil }
         return try? await calls.activeManagers(at: address)
+    }
+    /// The entry nodes that have not applied their latest orders. Empty if the leader does not answer in time or runs an
+    /// older version.
+    public func outdatedDoors() async -> [NodeID] {
+        if let leader { return await leader.outdatedDoors }
+        guard let address = leaderAddress else { return [] }
+        return (try? await calls.ask(NodeCalls.outdatedDoors, at: address).elements) ?? []
     }
     /// Why Raft stopped permanently on this manager; nil while it runs.
     public var failure: Failure? { replica.view.failure }

@@ -37,6 +37,7 @@ public enum AuthorizationTable {
         "swarm.v1.Control/NamedVolumes": [.worker, .demoted, .manager],
         "swarm.v1.Control/Leases": [.worker, .demoted, .manager],
         "swarm.v1.Control/ActiveManagers": [.manager],
+        "swarm.v1.Control/OutdatedDoors": [.manager],
         "swarm.v1.Switchboard/Attend": [.worker, .demoted, .manager],
         "swarm.v1.Switchboard/Reach": [.worker, .demoted, .manager],
         "swarm.v1.Images/Read": [.worker, .demoted, .manager],

@@ -46,6 +46,7 @@ public enum NodeCalls {
     /// Answers with those of the calling node's volumes that a service names, which `volume prune` must keep.
     public static let namedVolumes = NodeCall<EmptyMessage, ListMessage<String>>("Control", "NamedVolumes", .unary)
     public static let activeManagers = NodeCall<EmptyMessage, ActiveManagers>("Control", "ActiveManagers", .unary)
+    public static let outdatedDoors = NodeCall<EmptyMessage, ListMessage<NodeID>>("Control", "OutdatedDoors", .unary)
     public static let leases = NodeCall<LeaseRequest, ListMessage<LeaseOrder>>("Control", "Leases", .unary)
     /// From a node behind NAT, which gets a ticket for each connection that waits for it.
     static let attend = NodeCall<EmptyMessage, ValueMessage<[UInt8]>>("Switchboard", "Attend", .serverStreaming)

@@ -73,6 +73,8 @@ public protocol ClusterPort: Sendable {
 
     /// The Raft status of every known manager.
     func managerHealth() async -> [NodeID: ManagerHealth]
+    /// The entry nodes that the leader knows to be still applying a change of the front door.
+    func outdatedDoors() async -> [NodeID]
 
     /// The tasks' log lines from all nodes, sorted by time, up to now. With `follow`, the stream continues with new
     /// lines, including those of the scope's new tasks, until no more can come.

@@ -36,7 +36,7 @@ struct DoorReport {
     /// Whether a node or a certificate is still on its way, without a fault so far.
     var isPending: Bool {
         if status.Routes.isEmpty { return false }
-        return status.Nodes.contains { !$0.Serving && $0.Fault == nil }
+        return status.Nodes.contains { !$0.Serving && $0.Fault == nil || $0.Outdated == true }
             || hasEntry
                 && status.Routes.map(\.Certificate).contains {
                     $0.Kind == .acme && $0.NotAfter == nil && $0.Fault == nil
@@ -139,6 +139,9 @@ extension EngineClient {
             }
             if !isQuiet { report.lines.forEach(Console.line) }
             for problem in report.problems { Console.warning("\(problem)") }
+            if report.status.Nodes.contains(where: { $0.Outdated == true }) {
+                Console.warning("an entry node may still use the earlier routes and passwords: see `swarmctl status`")
+            }
         } catch {
             Console.warning("cannot tell whether the hosts are served: \(error)")
         }

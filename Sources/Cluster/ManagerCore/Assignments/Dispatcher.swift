@@ -45,6 +45,8 @@ public struct Dispatcher: Sendable {
         var marks = SessionMarks()
         /// Whether the agent acknowledges messages on request.
         var answers = false
+        /// The last message with orders for an entry node's front door, until the agent acknowledges it.
+        var doorSequence: UInt64?
         /// Whether service endpoints are sent. An agent of version 0.1 drops the session when it gets an unknown item.
         var knowsServices = true
         /// The status and description written at registration, which may not be committed yet.
@@ -263,6 +265,18 @@ public struct Dispatcher: Sendable {
     /// Records that the node now routes clients according to all messages up to `sequence`.
     public mutating func onAnswer(_ id: SessionID, sequence: UInt64) {
         if let node = sessions[id]?.node { withdrawals.onAnswer(node, sequence: sequence) }
+        if let awaited = sessions[id]?.doorSequence, sequence >= awaited { sessions[id]?.doorSequence = nil }
+    }
+
+    /// The connected entry nodes that may still serve by earlier routes, passwords or certificates. The tables may be
+    /// ahead of the noted changes.
+    func outdatedDoors(_ tables: ClusterTables) -> [NodeID] {
+        let wanted = DoorOrders(tables)
+        let isUnsent = wanted != door
+        return wanted.entries.sorted().filter { node in
+            guard let session = sessionOfNode[node].flatMap({ sessions[$0] }) else { return false }
+            return isUnsent || stale.contains(node) || session.doorSequence != nil
+        }
     }
 
     /// Handles an agent's status reports. Reports about other nodes' tasks are ignored.
@@ -622,6 +636,9 @@ extension Dispatcher {
         _ kind: AssignmentMessage.Kind, _ updates: [MeasuredItem], _ removals: [AssignmentKey], removed: [NodeID],
         kept: [ViewDigest] = [], left: Set<NetworkID> = [], isAsked: Bool, _ session: inout Session, _ id: SessionID
     ) -> [Directive] {
+        let changesDoor =
+            session.answers && door?.entries.contains(session.node) == true
+            && updates.contains { if case .http = $0.item { true } else { false } }
         let parts = MessageParts(updates, removals).parts
         let directives = parts.indices.map { index in
             session.sequence += 1
@@ -631,11 +648,12 @@ extension Dispatcher {
                 removals: parts[index].removals, managers: session.managers.addresses,
                 managerNodes: session.managers.nodes, removedNodes: index == 0 ? removed : [],
                 heartbeatPeriod: session.period, role: session.role, trustDigest: session.trustDigest,
-                wantsAnswer: isAsked && isLast, kept: isLast ? kept : [])
+                wantsAnswer: (isAsked || changesDoor) && isLast, kept: isLast ? kept : [])
             message.protections = session.protections
             if exchange(&session.routes, with: sharedRoutes) != sharedRoutes { message.routes = sharedRoutes }
             return Directive.send(id, message)
         }
+        if changesDoor { session.doorSequence = session.sequence }
         if isAsked {
             withdrawals.onTold(session.node, session.own.networks.union(left), kind, sequence: session.sequence)
         }

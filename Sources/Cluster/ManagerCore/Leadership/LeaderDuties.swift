@@ -282,6 +282,8 @@ public struct LeaderDuties: Sendable {
         return flushLater()
     }
 
+    public func outdatedDoors(_ tables: ClusterTables) -> [NodeID] { dispatcher.outdatedDoors(tables) }
+
     public mutating func onStatuses(
         _ id: SessionID, _ statuses: [(task: TaskID, status: TaskStatus)], _ tables: ClusterTables, wallClock: Timestamp
     ) -> [Directive] {

@@ -194,6 +194,8 @@ actor Leader {
         perform(duties.onVolumes(id, volumes, removed: removed, replica.tables))
     }
 
+    var outdatedDoors: [NodeID] { duties.outdatedDoors(replica.tables) }
+
     func doorStatus(_ id: SessionID, _ status: DoorStatus) { perform(duties.onDoorStatus(id, status, replica.tables)) }
 
     func conditions(_ id: SessionID, _ conditions: [NodeCondition]) {

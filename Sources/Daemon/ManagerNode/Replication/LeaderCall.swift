@@ -176,11 +176,15 @@ final class LeaderCalls: Sendable {
 
     /// Asks the leader at `address` which managers it hears from.
     func activeManagers(at address: String) async throws -> Set<RaftID> {
+        Set(try await ask(NodeCalls.activeManagers, at: address).members)
+    }
+
+    func ask<Answer>(_ call: NodeCall<EmptyMessage, Answer>, at address: String) async throws -> Answer {
         var options = CallOptions.defaults
         options.timeout = ManagerLimits.healthAnswer
         options.waitForReady = false
         let client = try connections.client(to: address)
-        return Set(try await client.ask(NodeCalls.activeManagers, EmptyMessage(), options: options).members)
+        return try await client.ask(call, EmptyMessage(), options: options)
     }
 
     /// Ends the current call unless it goes to `address`: a former leader may never answer what was sent to it.

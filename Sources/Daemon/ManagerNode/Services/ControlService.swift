@@ -9,7 +9,7 @@ import Orchestration
 import Primitives
 
 /// Handles nodes' requests to leave, to attach plain containers, to locate images and to prune, and managers'
-/// queries for the reachable managers.
+/// queries for what only the leader knows.
 struct ControlService: RegistrableRPCService {
     let slot: ManagerSlot
 
@@ -33,6 +33,12 @@ struct ControlService: RegistrableRPCService {
         }
         router.answer(NodeCalls.leases) { request, caller in
             ListMessage(try await slot.require().renewLeases(request, of: try caller.member()))
+        }
+        router.answer(NodeCalls.outdatedDoors) { _, _ in
+            guard let leader = try slot.require().leader else {
+                throw RPCError(code: .unavailable, message: "this manager does not lead")
+            }
+            return ListMessage(await leader.outdatedDoors)
         }
         router.answer(NodeCalls.activeManagers) { _, _ in
             guard let members = try slot.require().activeMembers else {

@@ -179,6 +179,8 @@ struct ClusterAdapter: ClusterPort {
         _ = try await propose(Transaction([.update(.cluster(cluster), bySpec: true)], time: now()))
     }
 
+    func outdatedDoors() async -> [NodeID] { await daemon.runtime?.manager?.outdatedDoors() ?? [] }
+
     func managerHealth() async -> [NodeID: ManagerHealth] {
         guard let manager = daemon.runtime?.manager else { return [:] }
         let active = await manager.membersHeardByLeader()

@@ -63,6 +63,8 @@ extension Docker {
         /// Whether it serves HTTP itself. Otherwise it relays connections to the entry nodes.
         public var Entry: Bool
         public var Serving: Bool
+        /// True while it is still applying a change.
+        public var Outdated: Bool?
         public var Fault: String?
 
         public init(ID: String, Hostname: String, Entry: Bool, Serving: Bool, Fault: String? = nil) {

@@ -24,6 +24,10 @@ enum FrontDoorRoute: SubjectRoute {
         if self == .inspect {
             let tables = try await api.managerTables()
             var status = Docker.HTTPStatus(tables, now: api.cluster.now())
+            let outdated = Set(await api.cluster.outdatedDoors().map(\.description))
+            for index in status.Nodes.indices where outdated.contains(status.Nodes[index].ID) {
+                status.Nodes[index].Outdated = true
+            }
             status.Routes = status.Routes.filter { api.mayView(service: $0.Service, in: tables) }
             status.outline(for: api.caller.rights, in: tables)
             if !api.caller.isAdministrator { (status.Settings.DNSHook, status.Settings.ACMEEmail) = (nil, nil) }
