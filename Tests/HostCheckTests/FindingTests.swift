@@ -34,6 +34,7 @@ import Testing
             ("problem ports", { $0.sockets = [.init(.tcp, 2377, program: "dockerd")] }),
             ("problem ports", { $0.sockets = [.init(.udp, 4789, program: nil)] }),
             ("note http", { $0.haproxy = KernelVersion(2, 4) }), ("note http", { $0.haproxy = nil }),
+            ("note http", { $0.haproxy = KernelVersion(2, 6) }),
             ("note backups", { $0.restic = KernelVersion(0, 12) }), ("note backups", { $0.restic = nil }),
             ("warning names", { $0.nameservers = 0 }),
             ("warning hostname", { $0.hostname = "localhost.localdomain" }),
@@ -147,7 +148,7 @@ import Testing
         var host = HostReadings()
         host.interfaces = [lan]
         #expect(host.findings(ofNewNodeAt: "192.0.2.1") == [])
-        #expect(host.passedChecks == ["this machine's firewall", "haproxy 2.6", "restic 0.14"])
+        #expect(host.passedChecks == ["this machine's firewall", "haproxy 3.0", "restic 0.14"])
         (host.haproxy, host.restic, host.ruleset) = (KernelVersion(2, 4), nil, FindingTests.closed)
         #expect(host.findings(ofNewNodeAt: "192.0.2.2").map(\.subject) == [.firewall, .http, .backups, .addresses])
         #expect(host.passedChecks == [])

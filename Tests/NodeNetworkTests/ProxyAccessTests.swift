@@ -26,7 +26,7 @@ import Testing
             "swarm.http.2": "a.test", "swarm.http.2.path": "/admin", "swarm.http.2.\(key)": value,
         ])
         let rules = ProxyConfiguration(plan, name: "").text().split(separator: "\n").filter { $0.contains(rule) }
-        #expect(rules.map { $0.contains("reads:web.2") } == [true, false])
+        #expect(rules.map { $0.contains("reads:web.2") } == [true, true, false, false])
         #expect(plan.routes.map(\.otherLogins.count) == [1, 0])
     }
 }

@@ -22,7 +22,9 @@ import Testing
             if !line.hasPrefix(" ") { section = String(line) }
             if section.hasPrefix("backend "), line.contains(rule) { found.append(String(section.dropFirst(8))) }
         }
-        return found
+        let originals = found.filter { !$0.hasSuffix(".twin") }
+        #expect(Set(found) == Set(originals + originals.map(ProxyPlan.twin)))
+        return originals
     }
 
     @Test func hostsWithoutGuardsRefuseNoSpellingButGetNoHTTPTunnel() throws {

@@ -89,13 +89,13 @@ import Testing
         #expect(rules("web.1.canary") == rules("web.1"))
         #expect(rules("web.1.canary").first?.hasSuffix(" table web.1") == true)
         #expect(
-            lines.compactMap { $0.contains("use_backend web.1.canary") ? $0.split(separator: " lt 0 } ").last : nil }
+            lines.compactMap { $0.contains("use_backend web.1.canary ") ? $0.split(separator: " lt 0 } ").last : nil }
                 == ["{ req.hdr(X-Try) -i always }", "{ rand(100) lt 10 } !{ req.hdr(X-Try) -i never }"])
     }
 
     @Test func responsesIncludeThoseOfCanaries() throws {
         let table =
-            "# pxname,svname,hrsp_2xx,hrsp_5xx,\nweb.1,BACKEND,7,1,\nweb.1.canary,BACKEND,2,3,\nb.1,BACKEND,9,9,\n\n"
+            "# pxname,svname,hrsp_2xx,hrsp_5xx,\nweb.1,BACKEND,4,1,\nweb.1.twin,BACKEND,3,0,\nweb.1.canary,BACKEND,2,3,\nb.1,BACKEND,9,9,\n\n"
         let statistics = try #require(ProxyStatistics(table))
         let counts = statistics.responses(of: try ProxyPlan.sample().routes).map(\.counts)
         #expect(counts == [["1xx": 0, "2xx": 9, "3xx": 0, "4xx": 0, "5xx": 4]])
@@ -130,13 +130,16 @@ import Testing
             3 web.1 3 10.0.1.2:80 10.0.1.2 0 1 1 1 60
             3 web.1 4 10.0.1.8:80 10.0.1.8 0 1 1 1 9
             3 web.1 5 10.0.1.9:80 10.0.1.9 0 1 1 1 10
+            4 web.1.twin 2 10.0.1.2:80 10.0.1.2 2 0 1 1 60
+            4 web.1.twin 3 10.0.1.3:80 10.0.1.3 0 1 1 1 60
             """
         let (needed, tidying) = ProxyCommands.changes(from: state, to: try ProxyPlan.sample())
         #expect(
             needed == [
                 "enable server web.1/10.0.1.2:80",
                 "add server web.1/10.0.1.3:80 10.0.1.3:80 pool-max-conn -1 pool-purge-delay 5s",
-                "enable server web.1/10.0.1.3:80", "disable server web.1/10.0.1.1:80",
+                "enable server web.1/10.0.1.3:80", "enable server web.1.twin/10.0.1.3:80",
+                "disable server web.1/10.0.1.1:80",
             ])
         #expect(tidying == ["del server web.1/10.0.1.9:80"])
     }

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator
 
 HTTP1_PORT, HTTP2_PORT = 8001, 8002
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 7, 8
+DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 END_STREAM, ACK, END_HEADERS = 1, 1, 4
 INITIAL_WINDOW_SIZE, DEFAULT_WINDOW, FRAME_BYTES = 4, 65535, 16384
 STATUS_200 = b"\x88"
@@ -30,6 +30,9 @@ class Connection:
         self.blocks: dict[int, list[tuple[bytes, bool]]] = collections.defaultdict(list)
         # The error code of each reset stream. Stream 0 has that of GOAWAY.
         self.codes: dict[int, int] = {}
+        self.ended: set[int] = set()
+        self.is_closed = False
+        self.pongs = asyncio.Semaphore(0)
         self.changed = asyncio.Event()
         self.stream_ids = itertools.count(1, 2)
         self.frame(SETTINGS, 0, 0)
@@ -46,6 +49,8 @@ class Connection:
             if kind == SETTINGS and not flags & ACK:
                 self.peer_window = dict(struct.iter_unpack(">HI", payload)).get(INITIAL_WINDOW_SIZE, self.peer_window)
                 self.frame(SETTINGS, ACK, 0)
+            elif kind == PING and flags & ACK:
+                self.pongs.release()
             elif kind == WINDOW_UPDATE:
                 self.balance[stream] += int.from_bytes(payload, "big")
             elif kind in (RST_STREAM, GOAWAY):
@@ -58,6 +63,7 @@ class Connection:
                 yield stream, payload
             if kind in (DATA, HEADERS) and flags & END_STREAM:
                 self.received[stream].put_nowait(None)
+                self.ended.add(stream)
             self.changed.set()
 
     async def code(self, stream: int) -> int:
@@ -65,6 +71,20 @@ class Connection:
             self.changed.clear()
             await self.changed.wait()
         return self.codes[stream]
+
+    async def is_whole(self, stream: int) -> bool:
+        """Waits for the end of the peer's message, and returns whether it came with END_STREAM."""
+        while stream not in self.ended and stream not in self.codes and not self.is_closed:
+            self.changed.clear()
+            await self.changed.wait()
+        return stream in self.ended
+
+    async def ping(self) -> None:
+        self.frame(PING, 0, 0, bytes(8))
+        await self.pongs.acquire()
+
+    def widen(self, stream: int) -> None:
+        self.frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", LARGE_BYTES))
 
     async def send(self, stream: int, data: bytes, ends: bool = True) -> None:
         rest = memoryview(data)
@@ -91,8 +111,10 @@ class Connection:
     async def read(self, stream: int) -> bytes:
         return b"".join([chunk async for chunk in self.chunks(stream)])
 
-    def request(self, scheme: str, host: str, path: str, has_body: bool = False) -> int:
+    def request(self, scheme: str, host: str, path: str, has_body: bool = False, length: int | None = None) -> int:
         fields = {":method": "POST" if has_body else "GET", ":scheme": scheme, ":authority": host, ":path": path}
+        if length is not None:
+            fields["content-length"] = str(length)
         block = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items())
         stream = next(self.stream_ids)
         self.frame(HEADERS, END_HEADERS | (0 if has_body else END_STREAM), stream, block.encode())

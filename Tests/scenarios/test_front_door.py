@@ -1,9 +1,11 @@
 """What passes the front door: HTTP/2 streams, large heads, and the paths of files."""
 
 import asyncio
+import base64
 import collections
 import contextlib
 import http.client
+import itertools
 import json
 import random
 import socket
@@ -13,11 +15,13 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from urllib.parse import quote
 
+import cut_peers
 import http_peers
 from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, run, slow
 from http_peers import HTTP1_PORT, HTTP2_PORT, LARGE_BYTES, PREFACE, Connection
 from path_readings import readings, spelling
 
+HERE = Path(__file__).resolve().parent
 OFFICE = "192.0.2.0/24"
 GUARDED = ("/admin/", "/files/x/secret/")
 ROUTES = [
@@ -42,8 +46,8 @@ FILES = [".#draft", ".?x", ".;x", ". ", "...", ".git/config", "a;b/c", "100%", "
 CLIMBING_FILES = ["..#x", "..;x", ".. ", "%2e%2e", "a/../b"]
 
 
-class FrontDoor(LabCase):
-    budget_seconds = 60
+class DoorCase(LabCase):
+    program = "http_peers"
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -54,11 +58,11 @@ class FrontDoor(LabCase):
         pem.write_text(run("openssl", "req", "-x509", *key, *names).stdout)
 
         def service(routes: list[dict[str, object]]) -> dict[str, object]:
-            volumes = ["/usr:/usr:ro", f"{Path(http_peers.__file__).resolve()}:/task.py:ro"]
+            volumes = ["/usr:/usr:ro", *(f"{HERE / name}:/{name}:ro" for name in ("http_peers.py", "cut_peers.py"))]
             quick = {"init": True, "deploy": {"update_config": {"monitor": "100ms"}}}
             return {
                 "image": IMAGE,
-                "command": [PYTHON, "-IS", "/task.py"],
+                "command": [PYTHON, "-BES", f"/{cls.program}.py"],
                 "volumes": volumes,
                 "x-http": routes,
             } | quick
@@ -107,6 +111,10 @@ class FrontDoor(LabCase):
             finally:
                 receiver.cancel()
                 writer.transport.abort()
+
+
+class FrontDoor(DoorCase):
+    budget_seconds = 60
 
     def test_a_two_way_stream_completes(self) -> None:
         data = random.Random(1).randbytes(2_000_000)
@@ -186,6 +194,22 @@ class FrontDoor(LabCase):
                 self.assertEqual(missing, 0)
 
         asyncio.run(call())
+
+    @slow
+    def test_fast_resets_are_slowed_down(self) -> None:
+        async def seconds_for(batches: int, resets: int) -> float:
+            async with self.connect("http", "h2c.test") as connection:
+                start = time.monotonic()
+                for _ in range(batches):
+                    streams = [connection.request("http", "h2c.test", "/silent") for _ in range(resets)]
+                    await connection.ping()
+                    for stream in streams:
+                        await cut_peers.end(connection, stream, "reset")
+                await connection.read(connection.request("http", "h2c.test", "/port"))
+                return time.monotonic() - start
+
+        # The first 1,000 pass at once, and then 500 each second.
+        self.assertGreater(asyncio.run(seconds_for(batches=80, resets=100)), 12)
 
     def splitter(self) -> str:
         return self.on("n1", "sh", "-c", "pgrep --ns $$ --nslist mnt -x swarm-splitter", must_succeed=False).text
@@ -355,3 +379,79 @@ class FrontDoor(LabCase):
         self.swarmctl("http", "set", "--trusted-proxy", self.host_address)
         eventually(lambda: self.assertIn(" 200 ", answer(f"192.0.2.7, {self.host_address}")))
         self.assertIn(" 403 ", answer("192.0.2.7, unknown"))
+
+
+class CutMessages(DoorCase):
+    """One side stops in the middle. `tls.test` has an HTTP/1 task, and `grpc.test` an HTTP/2 task and the splitter."""
+
+    program, budget_seconds = "cut_peers", 40
+    task_cuts = (*itertools.product(("tls.test", "grpc.test"), ("close", "abort")), ("grpc.test", "reset"))
+
+    def peer(self, host: str) -> cut_peers.Client:
+        return cut_peers.Client(lambda: self.connect("https", host), host)
+
+    def test_a_cut_response_is_reset(self) -> None:
+        for (host, how), framing in itertools.product(self.task_cuts, ("sized", "open")):
+            for pieces in (1, cut_peers.BUFFERED_PIECES):
+                with self.subTest(host=host, how=how, framing=framing, pieces=pieces):
+                    self.assertIn(asyncio.run(self.peer(host).download(how, framing, pieces)), cut_peers.ERRORS)
+
+    def test_whole_messages_stay_whole(self) -> None:
+        for host, framing in itertools.product(("tls.test", "grpc.test"), ("sized", "open", "closing")):
+            for how in ("whole", "declined") if host == "grpc.test" else ("whole",):
+                self.assertEqual(asyncio.run(self.peer(host).download(how, framing, cut_peers.MANY_PIECES)), "whole")
+            self.assertEqual(asyncio.run(self.peer(host).upload("whole", framing)), "whole")
+
+    def test_a_cut_upload_gets_no_end(self) -> None:
+        # Only a task that the proxy has read from its configuration gets pooled HTTP/2 connections on 2.6.12.
+        self.swarmctl("service", "update", "--label-add=swarm.http.headers=A: b", "door_tls")
+        eventually(lambda: self.assertIn("a: b", self.curl("https://tls.test" + cut_peers.path("go"))))
+        bodies = [("sized", 1), *itertools.product(("open", "answered"), (1, cut_peers.BUFFERED_PIECES))]
+        for host, how, body in itertools.product(("tls.test", "grpc.test"), ("close", "abort", "reset"), bodies):
+            with self.subTest(host=host, how=how, body=body):
+                self.assertEqual(asyncio.run(self.peer(host).upload(how, *body)), "cut")
+        for how in ("close", "abort"):
+            peer = cut_peers.Client(lambda: self.connect("http", "h2c.test"), "h2c.test")
+            self.assertEqual(asyncio.run(peer.upload_by_http1(asyncio.open_connection(self.address, 80), how)), "cut")
+
+    @slow
+    def test_a_response_that_was_held_is_reset_too(self) -> None:
+        async def download(service: str, host: str) -> str:
+            def constrain(option: str) -> None:
+                self.swarmctl("service", "update", "-d", "--update-order=stop-first", f"{option}=node.id==0", service)
+
+            constrain("--constraint-add")
+            self.becomes(lambda: "Running" in self.swarmctl("service", "ps", "--format={{.CurrentState}}", service).text, False)
+            seen = self.peer(host).download("close", "open", 1)
+            return (await asyncio.gather(seen, asyncio.to_thread(constrain, "--constraint-rm")))[0]
+
+        for service, host in (("door_tls", "tls.test"), ("door_rpc", "grpc.test")):
+            self.assertIn(asyncio.run(download(service, host)), cut_peers.ERRORS)
+
+    def test_a_post_that_a_task_has_received_is_not_refused(self) -> None:
+        for (host, how), framing in itertools.product(self.task_cuts, ("ended", "open", "interim")):
+            with self.subTest(host=host, how=how, framing=framing):
+                allowed = ("502",) if framing == "ended" else ("502", *cut_peers.ERRORS)
+                self.assertIn(asyncio.run(self.peer(host).post_to_dying_task(how, framing)), allowed)
+
+
+class ChangedPasswords(LabCase):
+    managers, budget_seconds = 2, 60
+
+    def status(self, node: str, user: str) -> int:
+        login = "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()
+        with contextlib.closing(http.client.HTTPConnection(self.bed.address(node), timeout=TIMEOUT_SECONDS)) as door:
+            door.request("GET", "/", headers={"Host": "site.test", "Authorization": login})
+            return door.getresponse().status
+
+    def test_they_are_in_force_when_the_deployment_returns(self) -> None:
+        route = {"host": "site.test", "port": 80, "auth": "users"}
+        web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "x-http": route}
+        web["deploy"] = {"update_config": {"monitor": "100ms"}}
+        hashed = self.execute("htpasswd", "-nbB", "user", "secret").text.removeprefix("user")
+        for number, node in enumerate(("n1", "n2") * 2):
+            # The proxy computes each hash when it loads the file.
+            users = self.write("users", "".join(f"user{other}{hashed}\n" for other in range(number, number + 100)))
+            self.deploy({"services": {"web": web}, "secrets": {"users": {"file": str(users)}}}, node=node)
+            for user, status in ((number - 1, 401), (number, 200)):
+                self.assertEqual([self.status(entry, f"user{user}") for entry in ("n1", "n2")], [status] * 2)

@@ -37,7 +37,7 @@ public enum Subject: String, Hashable, Sendable, CaseIterable {
         case .container: host.containerFindings
         case .randomness: host.randomnessFindings
         case .ports: host.portFindings
-        case .http: host.doorFindings
+        case .http: host.doorFindings + host.proxyAgeFindings
         case .addresses: host.addressFindings
         case .width: host.widthFindings
         case .firewall: host.firewallFindings

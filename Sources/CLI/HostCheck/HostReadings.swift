@@ -31,7 +31,7 @@ public struct HostReadings: Hashable, Sendable {
     public var hasLegacyRules = false
     public var nameservers = 1
     /// The version of HAProxy; nil if it is not installed.
-    public var haproxy: KernelVersion? = CheckLimits.haproxy
+    public var haproxy: KernelVersion? = CheckLimits.recommendedHAProxy
 
     // MARK: Other readings
 

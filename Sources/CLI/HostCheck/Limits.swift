@@ -6,6 +6,8 @@ enum CheckLimits {
     /// The front door's ports, and the oldest HAProxy that it works with.
     static let doorPorts: [UInt16] = [80, 443]
     static let haproxy = KernelVersion(2, 6)
+    /// The oldest HAProxy that is known to reset the stream of every cut body.
+    static let recommendedHAProxy = KernelVersion(3, 0)
     /// Older versions cannot open the repositories that this one creates.
     static let restic = KernelVersion(0, 14)
     /// Creating containers needs mount_setattr(2).

@@ -18,6 +18,17 @@ extension HostReadings {
         ]
     }
 
+    var proxyAgeFindings: [Finding] {
+        guard let haproxy, proxyFindings.isEmpty, haproxy < CheckLimits.recommendedHAProxy else { return [] }
+        return [
+            Finding(
+                .http, .note,
+                "haproxy \(haproxy) works, but a slow HTTP/2 client can take a response that was cut off for a whole one",
+                "Install \(CheckLimits.recommendedHAProxy) or newer: Debian 13 has it, and https://haproxy.debian.net "
+                    + "has packages for Debian 12 and Ubuntu.")
+        ]
+    }
+
     var backupFindings: [Finding] {
         guard let state = HostReadings.state(restic, needing: CheckLimits.restic) else { return [] }
         let start =

@@ -14,7 +14,8 @@ enum ProxyCommands {
     ///
     /// - Parameter state: the answer to ``showServers``.
     static func changes(from state: String, to plan: ProxyPlan) -> (needed: [String], tidying: [String]) {
-        let holds = Dictionary(plan.routes.map { ($0.backend, $0.holds) }) { first, _ in first }
+        var holds: [String: Bool] = [:]
+        for route in plan.routes { for backend in route.stableBackends { holds[backend] = route.holds } }
         var needed: [String] = []
         var isEnabled: [String: Bool] = [:]
         var retired: Set<String> = []
@@ -32,7 +33,7 @@ enum ProxyCommands {
             isEnabled[name] = fields[6] == "0"
             if fields[6] != "0", Int(fields[9]) ?? 0 >= ProxyLimits.deletionSeconds { retired.insert(name) }
         }
-        for (backend, servers) in plan.servers.sorted(by: { $0.key < $1.key }) {
+        for (backend, servers) in plan.serversWithTwins.sorted(by: { $0.key < $1.key }) {
             for server in servers {
                 let name = "\(backend)/\(server)"
                 let known = isEnabled.removeValue(forKey: name)

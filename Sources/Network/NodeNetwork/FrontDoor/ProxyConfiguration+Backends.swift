@@ -7,15 +7,18 @@ extension ProxyConfiguration {
     /// `be_conn_free` is -1 only if a server without `maxconn` is usable.
     mutating func addCanaryChoice(of route: ProxyPlan.Route) {
         guard let rule = route.canary else { return }
-        let choice =
-            "use_backend \(route.canaryBackend) if { var(txn.backend) -m str \(route.backend) } "
-            + "{ be_conn_free(\(route.canaryBackend)) lt 0 }"
-        var share = "{ rand(100) lt \(rule.percent) }"
-        if let header = rule.header {
-            add("\(choice) { req.hdr(\(header)) -i always }")
-            share += " !{ req.hdr(\(header)) -i never }"
+        let (canary, needsTwin) = (route.canaryBackend, Self.twinCondition(of: route))
+        for (backend, condition) in [(canary, "!" + needsTwin), (ProxyPlan.twin(of: canary), needsTwin)] {
+            let choice =
+                "use_backend \(backend) if { var(txn.backend) -m str \(route.backend) } \(condition) "
+                + "{ be_conn_free(\(backend)) lt 0 }"
+            var share = "{ rand(100) lt \(rule.percent) }"
+            if let header = rule.header {
+                add("\(choice) { req.hdr(\(header)) -i always }")
+                share += " !{ req.hdr(\(header)) -i never }"
+            }
+            if rule.percent > 0 { add("\(choice) \(share)") }
         }
-        if rule.percent > 0 { add("\(choice) \(share)") }
     }
 
     /// The table that counts failed gRPC calls by `BACKEND/SERVER`. Their HTTP status is 200.
@@ -43,29 +46,37 @@ extension ProxyConfiguration {
 
     mutating func addBackends(of route: ProxyPlan.Route) {
         let settings = route.settings
+        for isCanary in route.canary == nil ? [false] : [false, true] {
+            for isTwin in [false, true] { addBackend(of: route, isCanary: isCanary, isTwin: isTwin) }
+        }
+        if settings.redirectedHosts.isEmpty { return }
+        section("backend \(route.backend).redirect")
+        add("http-request redirect prefix %[\(scheme)]://\(settings.hosts[0]) code 308")
+    }
+
+    private mutating func addBackend(of route: ProxyPlan.Route, isCanary: Bool, isTwin: Bool) {
+        let original = isCanary ? route.canaryBackend : route.backend
+        let name = isTwin ? ProxyPlan.twin(of: original) : original
         // Held streams get a connection each, like those to tasks.
-        let reuse = settings.usesHTTP2 ? " max-reuse 0" : ""
+        let reuse = route.settings.usesHTTP2 ? " max-reuse 0" : ""
         let hold = "server \(Self.holdServer) \(holdAddress(of: route))\(reuse) backup"
-        section("backend \(route.backend)")
-        lines.append(.switched(hold, isEnabled: route.holds))
-        add(Self.releaseRules)
-        if let rate = settings.rate {
+        section("backend \(name)")
+        addEndingRules(of: route, isTwin: isTwin)
+        if isCanary {
+            // A request whose canary has vanished reaches the other tasks this way.
+            add("\(hold) maxconn \(ProxyLimits.descriptors)")
+        } else {
+            lines.append(.switched(hold, isEnabled: route.holds))
+            add(Self.releaseRules)
+        }
+        if name == route.backend, let rate = route.settings.rate {
             add(
                 "stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s "
                     + "store gpc0_rate(\(rate.seconds)s)")
         }
         addRules(of: route)
-        lines.append(.servers(route.backend))
-        if route.canary != nil {
-            section("backend \(route.canaryBackend)")
-            // A request whose canary has vanished reaches the other tasks this way.
-            add("\(hold) maxconn \(ProxyLimits.descriptors)")
-            addRules(of: route)
-            lines.append(.servers(route.canaryBackend))
-        }
-        if settings.redirectedHosts.isEmpty { return }
-        section("backend \(route.backend).redirect")
-        add("http-request redirect prefix %[\(scheme)]://\(settings.hosts[0]) code 308")
+        if route.settings.usesHTTP2, !isTwin { addSlotRules(of: route) }
+        lines.append(.servers(name))
     }
 
     private mutating func addRules(of route: ProxyPlan.Route) {
@@ -90,6 +101,5 @@ extension ProxyConfiguration {
                 add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
             }
         }
-        if settings.usesHTTP2 { addSlotRules(of: route) }
     }
 }

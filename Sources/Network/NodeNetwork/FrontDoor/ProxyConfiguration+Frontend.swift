@@ -48,7 +48,9 @@ extension ProxyConfiguration {
         addSpellingRules()
         removeForwardedHeaders()
         addTunnelRules()
+        addTwinConditions()
         for route in plan.routes { addCanaryChoice(of: route) }
+        addTwinChoice()
         add("use_backend %[var(txn.backend)]")
         addSplitterBackend()
     }

@@ -30,16 +30,21 @@ extension ProxyConfiguration {
           end
           return polls[name].has_ended
         end
-        local gap, turn = 1000 / \(ProxyLimits.holdPollsPerSecond), 0
+        local turn = 0
         core.register_action("hold", { "http-req" }, function(txn, name)
-          local now = milliseconds()
+          local now, gap = milliseconds(), 1000 / \(ProxyLimits.holdPollsPerSecond)
+          local threads = txn.f:nbthread()
           local deadline = now + \(ProxyLimits.holdSeconds) * 1000
           local pause = \(ProxyLimits.firstHoldPollMilliseconds)
           while now < deadline do
-            turn = math.min(math.max(turn, now) + gap, now + gap * \(ProxyLimits.heldRequests))
+            turn = math.min(math.max(turn, now) + gap * threads, now + gap * \(ProxyLimits.heldRequests))
             core.msleep(math.floor(math.min(math.max(pause, turn - now), deadline - now)))
             now, pause = milliseconds(), math.min(pause + 0.5, \(ProxyLimits.holdPollMilliseconds))
-            if has_ended(name, now) or txn.f:stopping() == 1 then return txn:set_var("txn.held", "released") end
+            if has_ended(name, now) or txn.f:stopping() == 1 then
+              txn:set_var("txn.held", "released")
+              -- A result would stay on the stack, and keep HAProxy from creating the backend's filter.
+              return
+            end
           end
         end, 1)
         """
@@ -61,6 +66,9 @@ extension ProxyConfiguration {
                 http-request disable-l7-retry
                 default_backend \(route.backend)
                 """)
+            guard route.settings.usesHTTP2 else { continue }
+            addTwinConditions()
+            add("use_backend \(ProxyPlan.twin(of: route.backend)) if \(Self.twinCondition(of: route))")
         }
     }
 

@@ -47,19 +47,21 @@ struct ProxyConfiguration: Sendable {
         addAuthListeners()
         addFailedCalls()
         addSlotTable()
+        addCutsTable()
         addUserLists()
         for route in plan.routes { addBackends(of: route) }
     }
 
     /// - Parameter withServers: false gives the part that only a reload changes.
     func text(withServers: Bool = true) -> String {
-        lines.flatMap { line -> [String] in
+        let servers = withServers ? plan.serversWithTwins : [:]
+        return lines.flatMap { line -> [String] in
             switch line {
             case .text(let text): [text]
             case .switched(let server, let isEnabled):
                 ["    " + server + (withServers && !isEnabled ? " disabled" : "")]
             case .servers(let backend):
-                (withServers ? plan.servers[backend] ?? [] : []).map { "    server \($0) \($0) \($0.options)" }
+                (servers[backend] ?? []).map { "    server \($0) \($0) \($0.options)" }
             }
         }.joined(separator: "\n") + "\n"
     }
@@ -81,6 +83,10 @@ struct ProxyConfiguration: Sendable {
         files[name] = content.map { $0 + "\n" }.joined()
         return folder + "/" + name
     }
+
+    /// Each thread gets its own copy of a script. HAProxy 2.6 does not lock a shared one for filters, and cannot run both
+    /// kinds for one request.
+    mutating func load(_ name: String, _ script: String) { add("lua-load-per-thread \(file(name, [script]))") }
 
     /// Any text as one argument in which HAProxy expands neither variables nor samples.
     func literal(_ text: String) -> String { word(text).replacing("\\x25", with: "%%") }
@@ -111,11 +117,12 @@ struct ProxyConfiguration: Sendable {
             ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20
             """)
         if plan.door.isEntry {
-            add("lua-load \(file("hold.lua", [Self.holdScript]))")
+            load("hold.lua", Self.holdScript)
+            loadEndingsScript()
             addStreamSettings()
         }
         if plan.routes.contains(where: { $0.settings.forwardAuth != nil }) {
-            add("lua-load \(file("auth.lua", [Self.forwardAuthScript]))")
+            load("auth.lua", Self.forwardAuthScript)
         }
         section("defaults")
         add(

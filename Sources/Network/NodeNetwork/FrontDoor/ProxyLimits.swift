@@ -16,6 +16,8 @@ enum ProxyLimits {
     static let slotRedraws = 4
     /// The idle connections to such a task that are kept in addition to the usual ones.
     static let idleSlots = 1_000
+    /// The size, relative to its live data, at which Lua's heap is collected. A filter leaves garbage for each request.
+    static let scriptHeapPercent = 400
     /// Allows about 50,000 connections, each with two descriptors.
     static let descriptors = 100_000
     /// Connections that wait while the proxy restarts; the kernel lowers it to `net.core.somaxconn`.

@@ -20,6 +20,8 @@ struct ProxyPlan: Hashable, Sendable {
         var backend: String { "\(service).\(settings.number)" }
         /// Exists as long as the service has a ``canary`` rule, so that no update needs a reload.
         var canaryBackend: String { backend + ".canary" }
+        var stableBackends: [String] { [backend, ProxyPlan.twin(of: backend)] }
+        var canaryBackends: [String] { [canaryBackend, ProxyPlan.twin(of: canaryBackend)] }
         var holdFrontend: String { "hold:" + backend }
     }
 
@@ -60,6 +62,23 @@ struct ProxyPlan: Hashable, Sendable {
     private static let poolOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.poolPurgeSeconds)s"
 
     var hasHTTP2Tasks: Bool { routes.contains(where: \.settings.usesHTTP2) }
+
+    /// The backend for the requests that need more care when they are cut: those of HTTP/2 clients or, if the tasks
+    /// speak HTTP/2, uploads.
+    static func twin(of backend: String) -> String { backend + ".twin" }
+
+    var serversWithTwins: [String: [Server]] {
+        var all = servers
+        for route in routes {
+            let options = route.settings.usesHTTP2 ? ProxyConfiguration.unpooledOptions : ProxyPlan.poolOptions
+            for backend in [route.backend, route.canaryBackend] {
+                all[ProxyPlan.twin(of: backend)] = servers[backend]?.map {
+                    Server(address: $0.address, port: $0.port, options: options)
+                }
+            }
+        }
+        return all
+    }
 
     static func relayBackend(_ port: UInt16) -> String { "relay:\(port)" }
 

@@ -53,7 +53,7 @@ struct ProxyStatistics: Sendable {
             var counts: [String: UInt64] = [:]
             for code in 1...5 where proxies[route.backend] != nil {
                 func count(_ proxy: String) -> UInt64 { proxies[proxy]?["hrsp_\(code)xx"] ?? 0 }
-                let passes = count(route.backend) + count(route.canaryBackend)
+                let passes = (route.stableBackends + route.canaryBackends).map(count).reduce(0, +)
                 counts["\(code)xx"] = passes - min(passes, count(route.holdFrontend))
             }
             return (route, counts)

@@ -47,7 +47,7 @@ struct TrafficMeter: Sendable {
         let earlierCalls = exchange(&failedCalls, with: workers.mapValues(\.failedCalls))
         var routes: [String: ProxyPlan.Route] = [:]
         for route in plan.routes where plan.measured.contains(route.service) {
-            for backend in [route.backend, route.canaryBackend] { routes[backend] = route }
+            for backend in route.stableBackends + route.canaryBackends { routes[backend] = route }
         }
         var services: [String: ServiceTraffic] = [:]
         for (worker, statistics) in workers {
@@ -76,7 +76,7 @@ struct TrafficMeter: Sendable {
                     traffic.canary.add(counts)
                 } else {
                     // A former canary's errors are neither those of the old tasks nor those of a later canary.
-                    if key.backend == route.canaryBackend || before?.canary != nil { counts.errors = 0 }
+                    if route.canaryBackends.contains(key.backend) || before?.canary != nil { counts.errors = 0 }
                     traffic.stable.add(counts)
                 }
                 services[route.service] = traffic

@@ -39,7 +39,7 @@ package enum AccessLogFormat {
         %{-M}o{"time":"%[date,utime(%Y-%m-%dT%H:%M:%S)].%[date_us,add(1000000),concat(),bytes(1,3)]Z",\#
         "client":"\#(client)","host":"%[var(txn.log_host),json]","method":"%[var(txn.log_method),json]",\#
         "path":"%[var(txn.log_path),json]","status":\#(status),"bytes":%B,"duration_ms":\#(duration),\#
-        "service":"%[be_name,regsub("^door$|[.][0-9]+([.][a-z]+)?$",)]","task":"%[srv_name]",\#
+        "service":"%[be_name,regsub("^door$|[.][0-9]+([.][a-z]+)*$",)]","task":"%[srv_name]",\#
         "http":"%[var(txn.log_version),json]","user_agent":"%[var(txn.log_agent),json]"}
         """#
     }

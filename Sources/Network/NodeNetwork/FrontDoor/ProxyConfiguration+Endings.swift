@@ -1,0 +1,134 @@
+import ClusterModel
+
+/// The rules that keep HAProxy from telling an HTTP/2 peer something untrue when the other side disconnects.
+///
+/// - A client whose task has not answered gets REFUSED_STREAM, which asks it to repeat even a POST. A script answers first.
+/// - Before 3.0, a cut response gets END_STREAM. A filter appends a head that HTTP/2 cannot carry, which resets the stream.
+/// - Before 3.0, so does a cut upload. On a connection that is not pooled, HAProxy closes before it has sent that frame.
+///
+/// Filters and pools are fixed for a backend. So each has a *twin* with the same rules and tasks, and only the requests
+/// that need the filter or a new connection pay for it.
+extension ProxyConfiguration {
+    /// The first version that is known to reset the stream of a cut body.
+    private static let resettingVersion = "3.0"
+    /// The table in which HAProxy notes that a task has ended a response early, which no sample tells.
+    private static let cutsTable = "cuts"
+    private static let badGatewayPage =
+        "<html><body><h1>502 Bad Gateway</h1>\nThe server returned an invalid or incomplete response.\n</body></html>\n"
+
+    /// The keywords of an HTTP/2 server whose connections carry one request each.
+    static let unpooledOptions = "proto h2 sni uuid pool-max-conn 0"
+
+    /// A filter's callback costs half a request, so rules enable it for single streams. A stream's actions run in the
+    /// coroutine that has created its filter.
+    private static let endingsScript = """
+        local streams, running = setmetatable({}, { __mode = "kv" }), coroutine.running
+        local Watch = { id = "watch", flags = filter.FLT_CFG_FL_HTX }
+        collectgarbage("setpause", \(ProxyLimits.scriptHeapPercent))
+
+        function Watch.new()
+          local stream = { __filter = false }
+          streams[running()] = stream
+          return stream
+        end
+
+        local function watch(part)
+          local stream = streams[running()]
+          if stream then stream.end_analyze, stream[part] = Watch.end_analyze, true end
+        end
+
+        -- Samples of a message are nil after its connection has failed.
+        local function may_be_cut(stream, txn)
+          local has_end = txn.f:internal_htx_has_eom()
+          if has_end == 1 then return false end
+          return not has_end or not txn.f:capture_req_ver() or txn.res:output() > 0 or txn.f:sc1_http_fail_cnt() ~= 0
+            or stream.upload and txn.req:output() == 0 and not txn.res:may_recv()
+        end
+
+        -- `done` discards the rest of the request. Without `pcall`, HAProxy would repeat this callback.
+        function Watch:end_analyze(txn, channel)
+          if not channel:is_resp() then return end
+          local status = txn:get_var("txn.status") or 0
+          if txn.f:fc_http_major() == 1 then
+            if not txn.f:capture_req_ver() and txn.req:output() > 0 and txn.res:may_recv() then pcall(txn.done, txn) end
+          elseif status < 200 and status ~= 101 then
+            pcall(txn.done, txn, { status = -1 })
+          elseif self.body and may_be_cut(self, txn) then
+            pcall(txn.done, txn, { status = -1 })
+            -- Restores the status for the access log and the statistics.
+            pcall(txn.done, txn, { status = status })
+          end
+        end
+
+        core.register_filter("watch", Watch, function(class) return class end)
+        core.register_action("watch_upload", { "http-req" }, function() watch("upload") end)
+        core.register_action("watch_body", { "http-res" }, function() watch("body") end)
+        core.register_action("unanswered", { "tcp-res" }, function(txn)
+          local has_client = txn.req:may_recv() or txn.req:output() > 0
+          if txn.res:input() > 0 or txn.res:may_recv() or not has_client then return watch("head") end
+          -- Only a call without a reply ends the request's side too.
+          pcall(txn.done, txn)
+          txn:done({ status = 502, headers = { ["content-type"] = { "text/html; charset=utf-8" } }, body = page })
+        end)
+        """
+
+    mutating func loadEndingsScript() {
+        let page = plan.door.settings.pages[502] ?? Self.badGatewayPage
+        load("endings.lua", "local page = \"\(word(page))\"\n" + Self.endingsScript)
+    }
+
+    mutating func addCutsTable() {
+        section("backend \(Self.cutsTable)")
+        add("stick-table type integer size \(ProxyLimits.descriptors) expire 1s store http_fail_cnt")
+    }
+
+    /// The name of the condition under which a request goes to the twin.
+    static func twinCondition(of route: ProxyPlan.Route) -> String {
+        route.settings.usesHTTP2 ? "is_open_upload" : "is_http2"
+    }
+
+    mutating func addTwinConditions() {
+        add("acl is_http2 fc_http_major 2\nacl is_open_upload always_false")
+        add("acl is_open_upload internal.htx.has_eom -m int 0", before: Self.resettingVersion)
+    }
+
+    mutating func addTwinChoice() {
+        for usesHTTP2 in [false, true] {
+            let routes = plan.routes.filter { $0.settings.usesHTTP2 == usesHTTP2 }
+            guard let condition = routes.first.map(Self.twinCondition) else { continue }
+            let isAmong = "{ var(txn.backend) -m str -f \(file("\(condition).list", routes.map(\.backend))) }"
+            // A connection on its way to the splitter has no request to look at.
+            let conditions = usesHTTP2 ? "\(isAmong) \(condition)" : "\(condition) \(isAmong)"
+            add("use_backend \(ProxyPlan.twin(of: "%[var(txn.backend)]")) if \(conditions)")
+        }
+    }
+
+    /// Adds a backend's first rules, which a request that was held passes too.
+    mutating func addEndingRules(of route: ProxyPlan.Route, isTwin: Bool) {
+        let usesHTTP2 = route.settings.usesHTTP2
+        guard isTwin || usesHTTP2 else { return }
+        let isHTTP2 = usesHTTP2 ? "{ fc_http_major 2 } " : ""
+        // The wait ends before the task's timeout, which keeps its status 504.
+        add(
+            """
+            tcp-response inspect-delay \(ProxyLimits.taskSilenceSeconds - 1)s
+            tcp-response content lua.unanswered if \(isHTTP2)!{ method GET HEAD OPTIONS } !{ status ge 200 }
+            """)
+        var isWatched = "!{ internal.htx.has_eom } \(isHTTP2){ status ge 200 }"
+        if !usesHTTP2 {
+            // Any other body ends with its connection.
+            isWatched += " { res.hdr_names -m reg '(^|,)(content-length|transfer-encoding)(,|$)' }"
+        } else if !isTwin {
+            // A gRPC call without its trailers has failed.
+            isWatched += " !{ res.fhdr(content-type) -m beg application/grpc }"
+        }
+        add(
+            """
+            filter lua.watch
+            http-request lua.watch_upload unless { internal.htx.has_eom }
+            http-response lua.watch_body if \(isWatched)
+            http-response track-sc1 rand table \(Self.cutsTable) if \(isWatched) !{ res.fhdr(grpc-status) -m found }
+            http-after-response set-var(txn.status) status
+            """, before: Self.resettingVersion)
+    }
+}
