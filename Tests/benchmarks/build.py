@@ -21,7 +21,7 @@ import tempfile
 import time
 
 from baseline import WITH_PEERS, compare, find_sides
-from cluster import median, percentile, refuse_memory, setting, table
+from cluster import median, refuse_memory, setting, spread, table
 from daemons import IMAGE, clients, prepared
 
 ROUNDS = setting("ROUNDS", 10, 1)
@@ -125,10 +125,10 @@ def main():
         figures = measure(sides, folder)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
-    rows = [("what", "by", "p50 ms", "p90 ms", "least ms")]
+    rows = [("what", "by", "ms: range (median)")]
     for what, subjects in figures.items():
         for name, values in subjects.items():
-            rows.append((what, name, f"{median(values):.0f}", f"{percentile(values, 0.9):.0f}", f"{min(values):.0f}"))
+            rows.append((what, name, spread(values)))
     table(rows)
     medians = {what: {name: round(median(values)) for name, values in subjects.items()}
                for what, subjects in figures.items()}

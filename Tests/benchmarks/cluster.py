@@ -125,6 +125,10 @@ def median(values):
     return statistics.median(values) if values else 0
 
 
+def spread(values, digits=0):
+    return f"{min(values):,.{digits}f} to {max(values):,.{digits}f} ({median(values):,.{digits}f})"
+
+
 def table(rows):
     widths = [max(len(str(row[column])) for row in rows) for column in range(len(rows[0]))]
     for row in rows:

@@ -18,7 +18,7 @@ import tempfile
 import time
 
 from baseline import compare, find_sides, in_order
-from cluster import HERE, PYTHON, add_libraries, median, setting, table
+from cluster import HERE, PYTHON, add_libraries, median, setting, spread, table
 
 SECONDS = setting("SECONDS", 5, 1)
 ROUNDS = setting("ROUNDS", 5, 1)
@@ -162,10 +162,6 @@ def small_calls(lab):
     command = ["h2load", "-t1", f"-c{max(1, CONNECTIONS // 8)}", "-m8", f"-D{SECONDS}", "--connect-to=127.0.0.1:443",
                f"https://{UPLOAD_HOSTS['grpc']}/"]
     return [float(re.search(r"([\d.]+) req/s", generate(lab, command))[1]) for _ in range(ROUNDS)]
-
-
-def spread(values, digits=0):
-    return f"{min(values):,.{digits}f} to {max(values):,.{digits}f} ({median(values):,.{digits}f})"
 
 
 def report(title, figures, share):

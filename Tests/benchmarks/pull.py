@@ -20,7 +20,7 @@ import tempfile
 import time
 
 from baseline import compare, find_sides
-from cluster import median, refuse_memory, setting, status_kb, table
+from cluster import median, refuse_memory, setting, spread, status_kb, table
 from daemons import Missing, remove_cgroups, start_docker, start_swarm
 
 ROUNDS = setting("ROUNDS", 5, 1)
@@ -266,10 +266,9 @@ def main():
         figures, memory, compressed, plain, count = measure(sides, folder)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
-    rows = [("by", "p50 s", "least s", "p50 s with the disk")]
+    rows = [("by", "s: range (median)", "with the disk")]
     for name, values in figures.items():
-        seconds = [value[0] for value in values]
-        rows.append((name, f"{median(seconds):.2f}", f"{min(seconds):.2f}", f"{median([value[1] for value in values]):.2f}"))
+        rows.append((name, spread([value[0] for value in values], 2), spread([value[1] for value in values], 2)))
     table(rows)
     medians = {name: round(median([value[0] for value in values]), 2) for name, values in figures.items()}
 
