@@ -558,6 +558,7 @@ def mixed_cluster():
     lab.machines["pi"] = mixed.EmulatedMachine(lab, "pi", 12)
     with lab:
         mixed.through_ssh(lab, packages)
+        mixed.client_image(lab)
         mixed.upgrade(lab, packages)
         mixed.readme_commands(lab)
 

@@ -112,6 +112,23 @@ def through_ssh(lab, packages):
     deploy_and_check(lab["a"])
 
 
+def client_image(lab):
+    """The ARM64 machine stands in for a Mac: it runs the image, whose ssh reaches the manager."""
+    run("deploy/client/image.sh", ".build/arm64", lab.folder)
+    (image,) = lab.folder.glob("swarmctl-image-*-aarch64.tgz")
+    with image.open("rb") as file:
+        run("ssh", "root@pi", "swarmctl load", stdin=file, env=lab.environment)
+    key = (lab.folder / "key").read_text()
+    listed = lab["pi"].sh(f"""set -e
+        mkdir keys
+        printf %s {shlex.quote(key)} >keys/id_ed25519
+        echo 'StrictHostKeyChecking accept-new' >keys/config
+        swarmctl run --rm --pull never --read-only --tmpfs /root/.ssh -v contexts:/root/.docker -v $PWD/keys:/ssh:ro \\
+            -e SWARM_HOST=ssh://root@{lab["a"].address} swarmctl node ls""")
+    assert listed.count("Ready") == 2, listed
+    print("# the client's image for ARM64 has listed the nodes")
+
+
 def upgrade(lab, packages):
     for machine in lab.machines.values():
         # One more byte makes it another build.
