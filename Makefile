@@ -99,7 +99,7 @@ build: check-tools ## Build swarmd, swarmctl and container-init, optimized. DEBU
 	$(SWIFT_RELEASE)
 
 .PHONY: build-arm64
-build-arm64: deps ## Build the programs for ARM64 on x86-64, without optimization, in .build/arm64.
+build-arm64: deps ## Build the programs for ARM64 on x86-64, in .build/arm64.
 	@Tests/scripts/install.sh "to build for ARM64" binutils-aarch64-linux-gnu qemu-user rsync
 	@deploy/cross/build.sh
 

@@ -28,7 +28,7 @@ copy /usr/share/nodejs/xterm/lib "$root/usr/share/nodejs/xterm/"
 # Fetch outside of the chroot, where git has this machine's settings and certificates.
 PROGRAMS_ONLY=1 swift package --package-path "$mirror" resolve
 
-echo "building for ARM64 without optimization" >&2
+echo "building for ARM64" >&2
 # The mirror keeps its path inside, because git's checkouts contain it. stoppable.py ends the build when this script ends.
 # shellcheck disable=SC2016 # The inner shell expands them.
 exec 8> >(exec python3 Tests/scripts/stoppable.py unshare --mount --net sh -ec '
