@@ -86,12 +86,28 @@ import Testing
         #expect(test.created == ["n1/data-1", "n2/data-2"])
     }
 
-    @Test(arguments: [1, 120]) mutating func `A volume follows a changed constraint as the refusal says`(seconds: Int)
-        throws
-    {
+    private mutating func constrainAwayFromTheVolume() throws -> Service {
         let db = try test.deploy { $0.task.placement.constraints = [Constraint(key: .hostname, .equal("n1"))] }
         try test.update(db) { $0.task.placement.constraints = [Constraint(key: .hostname, .equal("n3"))] }
-        try test.play(for: seconds)
+        try test.play()
+        return db
+    }
+
+    /// The seeds give the old and the new task their ids in either order.
+    @Test(arguments: 1...8 as ClosedRange<UInt64>) mutating func `A move lets a waiting update go on`(seed: UInt64)
+        throws
+    {
+        test.world.random = SeededRandom(seed: seed)
+        let db = try constrainAwayFromTheVolume()
+        try test.move(from: 0, to: 2)
+        try test.play(for: 11)
+        #expect(test.places(db) == [2] && test.created == ["n1/data"])
+    }
+
+    @Test mutating func `After the update has paused, the volume moves as the refusal says`() throws {
+        let db = try constrainAwayFromTheVolume()
+        try test.play(for: 130)
+        try #require(try test.world.stored(db).isUpdatePaused)
         #expect(test.refusal { try $0.move(from: 0, to: 2) }.contains("`swarmctl service scale db=0`"))
         #expect(!test.refusal { try $0.move(from: 0, to: 1) }.contains("scale"))
         try test.update(db) { $0.mode = .replicated(0) }

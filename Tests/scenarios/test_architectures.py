@@ -130,11 +130,8 @@ class TwoArchitectures(BuildCase):
         self.assertIn("unsupported platform", self.swarmctl(*move, must_succeed=False).stderr)
         self.up(stack(volumes=["data:/data"], platform="linux/amd64"), "--detach")
         self.assertEqual(self.places(), ON_ARM)
-        # The refusal's advice.
-        self.assertIn(f"service scale {self.web}=0", self.swarmctl(*move, must_succeed=False).stderr)
-        self.swarmctl("service", "scale", f"{self.web}=0")
+        self.becomes(lambda: "volume move" in self.swarmctl("service", "ps", "--no-trunc", self.web).text, True)
         self.swarmctl(*move)
-        self.swarmctl("service", "scale", f"{self.web}=1")
         self.becomes(self.places, ON_X86)
         self.swarmctl("exec", f"{self.web}.1", "ls", "/data/kept")
 

@@ -35,8 +35,7 @@ struct TargetChoice {
                 "node \(target.hostname) \(PlacementObstacle.unavailable(target.status.state, target.spec.availability))"
         }
         var round = scheduling()
-        var seen: Set<VolumeTransfer.Slot> = []
-        for task in group.tasks.map(tables.withCurrentPlacement) where seen.insert(.init(of: task)).inserted {
+        for task in group.newestTasks.map(tables.withCurrentPlacement) {
             if let name = task.nodeSpecificVolume(between: source, and: target) {
                 return "the volume \(name) of \(task.serviceName) has another name on each node"
             }
@@ -63,7 +62,7 @@ struct TargetChoice {
         for group: VolumeGroup, from source: Node, without excluded: Set<NodeID>, isForStandby: Bool = false,
         acceptsFailing: Bool = false
     ) -> NodeID? {
-        guard let first = group.tasks.first.map(tables.withCurrentPlacement) else { return nil }
+        guard let first = group.newestTasks.first.map(tables.withCurrentPlacement) else { return nil }
         var ranked: [(node: Node, rank: (Handicap, Int, Vacancy, Fitness, Candidate))] = []
         for candidate in scheduling().fittingNodes(for: first) where acceptsFailing || !candidate.isFailing {
             guard candidate.node != source.id, !excluded.contains(candidate.node),

@@ -13,6 +13,15 @@ struct VolumeGroup {
 
     var slots: [VolumeTransfer.Slot] { Set(tasks.map(VolumeTransfer.Slot.init)).sorted() }
 
+    /// The newest task of each slot. If an update has added a successor, that one would run on another node.
+    var newestTasks: [ClusterTask] {
+        let newest = Dictionary(tasks.map { (VolumeTransfer.Slot(of: $0), $0) }) { a, b in
+            (a.serviceVersion, a.meta.createdAt) < (b.serviceVersion, b.meta.createdAt) ? b : a
+        }
+        var seen: Set<VolumeTransfer.Slot> = []
+        return tasks.map(VolumeTransfer.Slot.init).compactMap { seen.insert($0).inserted ? newest[$0] : nil }
+    }
+
     /// Why the volumes cannot leave their node; nil if they can.
     var obstacle: String? {
         if let task = tasks.first(where: { $0.slot == 0 }) {

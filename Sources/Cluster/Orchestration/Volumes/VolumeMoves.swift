@@ -124,11 +124,10 @@ public enum VolumeMoves {
         return try adding(transfer, to: cluster)
     }
 
-    /// Says how to move to a node that only a service's new version fits. Its task does not simply follow, because a
-    /// failed update could then not return to the former version.
+    /// Says how to move to a node that only a service's new version fits, after the update to it has paused.
     private static func adviceOnFormerVersion(in group: VolumeGroup, on target: Node, _ tables: ClusterTables) -> String
     {
-        let former = group.tasks.map(tables.withCurrentPlacement).first { task in
+        let former = group.newestTasks.map(tables.withCurrentPlacement).first { task in
             guard task.slot > 0, let service = tables.services[task.serviceID] else { return false }
             return !target.satisfies(task.spec.placement) && target.satisfies(service.spec.task.placement)
         }
