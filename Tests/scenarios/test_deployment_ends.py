@@ -5,7 +5,7 @@ import re
 
 from harness import IMAGE, eventually, slow
 from harness.forge import Repository
-from test_deployments import NEVER_READY, ROLLBACK, DeploymentCase, service
+from test_deployments import ROLLBACK, DeploymentCase, service
 
 
 @slow
@@ -247,68 +247,3 @@ class LostValues(CommitCase):
         self.swarmctl("service", "update", "--env-add=V=committed", name)
         self.assert_deployed(self.sync(services, {"README": "words"}))
         self.assertIn("would get its default", self.source()["Deployed"]["Warnings"][0])
-
-
-@slow
-class RollbacksBeyondPolicy(CommitCase):
-    """A failed deployment returns to an administrator's version, unless its author would gain by that."""
-
-    at_once, budget_seconds = 3, 240
-    broken = service(2, command="false", deploy={})
-
-    def site(self) -> dict:
-        return service(1, command="httpd -f -h /www", ports=[f"{self.port}:80"], volumes=["/data"])
-
-    def fail_commit(self, former: dict) -> str:
-        """Returns the version that runs afterwards."""
-        self.deploy({"services": {"web": former}})
-        compose = json.dumps({"services": {"web": self.broken}})
-        Repository(self.forge.folder / self.name).commit({"compose.yml": compose})
-        self.swarmctl("git", "follow", self.name, self.forge.url(self.name))
-        self.becomes(lambda: self.source()["State"], "failed")
-        self.assertRegex(self.source()["Why"], "was rolled back|rollback failed")
-        return self.versions()["web"]
-
-    def test_commit_returns_to_a_port(self) -> None:
-        self.assertEqual(self.fail_commit(self.site()), "1")
-        self.becomes(self.page, "hello")
-
-    def test_commit_returns_to_replicas_above_the_limit(self) -> None:
-        self.swarmctl("stack", "allow", self.name, "--replicas=1")
-        self.assertEqual(self.fail_commit(service(1, deploy={"replicas": 2})), "1")
-
-    def test_commit_returns_to_a_capability(self) -> None:
-        self.assertEqual(self.fail_commit(service(1, cap_add=["NET_ADMIN"])), "1")
-
-    def test_volume_that_deployers_write_gets_no_capability(self) -> None:
-        self.assertEqual(self.fail_commit(service(1, cap_add=["NET_ADMIN"], volumes=["/data"])), "2")
-
-    def test_tag_that_deployers_move_gets_no_port(self) -> None:
-        self.docker("tag", IMAGE, f"{self.name}/web:1")
-        self.assertEqual(self.fail_commit(self.site() | {"image": f"{self.name}/web:1"}), "2")
-
-    def test_way_to_root_does_not_return(self) -> None:
-        self.assertEqual(self.fail_commit(service(1, cap_add=["SYS_ADMIN"])), "2")
-
-    def test_leader_returns_for_a_deployer_who_gains_nothing(self) -> None:
-        added = self.swarmctl("user", "add", "ann", "--deploy", self.name).output
-        own = ["env", f"DOCKER_CONFIG={self.folder}", str(self.lab.swarmctl)]
-        eventually(lambda: self.execute(*own, "context", "add", "ann", re.findall(r"SWMINV\S+", added)[0]))
-        own += ["--context", "ann"]
-        self.deploy({"services": {"web": self.site()}})
-        path = self.write("second.yml", {"services": {"web": service(2, **NEVER_READY)}})
-        client = self.spawn([*own, "stack", "deploy", "-c", str(path), *ROLLBACK, "--timeout=20s", self.name])
-        self.becomes(self.versions, {"web": "2"})
-        client.kill()
-
-        def refusal(*words: str) -> str:
-            result = self.execute(*own, *words, must_succeed=False)
-            self.assertNotEqual(result.status, 0, words)
-            return result.stderr
-
-        self.assertIn(f"--port {self.port}", refusal("stack", "rollback", "--to=1", self.name))
-        self.becomes(lambda: self.outcome()[0], "failed")
-        self.assertEqual(self.versions(), {"web": "1"})
-        self.becomes(self.page, "hello")
-        self.assertIn(f"--port {self.port}", refusal("service", "update", "--env-add=V=3", f"{self.name}_web"))
-        self.assertIn("may not", refusal("exec", f"{self.name}_web.1", "true"))

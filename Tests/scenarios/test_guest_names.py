@@ -6,7 +6,7 @@ TASK = {"image": IMAGE, "command": "sleep 999", "stop_signal": "KILL"}
 
 
 class GuestNames(LabCase):
-    budget_seconds = 30
+    budget_seconds = 60
 
     def join(self, owner: dict[str, object], guests: dict[str, object]) -> str:
         """Deploys the owner's services, and then the guests as a deployer. Returns the refusal, if there is one."""

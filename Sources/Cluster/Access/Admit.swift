@@ -21,17 +21,12 @@ public struct Inadmissible: Error, Hashable, Sendable {
 /// Decides whether a caller may make changes. Everything that the API proposes for a client passes through here.
 ///
 /// Administrators may change everything. Deployers may change the services, networks, secrets, configs and revisions of
-/// their stacks, within each stack's policy. Only a ``Restoration`` may exceed it.
+/// their stacks, within each stack's policy.
 ///
 /// - Returns: the changes in the same order, with the services stamped by `Confinement.stamped`.
 public func admit(_ changes: [Change], _ tables: ClusterTables, _ caller: Caller) throws(Inadmissible) -> [Change] {
-    var review = ChangeReview(tables: tables, rights: caller.rights)
     if !caller.isAdministrator {
-        for case .update(.service(let service), _) in changes {
-            guard let restoration = Restoration(of: service, by: caller.author, in: tables) else { continue }
-            review.restored[service.id] = restoration.replacedAt
-            if restoration.isExempt { review.exempt.append(service.spec) }
-        }
+        let review = ChangeReview(tables: tables, rights: caller.rights)
         for change in changes { try review.check(change) }
         try review.checkLimits(after: changes)
         let created = changes.compactMap { if case .create(let object) = $0 { object } else { nil } }
@@ -40,7 +35,6 @@ public func admit(_ changes: [Change], _ tables: ClusterTables, _ caller: Caller
     return changes.map { change in
         switch change {
         case .create(.service(let service)): .create(.service(Confinement.stamped(service, by: caller, in: tables)))
-        case .update(.service(let service), _) where review.exempt.contains(service.spec): change
         case .update(.service(let service), let bySpec)
         where bySpec || tables.services[service.id]?.spec != service.spec:
             .update(.service(Confinement.stamped(service, by: caller, in: tables)), bySpec: bySpec)
@@ -53,10 +47,6 @@ public func admit(_ changes: [Change], _ tables: ClusterTables, _ caller: Caller
 private struct ChangeReview {
     let tables: ClusterTables
     let rights: Rights
-    /// The ``Restoration/replacedAt`` of the services that return to their former version.
-    var restored: [ServiceID: UInt64] = [:]
-    /// The former versions that return although they exceed the policy.
-    var exempt: [ServiceSpec] = []
 
     func check(_ change: Change) throws(Inadmissible) {
         switch change {
@@ -90,9 +80,7 @@ private struct ChangeReview {
             if stored?.spec.name != service.spec.name {
                 found = confinement.refusals(ofName: service.spec.name, "service")
             }
-            if bySpec || stored?.spec != service.spec, !exempt.contains(service.spec) {
-                found += confinement.refusals(of: service.spec)
-            }
+            if bySpec || stored?.spec != service.spec { found += confinement.refusals(of: service.spec) }
             found += confinement.refusals(ofBindings: service, before: stored?.volumeBindings ?? [])
         case (.network(let network), nil): found = confinement.refusals(of: network.spec)
         case (.network(let network), .network(let stored)?) where network.spec == stored.spec && !stored.spec.isIngress:
@@ -142,12 +130,6 @@ private struct ChangeReview {
             }
         }
         for stack in Set(written.compactMap(\.stack)).sorted() {
-            // A stack that returns as a whole needs no more than it had.
-            if restored.count == written.count, let index = restored.values.min(),
-                tables.services(ofStack: stack).allSatisfy({ replaced.contains($0.id) || $0.meta.specVersion < index })
-            {
-                continue
-            }
             var (before, after) = ([ServiceSpec](), written.filter { $0.stack == stack })
             tables.services.forEachUnordered { service in
                 guard service.spec.stack == stack else { return }

@@ -4,7 +4,7 @@ import Primitives
 
 extension Confinement {
     /// In a confined task, nodes replace these by the socket that can only view.
-    fileprivate static let apiSockets = ["/var/run/docker.sock", "/run/docker.sock"]
+    private static let apiSockets = ["/var/run/docker.sock", "/run/docker.sock"]
     private static let viewingSocket = "/run/swarm/view/swarm.sock"
     private static let timeZoneFiles = ["/etc/localtime", "/etc/timezone", "/usr/share/zoneinfo"]
     private static let plainTmpfsOptions: Set<Substring> = [
@@ -14,7 +14,12 @@ extension Confinement {
     /// The sorted names of the services that have the whole API, and will lose it when they are confined.
     public var servicesLosingSocket: [String] {
         guard tables.stack(named: stack)?.policy != nil, !policy.allows(.unconfined) else { return [] }
-        return tables.services(ofStack: stack).map(\.spec).filter(\.hasWholeAPI).map(\.name)
+        return tables.services(ofStack: stack).map(\.spec).filter { spec in
+            !spec.task.isConfined
+                && spec.task.container.mounts.contains { mount in
+                    if case .bind(let path, _, _) = mount.source { Self.apiSockets.contains(path) } else { false }
+                }
+        }.map(\.name)
     }
 
     func checkMounts(of spec: ServiceSpec, _ findings: inout Findings) {
@@ -150,14 +155,5 @@ extension Confinement {
             }
         }
         return findings.refusals
-    }
-}
-
-extension ServiceSpec {
-    var hasWholeAPI: Bool {
-        !task.isConfined
-            && task.container.mounts.contains { mount in
-                if case .bind(let path, _, _) = mount.source { Confinement.apiSockets.contains(path) } else { false }
-            }
     }
 }
