@@ -75,6 +75,11 @@ async def serve_http1(reader: asyncio.StreamReader, writer: asyncio.StreamWriter
                     writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
                 await reader.readuntil(PIECE)
                 return disconnect(writer, how)
+            if verb == "brief":
+                await reader.readuntil(chunk(b"") if b"chunked" in head else PIECE)
+                # The answer and the FIN share a packet.
+                writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+                return writer.write(b"HTTP/1.0 200 OK\r\n\r\n" + PIECE)
             if verb == "download":
                 length = b"Content-Length: %d" % (len(PIECE) * (pieces + 1))
                 header = {"sized": length, "open": b"Transfer-Encoding: chunked", "closing": b"Connection: close"}
@@ -107,6 +112,11 @@ async def serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWriter
                 connection.frame(HEADERS, END_HEADERS, stream, b"\x08\x03100")
             await connection.received[stream].get()
             return await end(connection, stream, how)
+        if verb == "brief":
+            writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+            connection.frame(HEADERS, END_HEADERS, stream, STATUS_200)
+            await end(connection, stream, "declined")
+            return writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
         if verb == "download":
             length = b"\0\x0econtent-length\x07%07d" % (len(PIECE) * (pieces + 1))
             connection.frame(HEADERS, END_HEADERS, stream, STATUS_200 + (length if framing == "sized" else b""))
@@ -180,6 +190,12 @@ class Client:
         await self.ask("state")
         disconnect(writer, how)
         return await self.ask("state")
+
+    async def post_to_brief_task(self, pieces: int) -> str:
+        async with self.connect() as connection:
+            stream = connection.request("https", self.host, path("brief"), has_body=True)
+            await connection.send(stream, PIECE * pieces, ends=pieces == 1)
+            return "whole" if await connection.is_whole(stream) else f"reset {connection.codes[stream]}"
 
     async def post_to_dying_task(self, how: str, framing: str) -> str:
         async with self.connect() as connection:

@@ -114,7 +114,7 @@ class DoorCase(LabCase):
 
 
 class FrontDoor(DoorCase):
-    budget_seconds = 60
+    budget_seconds = 80
 
     def test_a_two_way_stream_completes(self) -> None:
         data = random.Random(1).randbytes(2_000_000)
@@ -322,6 +322,10 @@ class FrontDoor(DoorCase):
         paths = ["/x/%252e%252e/push", "/files/.%23draft", "/;a%2fb/push", "/x/..%20/push", "/files/a%3Bb%2Fc"]
         self.assertEqual([self.get("once.test", path)[0] for path in paths], [200, 200, 200, 429, 200])
 
+    def test_an_http2_client_meets_the_same_guards(self) -> None:
+        for path, status in (("/admin/", 403), ("/ADMIN/", 403), ("/open", 200)):
+            self.assertIn(f"HTTP/2 {status}", self.curl("http://guarded.test" + path, "--http2-prior-knowledge"))
+
     def test_no_spelling_evades_a_guard(self) -> None:
         rng = random.Random(73)
         statuses: collections.Counter[int] = collections.Counter()
@@ -402,6 +406,12 @@ class CutMessages(DoorCase):
                 self.assertEqual(asyncio.run(self.peer(host).download(how, framing, cut_peers.MANY_PIECES)), "whole")
             self.assertEqual(asyncio.run(self.peer(host).upload("whole", framing)), "whole")
 
+    def test_an_answer_passes_that_arrives_with_a_close_or_a_reset(self) -> None:
+        for host, pieces in (("tls.test", 1), ("grpc.test", 1), ("grpc.test", 60)):
+            with self.subTest(host=host, pieces=pieces):
+                seen = {asyncio.run(self.peer(host).post_to_brief_task(pieces)) for _ in range(20)}
+                self.assertEqual(seen, {"whole"})
+
     def test_a_cut_upload_gets_no_end(self) -> None:
         # Only a task that the proxy has read from its configuration gets pooled HTTP/2 connections on 2.6.12.
         self.swarmctl("service", "update", "--label-add=swarm.http.headers=A: b", "door_tls")
@@ -417,13 +427,16 @@ class CutMessages(DoorCase):
     @slow
     def test_a_response_that_was_held_is_reset_too(self) -> None:
         async def download(service: str, host: str) -> str:
-            def constrain(option: str) -> None:
-                self.swarmctl("service", "update", "-d", "--update-order=stop-first", f"{option}=node.id==0", service)
-
-            constrain("--constraint-add")
-            self.becomes(lambda: "Running" in self.swarmctl("service", "ps", "--format={{.CurrentState}}", service).text, False)
-            seen = self.peer(host).download("close", "open", 1)
-            return (await asyncio.gather(seen, asyncio.to_thread(constrain, "--constraint-rm")))[0]
+            update = ("service", "update", "-d", service)
+            self.swarmctl("service", "scale", f"{service}=0")
+            self.swarmctl(*update, "--replicas=1", "--constraint-add=node.hostname==none")
+            # Requests get 503 until the proxy holds them.
+            with contextlib.suppress(TimeoutError):
+                for _ in range(100):
+                    await asyncio.wait_for(self.peer(host).ask("go"), 1)
+                    await asyncio.sleep(0.1)
+            release = asyncio.to_thread(self.swarmctl, *update, "--constraint-rm=node.hostname==none")
+            return (await asyncio.gather(self.peer(host).download("close", "open", 1), release))[0]
 
         for service, host in (("door_tls", "tls.test"), ("door_rpc", "grpc.test")):
             self.assertIn(asyncio.run(download(service, host)), cut_peers.ERRORS)
@@ -431,7 +444,7 @@ class CutMessages(DoorCase):
     def test_a_post_that_a_task_has_received_is_not_refused(self) -> None:
         for (host, how), framing in itertools.product(self.task_cuts, ("ended", "open", "interim")):
             with self.subTest(host=host, how=how, framing=framing):
-                allowed = ("502",) if framing == "ended" else ("502", *cut_peers.ERRORS)
+                allowed = ("502",) if (framing, how) == ("ended", "close") else ("502", *cut_peers.ERRORS)
                 self.assertIn(asyncio.run(self.peer(host).post_to_dying_task(how, framing)), allowed)
 
 

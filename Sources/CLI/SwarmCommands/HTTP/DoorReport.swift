@@ -139,8 +139,8 @@ extension EngineClient {
             }
             if !isQuiet { report.lines.forEach(Console.line) }
             for problem in report.problems { Console.warning("\(problem)") }
-            if report.status.Nodes.contains(where: { $0.Outdated == true }) {
-                Console.warning("an entry node may still use the earlier routes and passwords: see `swarmctl status`")
+            for node in report.status.Nodes where node.Outdated == true {
+                Console.warning("node \(node.ID) may still use the earlier routes and passwords: see its swarmd's log")
             }
         } catch {
             Console.warning("cannot tell whether the hosts are served: \(error)")

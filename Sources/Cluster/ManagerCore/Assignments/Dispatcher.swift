@@ -636,9 +636,11 @@ extension Dispatcher {
         _ kind: AssignmentMessage.Kind, _ updates: [MeasuredItem], _ removals: [AssignmentKey], removed: [NodeID],
         kept: [ViewDigest] = [], left: Set<NetworkID> = [], isAsked: Bool, _ session: inout Session, _ id: SessionID
     ) -> [Directive] {
-        let changesDoor =
-            session.answers && door?.entries.contains(session.node) == true
-            && updates.contains { if case .http = $0.item { true } else { false } }
+        var changesDoor = false
+        if session.answers, door?.entries.contains(session.node) == true {
+            for case .http in updates.lazy.map(\.item) { changesDoor = true }
+            for case .http in removals { changesDoor = true }
+        }
         let parts = MessageParts(updates, removals).parts
         let directives = parts.indices.map { index in
             session.sequence += 1

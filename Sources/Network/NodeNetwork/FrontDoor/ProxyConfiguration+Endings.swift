@@ -35,6 +35,7 @@ extension ProxyConfiguration {
         local function watch(part)
           local stream = streams[running()]
           if stream then stream.end_analyze, stream[part] = Watch.end_analyze, true end
+          return act.CONTINUE
         end
 
         -- Samples of a message are nil after its connection has failed.
@@ -47,12 +48,16 @@ extension ProxyConfiguration {
 
         -- `done` discards the rest of the request. Without `pcall`, HAProxy would repeat this callback.
         function Watch:end_analyze(txn, channel)
-          if not channel:is_resp() then return end
           local status = txn:get_var("txn.status") or 0
+          local has_head = status >= 200 or status == 101
+          -- After an early failure, only the request's channel gets this call.
+          if has_head and not channel:is_resp() then return end
+          self.end_analyze = nil
           if txn.f:fc_http_major() == 1 then
             if not txn.f:capture_req_ver() and txn.req:output() > 0 and txn.res:may_recv() then pcall(txn.done, txn) end
-          elseif status < 200 and status ~= 101 then
-            pcall(txn.done, txn, { status = -1 })
+          elseif not has_head then
+            -- If a task answers and declines the rest of an upload, its answer may pass no rule.
+            if txn.res:input() == 0 or not txn.http_res:eom() then pcall(txn.done, txn, { status = -1 }) end
           elseif self.body and may_be_cut(self, txn) then
             pcall(txn.done, txn, { status = -1 })
             -- Restores the status for the access log and the statistics.
@@ -61,11 +66,15 @@ extension ProxyConfiguration {
         end
 
         core.register_filter("watch", Watch, function(class) return class end)
-        core.register_action("watch_upload", { "http-req" }, function() watch("upload") end)
-        core.register_action("watch_body", { "http-res" }, function() watch("body") end)
-        core.register_action("unanswered", { "tcp-res" }, function(txn)
+        core.register_action("watch_upload", { "http-req" }, function() return watch("upload") end)
+        core.register_action("watch_body", { "http-res" }, function() return watch("body") end)
+
+        -- While a rule's condition waits instead, HAProxy drops an answer that arrives together with its connection's end.
+        core.register_action("await_answer", { "tcp-res" }, function(txn)
+          if txn.res:input() > 0 then return (txn.f:status() or 0) < 200 and watch("head") or act.CONTINUE end
+          if txn.res:may_recv() then return act.YIELD end
           local has_client = txn.req:may_recv() or txn.req:output() > 0
-          if txn.res:input() > 0 or txn.res:may_recv() or not has_client then return watch("head") end
+          if not has_client then return act.CONTINUE end
           -- Only a call without a reply ends the request's side too.
           pcall(txn.done, txn)
           txn:done({ status = 502, headers = { ["content-type"] = { "text/html; charset=utf-8" } }, body = page })
@@ -112,7 +121,7 @@ extension ProxyConfiguration {
         add(
             """
             tcp-response inspect-delay \(ProxyLimits.taskSilenceSeconds - 1)s
-            tcp-response content lua.unanswered if \(isHTTP2)!{ method GET HEAD OPTIONS } !{ status ge 200 }
+            tcp-response content lua.await_answer if \(isHTTP2)!{ method GET HEAD OPTIONS }
             """)
         var isWatched = "!{ internal.htx.has_eom } \(isHTTP2){ status ge 200 }"
         if !usesHTTP2 {
