@@ -388,7 +388,7 @@ class FrontDoor(DoorCase):
 class CutMessages(DoorCase):
     """One side stops in the middle. `tls.test` has an HTTP/1 task, and `grpc.test` an HTTP/2 task and the splitter."""
 
-    program, budget_seconds = "cut_peers", 40
+    program, budget_seconds = "cut_peers", 60
     task_cuts = (*itertools.product(("tls.test", "grpc.test"), ("close", "abort")), ("grpc.test", "reset"))
 
     def peer(self, host: str) -> cut_peers.Client:

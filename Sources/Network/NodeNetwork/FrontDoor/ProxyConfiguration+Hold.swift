@@ -30,10 +30,10 @@ extension ProxyConfiguration {
           end
           return polls[name].has_ended
         end
-        local turn = 0
+        local turn, threads = 0, nil
         core.register_action("hold", { "http-req" }, function(txn, name)
           local now, gap = milliseconds(), 1000 / \(ProxyLimits.holdPollsPerSecond)
-          local threads = txn.f:nbthread()
+          threads = threads or core.get_info()["Nbthread"]
           local deadline = now + \(ProxyLimits.holdSeconds) * 1000
           local pause = \(ProxyLimits.firstHoldPollMilliseconds)
           while now < deadline do
