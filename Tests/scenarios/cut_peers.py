@@ -6,12 +6,15 @@ import contextlib
 import re
 import socket
 import struct
+import time
 import uuid
 from collections.abc import Awaitable, Callable
 
 from http_peers import END_HEADERS, HEADERS, HTTP1_PORT, HTTP2_PORT, PREFACE, RST_STREAM, STATUS_200, Connection
 
 CANCEL = 8
+# The default of Gunicorn.
+KEEP_ALIVE_SECONDS = 2
 PIECE = b"x" * 1000
 # More than the receiver's window takes, and more than the proxy's buffers take too.
 BUFFERED_PIECES, MANY_PIECES = 80, 300
@@ -68,8 +71,14 @@ async def reply(verb: str, name: str) -> bytes:
 async def serve_http1(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with contextlib.closing(writer), contextlib.suppress(EOFError, ConnectionError):
         while True:
+            idle_since = time.monotonic()
             head = await reader.readuntil(b"\r\n\r\n")
             verb, name, how, framing, pieces = order(head)
+            # The keep-alive timeout ends just as this request arrives.
+            if verb == "late" and time.monotonic() - idle_since > KEEP_ALIVE_SECONDS:
+                return disconnect(writer, "close")
+            if verb == "late":
+                verb = "brief"
             if verb == "die":
                 if framing == "interim":
                     writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
@@ -196,6 +205,15 @@ class Client:
             stream = connection.request("https", self.host, path("brief"), has_body=True)
             await connection.send(stream, PIECE * pieces, ends=pieces == 1)
             return "whole" if await connection.is_whole(stream) else f"reset {connection.codes[stream]}"
+
+    async def post_after_a_pause(self) -> bytes:
+        async with self.connect() as connection:
+            for _ in range(5):
+                await connection.read(connection.request("https", self.host, path("go")))
+            await asyncio.sleep(KEEP_ALIVE_SECONDS + 0.5)
+            stream = connection.request("https", self.host, path("late"), has_body=True)
+            await connection.send(stream, PIECE)
+            return await connection.read(stream)
 
     async def post_to_dying_task(self, how: str, framing: str) -> str:
         async with self.connect() as connection:

@@ -1,8 +1,11 @@
 """Both ends of HTTP/2 with flow control, and an HTTP/1.1 server. As a program, it is the task behind the front door."""
 
 import asyncio
+import base64
 import collections
+import hashlib
 import itertools
+import re
 import struct
 from collections.abc import AsyncIterator
 
@@ -14,6 +17,7 @@ INITIAL_WINDOW_SIZE, DEFAULT_WINDOW, FRAME_BYTES = 4, 65535, 16384
 STATUS_200 = b"\x88"
 GRPC_STATUS = b"\0\x0bgrpc-status\x015"
 EMPTY_TABLE = b"\x20"
+WEBSOCKET_GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 LARGE_BYTES = 4_000_000
 
 
@@ -115,6 +119,13 @@ class Connection:
         fields = {":method": "POST" if has_body else "GET", ":scheme": scheme, ":authority": host, ":path": path}
         if length is not None:
             fields["content-length"] = str(length)
+        return self.start(fields, has_body)
+
+    def websocket(self, host: str, path: str) -> int:
+        fields = {":method": "CONNECT", ":protocol": "websocket", ":scheme": "https", ":authority": host, ":path": path}
+        return self.start(fields, has_body=True)
+
+    def start(self, fields: dict[str, str], has_body: bool) -> int:
         block = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items())
         stream = next(self.stream_ids)
         self.frame(HEADERS, END_HEADERS | (0 if has_body else END_STREAM), stream, block.encode())
@@ -157,11 +168,25 @@ async def serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWriter
             answers.create_task(answer(stream, block))
 
 
+async def serve_websocket(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, head: bytes, size: int) -> None:
+    """Echoes until `size` bytes have passed or the client has closed."""
+    key = re.findall(rb"(?i)sec-websocket-key: (\S+)", head)[0]
+    proof = base64.b64encode(hashlib.sha1(key + WEBSOCKET_GUID, usedforsecurity=False).digest())
+    writer.write(b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n")
+    writer.write(b"Sec-WebSocket-Accept: %s\r\n\r\n" % proof)
+    while chunk := await reader.read(size):
+        writer.write(chunk)
+        size -= len(chunk)
+
+
 async def serve_http1(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Answers with the request's head. /cookies/COUNT/BYTES also sets cookies."""
+    """Answers with the request's head. /cookies/COUNT/BYTES also sets cookies, and /websocket/BYTES upgrades."""
     while first := await reader.read(1):
         head = first + await reader.readuntil(b"\r\n\r\n")
         segments = head.split()[1].split(b"/")
+        if segments[1] == b"websocket":
+            await serve_websocket(reader, writer, head, int(segments[2]))
+            break
         count, size = map(int, segments[2:]) if segments[1] == b"cookies" else (0, 0)
         cookies = b"".join(b"Set-Cookie: %d=%s\r\n" % (number, b"x" * size) for number in range(count))
         writer.write(b"HTTP/1.1 200 OK\r\n%sContent-Length: %d\r\n\r\n%s" % (cookies, len(head), head))

@@ -127,6 +127,19 @@ class FrontDoor(DoorCase):
         for scheme, host in (("https", "grpc.test"), ("http", "h2c.test")):
             self.assertTrue(asyncio.run(echo(scheme, host)) == data, host)
 
+    def test_a_websocket_over_http2_passes_its_last_bytes(self) -> None:
+        async def echo(data: bytes) -> bytes:
+            async with self.connect("https", "tls.test") as connection:
+                stream = connection.websocket("tls.test", f"/websocket/{len(data)}")
+                while not connection.blocks[stream]:
+                    connection.changed.clear()
+                    await connection.changed.wait()
+                return (await asyncio.gather(connection.read(stream), connection.send(stream, data, ends=False)))[0]
+
+        for size in (10, 200_000):
+            data = random.Random(1).randbytes(size)
+            self.assertTrue(asyncio.run(echo(data)) == data, size)
+
     def test_an_unread_response_holds_up_no_other_stream(self) -> None:
         async def call() -> None:
             async with self.connect("https", "grpc.test") as connection:
@@ -440,6 +453,9 @@ class CutMessages(DoorCase):
 
         for service, host in (("door_tls", "tls.test"), ("door_rpc", "grpc.test")):
             self.assertIn(asyncio.run(download(service, host)), cut_peers.ERRORS)
+
+    def test_a_post_does_not_meet_the_keep_alive_timeout_of_its_task(self) -> None:
+        self.assertEqual(asyncio.run(self.peer("tls.test").post_after_a_pause()), cut_peers.PIECE)
 
     def test_a_post_that_a_task_has_received_is_not_refused(self) -> None:
         for (host, how), framing in itertools.product(self.task_cuts, ("ended", "open", "interim")):

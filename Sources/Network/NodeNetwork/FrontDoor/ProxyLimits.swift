@@ -37,6 +37,9 @@ enum ProxyLimits {
     static let keepAliveSeconds = 75
     /// The time in which half of the idle connections to a task are closed.
     static let poolPurgeSeconds = 5
+    /// The same for the requests of HTTP/2 clients, which do not repeat a POST that meets a task's keep-alive timeout.
+    /// Such connections are idle for about half a second at most.
+    static let twinPurgeMilliseconds = 100
     /// The interval at which swarmd closes the idle connections to disabled servers, while they have any.
     static let sweepMilliseconds = 250
     static let clientSilenceSeconds = 300

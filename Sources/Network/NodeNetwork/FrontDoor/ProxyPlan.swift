@@ -60,6 +60,7 @@ struct ProxyPlan: Hashable, Sendable {
     /// HAProxy's defaults for idle connections. Without both, 2.6 connects anew for each request to a server that was
     /// added at runtime.
     private static let poolOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.poolPurgeSeconds)s"
+    private static let twinOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.twinPurgeMilliseconds)ms"
 
     var hasHTTP2Tasks: Bool { routes.contains(where: \.settings.usesHTTP2) }
 
@@ -70,7 +71,7 @@ struct ProxyPlan: Hashable, Sendable {
     var serversWithTwins: [String: [Server]] {
         var all = servers
         for route in routes {
-            let options = route.settings.usesHTTP2 ? ProxyConfiguration.unpooledOptions : ProxyPlan.poolOptions
+            let options = route.settings.usesHTTP2 ? ProxyConfiguration.unpooledOptions : ProxyPlan.twinOptions
             for backend in [route.backend, route.canaryBackend] {
                 all[ProxyPlan.twin(of: backend)] = servers[backend]?.map {
                     Server(address: $0.address, port: $0.port, options: options)
