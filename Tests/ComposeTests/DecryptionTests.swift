@@ -25,6 +25,13 @@ import Testing
         _ = try loader.load(composeFiles([webFile("build: {\(setting.replacing("TOKEN", with: "OPEN"))}")]))
     }
 
+    @Test(arguments: ["args", "labels"])
+    func aDecryptedValueInAMergedListOfABuildGetsAHint(key: String) throws {
+        let files = [webFile("build: {\(key): [A=$TOKEN]}"), webFile("build: {\(key): [B=1]}")]
+        let warnings = try decrypting([".env": "!TOKEN=hunter2"]).load(composeFiles(files)).warnings
+        #expect(warnings.contains { $0.message.hasPrefix("services.web.build.\(key) uses TOKEN") })
+    }
+
     @Test func aCommandWithADecryptedValueGetsAHint() throws {
         let file = webFile("command: run $TOKEN\nentrypoint: [sh, $$TOKEN]\nenvironment: [TOKEN]")
         let warnings = try decrypting([".env": "!TOKEN=hunter2"]).load(composeFiles([file])).warnings

@@ -34,7 +34,7 @@ extension Element {
         return Self.variableNames(in: scalar.written)
     }
 
-    fileprivate static func variableNames(in written: String?) -> [String] {
+    static func variableNames(in written: String?) -> [String] {
         (written ?? "").replacing("$$", with: "").split(separator: "$", omittingEmptySubsequences: false)
             .dropFirst().map { String($0.drop { $0 == "{" }.prefix { $0.isLetter || $0.isNumber || $0 == "_" }) }
     }

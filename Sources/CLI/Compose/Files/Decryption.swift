@@ -109,20 +109,22 @@ public final class ClearText: Sendable {
     }
 
     /// A variable from an encrypted file whose value the element takes, by interpolation or by a name without a value.
-    func variable(usedBy element: Element, in environment: [String: String]) -> String? {
+    func variable(usedBy element: Element, in environment: [String: String], withMergedLists: Bool) -> String? {
         let names = state.withLock { $0.variables }.filter { $0.value.contains(environment[$0.key] ?? "") }.keys
-        return names.isEmpty ? nil : Self.first(of: Set(names), in: element)
+        return names.isEmpty ? nil : Self.first(of: Set(names), in: element, withMergedLists)
     }
 
-    private static func first(of names: Set<String>, in element: Element) -> String? {
+    private static func first(of names: Set<String>, in element: Element, _ withMergedLists: Bool) -> String? {
         switch element.content {
         case .null: return nil
         case .scalar(let scalar):
-            return (element.variableNames + [scalar.text]).first(where: names.contains)
-        case .list(let items): return items.lazy.compactMap { first(of: names, in: $0) }.first
+            let merged = withMergedLists ? Element.variableNames(in: scalar.writtenInList) : []
+            return (element.variableNames + merged + [scalar.text]).first(where: names.contains)
+        case .list(let items): return items.lazy.compactMap { first(of: names, in: $0, withMergedLists) }.first
         case .map(let entries):
             return entries.lazy.compactMap { entry in
-                entry.value.isNull && names.contains(entry.key) ? entry.key : first(of: names, in: entry.value)
+                entry.value.isNull && names.contains(entry.key)
+                    ? entry.key : first(of: names, in: entry.value, withMergedLists)
             }.first
         }
     }
@@ -161,17 +163,25 @@ extension Decryption {
 extension StackReader {
     /// Checks that the variables of encrypted files go to no setting that nodes write to their disks.
     mutating func checkDecryptedVariables(in service: Field) throws(ComposeError) {
-        func variable(_ field: Field?) -> (field: Field, name: String)? {
+        func variable(_ field: Field?, withMergedLists: Bool = true) -> (field: Field, name: String)? {
             guard let field else { return nil }
             let element = field.key == "x-pre-deploy" ? field.element.without("environment") : field.element
-            return loader.clearText.variable(usedBy: element, in: environment(at: field.place)).map { (field, $0) }
+            let name = loader.clearText.variable(
+                usedBy: element, in: environment(at: field.place), withMergedLists: withMergedLists)
+            return name.map { (field, $0) }
         }
         for key in ["args", "labels", "dockerfile_inline"] {
-            guard let (field, name) = variable(service["build"]?[key]) else { continue }
-            try miss(
-                field.error(
-                    "uses \(name) of an encrypted file, which the image would keep in clear text: pass it with "
-                        + "build.secrets, or name it \(name)_unencrypted if it is no secret"))
+            let refused = variable(service["build"]?[key], withMergedLists: false)
+            guard let (field, name) = refused ?? variable(service["build"]?[key]) else { continue }
+            let finding =
+                "uses \(name) of an encrypted file, which the image would keep in clear text: pass it with "
+                + "build.secrets, or name it \(name)_unencrypted if it is no secret"
+            if refused != nil {
+                try miss(field.error(finding))
+            } else {
+                // Version 0.5.0 builds with such a value if it comes from a merged list.
+                diagnostics.warn("\(field.path) \(finding)", at: field.place, cause: .hint)
+            }
         }
         for key in ["command", "entrypoint", "healthcheck", "labels", "x-pre-deploy"] {
             guard let (field, name) = variable(service[key]) else { continue }

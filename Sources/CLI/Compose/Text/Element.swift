@@ -16,7 +16,7 @@ struct Element: Hashable, Sendable {
         var unset: [String] = []
         /// The text before interpolation, if that changed it. The values of variables may be secrets.
         var written: String?
-        /// The same for a value that a merge took from a list of `KEY=VALUE`. Only ``MissingValue``s are found by it.
+        /// The same for a value that a merge took from a list of `KEY=VALUE`. It causes no errors.
         var writtenInList: String?
         /// Whether the text begins with a path that the file has as a relative one.
         var wasRelative = false
