@@ -330,12 +330,16 @@ public final class Manager: Sendable {
         guard let address = leaderAddress else { return nil }
         return try? await calls.activeManagers(at: address)
     }
-    /// The entry nodes that have not applied their latest orders. Empty if the leader does not answer in time or runs an
-    /// older version.
+    /// The entry nodes that have not applied their latest orders. All that serve count if the leader does not answer in
+    /// time, and none if it runs an older version.
     public func outdatedDoors() async -> [NodeID] {
         if let leader { return await leader.outdatedDoors }
-        guard let address = leaderAddress else { return [] }
-        return (try? await calls.ask(NodeCalls.outdatedDoors, at: address).elements) ?? []
+        if let address = leaderAddress {
+            do { return try await calls.ask(NodeCalls.outdatedDoors, at: address).elements } catch {
+                if (error as? RPCError)?.code == .unimplemented { return [] }
+            }
+        }
+        return replica.tables.entryNodes.filter(\.servesHTTP).map(\.id)
     }
     /// Why Raft stopped permanently on this manager; nil while it runs.
     public var failure: Failure? { replica.view.failure }

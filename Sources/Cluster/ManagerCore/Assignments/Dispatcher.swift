@@ -81,6 +81,8 @@ public struct Dispatcher: Sendable {
     /// The front door's orders as last sent; nil until the first session.
     private var door: DoorOrders?
     private var isDoorStale = false
+    /// The entry nodes that have not acknowledged a change of their orders. Unlike a session, this outlasts a connection.
+    private var unconfirmedDoors: Set<NodeID> = []
     private var sharedRoutes = NodeRoutes()
 
     public init() {}
@@ -264,17 +266,22 @@ public struct Dispatcher: Sendable {
 
     /// Records that the node now routes clients according to all messages up to `sequence`.
     public mutating func onAnswer(_ id: SessionID, sequence: UInt64) {
-        if let node = sessions[id]?.node { withdrawals.onAnswer(node, sequence: sequence) }
-        if let awaited = sessions[id]?.doorSequence, sequence >= awaited { sessions[id]?.doorSequence = nil }
+        guard let node = sessions[id]?.node else { return }
+        withdrawals.onAnswer(node, sequence: sequence)
+        guard let awaited = sessions[id]?.doorSequence, sequence >= awaited else { return }
+        sessions[id]?.doorSequence = nil
+        if !stale.contains(node) { unconfirmedDoors.remove(node) }
     }
 
-    /// The connected entry nodes that may still serve by earlier routes, passwords or certificates. The tables may be
-    /// ahead of the noted changes.
+    /// The entry nodes that may still serve by earlier routes, passwords or certificates, and are not down. The tables
+    /// may be ahead of the noted changes.
     func outdatedDoors(_ tables: ClusterTables) -> [NodeID] {
         let wanted = DoorOrders(tables)
         let isUnsent = wanted != door
         return wanted.entries.sorted().filter { node in
-            guard let session = sessionOfNode[node].flatMap({ sessions[$0] }) else { return false }
+            guard let session = sessionOfNode[node].flatMap({ sessions[$0] }) else {
+                return tables.nodes[node]?.servesHTTP == true && (isUnsent || unconfirmedDoors.contains(node))
+            }
             return isUnsent || stale.contains(node) || session.doorSequence != nil
         }
     }
@@ -518,6 +525,9 @@ extension Dispatcher {
         (door, isDoorStale) = (new, false)
         if old.relay != new.relay { allDirty = true }
         if old != new { dirty.formUnion(old.entries.union(new.entries)) }
+        unconfirmedDoors = new.entries.filter { [unconfirmedDoors] node in
+            unconfirmedDoors.contains(node) || old.orders(of: node) != new.orders(of: node)
+        }
     }
 
     /// Changes to a node's ``OwnAssignments``, and the networks it was in before them.
