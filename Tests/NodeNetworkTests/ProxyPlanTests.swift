@@ -137,7 +137,7 @@ import Testing
         #expect(
             needed == [
                 "enable server web.1/10.0.1.2:80",
-                "add server web.1/10.0.1.3:80 10.0.1.3:80 pool-max-conn -1 pool-purge-delay 5s",
+                "add server web.1/10.0.1.3:80 10.0.1.3:80 pool-max-conn -1 pool-purge-delay 500ms",
                 "enable server web.1/10.0.1.3:80", "enable server web.1.twin/10.0.1.3:80",
                 "disable server web.1/10.0.1.1:80",
             ])

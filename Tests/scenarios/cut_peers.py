@@ -15,6 +15,8 @@ from http_peers import END_HEADERS, HEADERS, HTTP1_PORT, HTTP2_PORT, PREFACE, RS
 CANCEL = 8
 # The default of Gunicorn.
 KEEP_ALIVE_SECONDS = 2
+# As HAProxy encodes it: entry 28 of the static table, and the digits with their number.
+CONTENT_LENGTH = re.compile(rb"\x5c[\x01-\x09](\d+)")
 PIECE = b"x" * 1000
 # More than the receiver's window takes, and more than the proxy's buffers take too.
 BUFFERED_PIECES, MANY_PIECES = 80, 300
@@ -114,6 +116,13 @@ async def serve_http1(reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 
 
 async def serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def outcome(stream: int, block: bytes, first: bytes = b"") -> bytes:
+        """A body that differs from its Content-Length is malformed (RFC 9113, 8.1.1)."""
+        if not await connection.is_whole(stream):
+            return b"cut"
+        size = len(first + await connection.read(stream))
+        return b"whole" if all(int(length) == size for length in CONTENT_LENGTH.findall(block)) else b"cut"
+
     async def answer(stream: int, block: bytes) -> None:
         verb, name, how, framing, pieces = order(block)
         if verb == "die":
@@ -132,17 +141,22 @@ async def serve_http2(reader: asyncio.StreamReader, writer: asyncio.StreamWriter
             await connection.send(stream, PIECE * pieces, ends=False)
             await signals[name].wait()
             return await end(connection, stream, how)
+        if verb == "accept":
+            connection.widen(stream)
+            connection.frame(HEADERS, END_HEADERS, stream, STATUS_200)
+            await connection.send(stream, b"ok")
+            return uploads[name].put_nowait(await outcome(stream, block))
         if framing == "answered":
             connection.frame(HEADERS, END_HEADERS, stream, STATUS_200)
         if verb == "upload":
-            await connection.received[stream].get()
+            first = await connection.received[stream].get() or b""
             uploads[name].put_nowait(b"begun")
             if pieces > 1:
                 await signals[name].wait()
                 connection.widen(stream)
-            is_whole = await connection.is_whole(stream)
-            uploads[name].put_nowait(b"whole" if is_whole else b"cut")
-            if not is_whole:
+            state = await outcome(stream, block, first)
+            uploads[name].put_nowait(state)
+            if state != b"whole":
                 return None
         if framing != "answered":
             connection.frame(HEADERS, END_HEADERS, stream, STATUS_200)
@@ -190,15 +204,31 @@ class Client:
             await self.ask("go")
             return await self.ask("state")
 
+    async def upload_after_answer(self, how: str, framing: str, pieces: int) -> str:
+        async with self.connect() as connection:
+            length = (pieces + 1) * len(PIECE) if framing == "sized" else None
+            stream = connection.request("https", self.host, path("accept", self.name), has_body=True, length=length)
+            await connection.read(stream)
+            await connection.send(stream, PIECE * pieces, ends=False)
+            await end(connection, stream, how)
+            return await self.ask("state")
+
     async def upload_by_http1(
-        self, opening: Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWriter]], how: str
+        self, opening: Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWriter]], how: str, framing: str
     ) -> str:
-        _, writer = await opening
-        head = f"POST {path('upload', self.name)} HTTP/1.1\r\nHost: {self.host}\r\nTransfer-Encoding: chunked\r\n\r\n"
+        reader, writer = await opening
+        target = path("upload", self.name, how, framing)
+        head = f"POST {target} HTTP/1.1\r\nHost: {self.host}\r\nTransfer-Encoding: chunked\r\n\r\n"
         writer.write(head.encode() + chunk(PIECE))
         await self.ask("state")
-        disconnect(writer, how)
-        return await self.ask("state")
+        if framing == "answered":
+            await reader.readuntil(b"\r\n\r\n")
+        with contextlib.closing(writer):
+            if how == "garble":
+                writer.write(b"no size\r\n")
+            else:
+                disconnect(writer, how)
+            return await self.ask("state")
 
     async def post_to_brief_task(self, pieces: int) -> str:
         async with self.connect() as connection:
@@ -210,7 +240,7 @@ class Client:
         async with self.connect() as connection:
             for _ in range(5):
                 await connection.read(connection.request("https", self.host, path("go")))
-            await asyncio.sleep(KEEP_ALIVE_SECONDS + 0.5)
+            await asyncio.sleep(KEEP_ALIVE_SECONDS + 1)
             stream = connection.request("https", self.host, path("late"), has_body=True)
             await connection.send(stream, PIECE)
             return await connection.read(stream)

@@ -433,9 +433,18 @@ class CutMessages(DoorCase):
         for host, how, body in itertools.product(("tls.test", "grpc.test"), ("close", "abort", "reset"), bodies):
             with self.subTest(host=host, how=how, body=body):
                 self.assertEqual(asyncio.run(self.peer(host).upload(how, *body)), "cut")
-        for how in ("close", "abort"):
+        for cut in itertools.product(("close", "abort", "garble"), ("open", "answered")):
             peer = cut_peers.Client(lambda: self.connect("http", "h2c.test"), "h2c.test")
-            self.assertEqual(asyncio.run(peer.upload_by_http1(asyncio.open_connection(self.address, 80), how)), "cut")
+            opening = asyncio.open_connection(self.address, 80)
+            self.assertEqual(asyncio.run(peer.upload_by_http1(opening, *cut)), "cut", cut)
+
+    @slow
+    def test_an_upload_goes_on_after_its_answer(self) -> None:
+        for framing, pieces in itertools.product(("sized", "open"), (1, cut_peers.MANY_PIECES)):
+            with self.subTest(framing=framing, pieces=pieces):
+                seen = {asyncio.run(self.peer("grpc.test").upload_after_answer("whole", framing, pieces)) for _ in range(8)}
+                self.assertEqual(seen, {"whole"})
+                self.assertEqual(asyncio.run(self.peer("grpc.test").upload_after_answer("reset", framing, pieces)), "cut")
 
     @slow
     def test_a_response_that_was_held_is_reset_too(self) -> None:
@@ -455,6 +464,8 @@ class CutMessages(DoorCase):
             self.assertIn(asyncio.run(download(service, host)), cut_peers.ERRORS)
 
     def test_a_post_does_not_meet_the_keep_alive_timeout_of_its_task(self) -> None:
+        # The idle connection of another pool has set the proxy's only purge timer.
+        self.assertIn("200 OK", self.curl("http://open.test" + cut_peers.path("go")))
         self.assertEqual(asyncio.run(self.peer("tls.test").post_after_a_pause()), cut_peers.PIECE)
 
     def test_a_post_that_a_task_has_received_is_not_refused(self) -> None:
@@ -484,3 +495,21 @@ class ChangedPasswords(LabCase):
             self.deploy({"services": {"web": web}, "secrets": {"users": {"file": str(users)}}}, node=node)
             for user, status in ((number - 1, 401), (number, 200)):
                 self.assertEqual([self.status(entry, f"user{user}") for entry in ("n1", "n2")], [status] * 2)
+
+
+@slow
+class AbsentEntryNode(LabCase):
+    managers, budget_seconds = 3, 60
+
+    def test_a_deployment_names_it_only_if_it_misses_a_change(self) -> None:
+        def deploy(allowed: str) -> str:
+            route = {"host": "site.test", "port": 80, "allow": allowed}
+            web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "x-http": route}
+            web["deploy"] = {"update_config": {"monitor": "100ms"}, "placement": {"constraints": ["node.hostname==n1"]}}
+            return self.deploy({"services": {"web": web}}).output
+
+        deploy("0.0.0.0/0")
+        absent = "n2" if self.lab.leader() == "n3" else "n3"
+        self.kill(absent)
+        self.assertNotIn(f"node {absent}", deploy("0.0.0.0/0"))
+        self.assertIn(f"node {absent}: the node is down", deploy(OFFICE))

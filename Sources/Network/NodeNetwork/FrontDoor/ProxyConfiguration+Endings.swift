@@ -4,7 +4,9 @@ import ClusterModel
 ///
 /// - A client whose task has not answered gets REFUSED_STREAM, which asks it to repeat even a POST. A script answers first.
 /// - Before 3.0, a cut response gets END_STREAM. A filter appends a head that HTTP/2 cannot carry, which resets the stream.
-/// - Before 3.0, so does a cut upload. On a connection that is not pooled, HAProxy closes before it has sent that frame.
+/// - Before 3.0, so does a cut upload, which its task can tell only by a Content-Length (RFC 9113, 8.1.1). Other uploads
+///   get a connection that is not pooled, which HAProxy closes before it has sent its last frames. It does that to a whole
+///   upload too if the response has ended first, so the filter then delays the close.
 ///
 /// Filters and pools are fixed for a backend. So each has a *twin* with the same rules and tasks, and only the requests
 /// that need the filter or a new connection pay for it.
@@ -46,19 +48,43 @@ extension ProxyConfiguration {
             or stream.upload and txn.req:output() == 0 and not txn.res:may_recv()
         end
 
+        local function linger(stream, txn, channel)
+          if channel:is_resp() then return end
+          local clock = core.now()
+          local now = clock.sec * 1000 + clock.usec // 1000
+          stream.ended_at = stream.ended_at or now
+          local rest = \(ProxyLimits.uploadLingerMilliseconds) - math.abs(now - stream.ended_at)
+          if rest <= 0 then return end
+          filter.wake_time(rest)
+          return filter.WAIT
+        end
+
+        local function has_outlasted_response(txn)
+          return txn.f:capture_req_ver() and txn.f:capture_res_ver() and (txn.f:sc1_http_fail_cnt() or 0) == 0
+            and txn.res:output() == 0
+        end
+
+        local function has_rest_of_cut_upload(txn)
+          return not txn.f:capture_req_ver() and txn.req:output() > 0 and txn.res:may_recv()
+        end
+
         -- `done` discards the rest of the request. Without `pcall`, HAProxy would repeat this callback.
         function Watch:end_analyze(txn, channel)
           local status = txn:get_var("txn.status") or 0
           local has_head = status >= 200 or status == 101
           -- After an early failure, only the request's channel gets this call.
-          if has_head and not channel:is_resp() then return end
-          self.end_analyze = nil
+          if has_head and not channel:is_resp() then
+            if self.ending and status ~= 101 and has_outlasted_response(txn) then return linger(self, txn, channel) end
+            return
+          end
+          self.end_analyze = self.ended_at and linger
           if txn.f:fc_http_major() == 1 then
-            if not txn.f:capture_req_ver() and txn.req:output() > 0 and txn.res:may_recv() then pcall(txn.done, txn) end
+            if has_rest_of_cut_upload(txn) then pcall(txn.done, txn) end
           elseif not has_head then
             -- If a task answers and declines the rest of an upload, its answer may pass no rule.
             if txn.res:input() == 0 or not txn.http_res:eom() then pcall(txn.done, txn, { status = -1 }) end
-          elseif self.body and may_be_cut(self, txn) then
+          elseif self.body and may_be_cut(self, txn)
+            or self.ending and txn.res:output() == 0 and has_rest_of_cut_upload(txn) then
             pcall(txn.done, txn, { status = -1 })
             -- Restores the status for the access log and the statistics.
             pcall(txn.done, txn, { status = status })
@@ -67,6 +93,7 @@ extension ProxyConfiguration {
 
         core.register_filter("watch", Watch, function(class) return class end)
         core.register_action("watch_upload", { "http-req" }, function() return watch("upload") end)
+        core.register_action("watch_end", { "http-req" }, function() return watch("ending") end)
         core.register_action("watch_body", { "http-res" }, function() return watch("body") end)
 
         -- While a rule's condition waits instead, HAProxy drops an answer that arrives together with its connection's end.
@@ -91,21 +118,30 @@ extension ProxyConfiguration {
         add("stick-table type integer size \(ProxyLimits.descriptors) expire 1s store http_fail_cnt")
     }
 
-    /// The name of the condition under which a request goes to the twin.
+    /// The condition under which a request goes to the twin.
     static func twinCondition(of route: ProxyPlan.Route) -> String {
-        route.settings.usesHTTP2 ? "is_open_upload" : "is_http2"
+        route.settings.usesHTTP2 ? "!has_safe_end" : "is_http2"
     }
 
     mutating func addTwinConditions() {
-        add("acl is_http2 fc_http_major 2\nacl is_open_upload always_false")
-        add("acl is_open_upload internal.htx.has_eom -m int 0", before: Self.resettingVersion)
+        add(
+            """
+            acl is_http2 fc_http_major 2
+            .if version_before(\(Self.resettingVersion))
+            acl has_safe_end internal.htx.has_eom
+            acl has_safe_end req.fhdr(content-length) -m found
+            .else
+            acl has_safe_end always_true
+            .endif
+            """)
     }
 
     mutating func addTwinChoice() {
         for usesHTTP2 in [false, true] {
             let routes = plan.routes.filter { $0.settings.usesHTTP2 == usesHTTP2 }
             guard let condition = routes.first.map(Self.twinCondition) else { continue }
-            let isAmong = "{ var(txn.backend) -m str -f \(file("\(condition).list", routes.map(\.backend))) }"
+            let list = file(usesHTTP2 ? "http2.list" : "http1.list", routes.map(\.backend))
+            let isAmong = "{ var(txn.backend) -m str -f \(list) }"
             // A connection on its way to the splitter has no request to look at.
             let conditions = usesHTTP2 ? "\(isAmong) \(condition)" : "\(condition) \(isAmong)"
             add("use_backend \(ProxyPlan.twin(of: "%[var(txn.backend)]")) if \(conditions)")
@@ -139,5 +175,9 @@ extension ProxyConfiguration {
             http-response track-sc1 rand table \(Self.cutsTable) if \(isWatched) !{ res.fhdr(grpc-status) -m found }
             http-after-response set-var(txn.status) status
             """, before: Self.resettingVersion)
+        guard usesHTTP2 else { return }
+        // A gRPC call ends with its response.
+        let isCall = "{ req.fhdr(content-type) -m beg application/grpc }"
+        add("http-request lua.watch_end unless { internal.htx.has_eom } || \(isCall)", before: Self.resettingVersion)
     }
 }

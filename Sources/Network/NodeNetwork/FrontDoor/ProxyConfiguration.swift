@@ -147,6 +147,7 @@ struct ProxyConfiguration: Sendable {
             """
             mode http
             option abortonclose
+            default-server pool-purge-delay \(ProxyLimits.poolPurgeMilliseconds)ms
             retry-on conn-failure empty-response
             timeout http-request \(ProxyLimits.headSeconds)s
             timeout http-keep-alive \(ProxyLimits.keepAliveSeconds)s

@@ -35,11 +35,14 @@ enum ProxyLimits {
     static let headSeconds = 10
     /// Above the 60 s of common load balancers, so that they close an idle connection first.
     static let keepAliveSeconds = 75
-    /// The time in which half of the idle connections to a task are closed.
-    static let poolPurgeSeconds = 5
+    /// The time in which half of the idle connections to a server are closed. HAProxy has one timer for all pools, and
+    /// never advances it, so the longest of these times can delay every pool's first purge.
+    static let poolPurgeMilliseconds = 500
     /// The same for the requests of HTTP/2 clients, which do not repeat a POST that meets a task's keep-alive timeout.
-    /// Such connections are idle for about half a second at most.
+    /// Such connections are idle for about a second at most.
     static let twinPurgeMilliseconds = 100
+    /// How long a connection to an HTTP/2 task is kept after the end of an upload that the task has already answered.
+    static let uploadLingerMilliseconds = 200
     /// The interval at which swarmd closes the idle connections to disabled servers, while they have any.
     static let sweepMilliseconds = 250
     static let clientSilenceSeconds = 300

@@ -57,15 +57,14 @@ struct ProxyPlan: Hashable, Sendable {
     /// Problems that affect single routes.
     var faults: [String] = []
 
-    /// HAProxy's defaults for idle connections. Without both, 2.6 connects anew for each request to a server that was
-    /// added at runtime.
-    private static let poolOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.poolPurgeSeconds)s"
+    /// Without both keywords, HAProxy 2.6 connects anew for each request to a server that was added at runtime.
+    private static let poolOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.poolPurgeMilliseconds)ms"
     private static let twinOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.twinPurgeMilliseconds)ms"
 
     var hasHTTP2Tasks: Bool { routes.contains(where: \.settings.usesHTTP2) }
 
     /// The backend for the requests that need more care when they are cut: those of HTTP/2 clients or, if the tasks
-    /// speak HTTP/2, uploads.
+    /// speak HTTP/2, uploads of unknown length.
     static func twin(of backend: String) -> String { backend + ".twin" }
 
     var serversWithTwins: [String: [Server]] {
