@@ -474,6 +474,11 @@ class CutMessages(DoorCase):
                 allowed = ("502",) if (framing, how) == ("ended", "close") else ("502", *cut_peers.ERRORS)
                 self.assertIn(asyncio.run(self.peer(host).post_to_dying_task(how, framing)), allowed)
 
+    @slow
+    def test_nor_is_it_refused_if_the_interim_answer_arrives_with_the_reset(self) -> None:
+        seen = {asyncio.run(self.peer("grpc.test").post_to_dying_task("reset", "interim")) for _ in range(300)}
+        self.assertLessEqual(seen, {"502", *cut_peers.ERRORS})
+
 
 class ChangedPasswords(LabCase):
     managers, budget_seconds = 2, 60

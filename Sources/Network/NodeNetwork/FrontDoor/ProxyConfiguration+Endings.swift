@@ -68,6 +68,13 @@ extension ProxyConfiguration {
           return not txn.f:capture_req_ver() and txn.req:output() > 0 and txn.res:may_recv()
         end
 
+        -- HAProxy marks an interim answer as a message's end too.
+        local function has_whole_answer(txn)
+          if txn.res:input() == 0 or not txn.http_res:eom() then return false end
+          local has_line, line = pcall(txn.http_res.get_stline, txn.http_res)
+          return not (has_line and line and tonumber(line.code) < 200)
+        end
+
         -- `done` discards the rest of the request. Without `pcall`, HAProxy would repeat this callback.
         function Watch:end_analyze(txn, channel)
           local status = txn:get_var("txn.status") or 0
@@ -82,7 +89,7 @@ extension ProxyConfiguration {
             if has_rest_of_cut_upload(txn) then pcall(txn.done, txn) end
           elseif not has_head then
             -- If a task answers and declines the rest of an upload, its answer may pass no rule.
-            if txn.res:input() == 0 or not txn.http_res:eom() then pcall(txn.done, txn, { status = -1 }) end
+            if not has_whole_answer(txn) then pcall(txn.done, txn, { status = -1 }) end
           elseif self.body and may_be_cut(self, txn)
             or self.ending and txn.res:output() == 0 and has_rest_of_cut_upload(txn) then
             pcall(txn.done, txn, { status = -1 })
