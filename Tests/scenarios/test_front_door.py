@@ -440,11 +440,13 @@ class CutMessages(DoorCase):
 
     @slow
     def test_an_upload_goes_on_after_its_answer(self) -> None:
-        for framing, pieces in itertools.product(("sized", "open"), (1, cut_peers.MANY_PIECES)):
-            with self.subTest(framing=framing, pieces=pieces):
-                seen = {asyncio.run(self.peer("grpc.test").upload_after_answer("whole", framing, pieces)) for _ in range(8)}
-                self.assertEqual(seen, {"whole"})
-                self.assertEqual(asyncio.run(self.peer("grpc.test").upload_after_answer("reset", framing, pieces)), "cut")
+        def upload(how: str, framing: str, pieces: int) -> str:
+            return asyncio.run(self.peer("grpc.test").upload_after_answer(how, framing, pieces))
+
+        for body in itertools.product(("sized", "open"), (1, cut_peers.MANY_PIECES)):
+            with self.subTest(body=body):
+                self.assertEqual({upload("whole", *body) for _ in range(8)}, {"whole"})
+                self.assertEqual(upload("reset", *body), "cut")
 
     @slow
     def test_a_response_that_was_held_is_reset_too(self) -> None:
