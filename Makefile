@@ -33,12 +33,12 @@ LIBRARIES := libsodium libseccomp libarchive libisal libnftables libzstd liblzma
 # Servers and tools that the tests use.
 TEST_DEPS := age docker-registry skopeo erofs-utils tcpdump dnsutils iperf3 apache2-utils python3-docker restic
 TEST_DEPS += systemd openssh-server sudo git xz-utils zstd bzip2
-TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server
+TEST_DEPS += haproxy pebble bind9 openssl nghttp2-server python3-gunicorn
 TEST_DEPS += ufw conntrack vde-wirefilter vdeplug
 TEST_DEPS += xfsprogs btrfs-progs
 # Third-party Docker clients and a browser. They are large, so only `make test-all` needs them. docker-py is the newest
 # version, from PyPI.
-CLIENT_DEPS := docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server
+CLIENT_DEPS := nodejs docker-compose prometheus ansible chromium fonts-inter python3-pip openssh-server
 DOCKER_PY := docker==7.1.0
 # An S3 server for the tests of backups, from PyPI.
 MOTO := 'moto[s3]==5.2.1' flask==3.1.3 flask-cors==6.0.2
@@ -233,6 +233,7 @@ package-deps: test-deps ## Install what `make test-package` needs.
 .PHONY: test-package
 test-package: package-deps build ## Test the package in a Debian virtual machine (QEMU): install, upgrade, reboot, remove.
 	@Tests/scripts/package.sh
+	@Tests/scripts/package.sh reboot
 	@Tests/scripts/package.sh cloud-init
 	@DEBIAN_SUITE=trixie Tests/scripts/package.sh lifecycle
 
@@ -360,13 +361,22 @@ bench-deploy: test-deps build ## Measure an update of 20 services by `stack depl
 bench-rollout: test-deps build ## Update a web service 20 times under RATE (200) requests a second, and count those that fail or hang.
 	@Tests/benchmarks/rollout.py $(RELEASE)
 
+.PHONY: proxy-deps
+proxy-deps: bench-deps ## Install Traefik and Caddy for `make bench-http`, with micromamba.
+	@[ -x .build/proxies/bin/caddy ] || ! command -v micromamba >/dev/null || \
+	    micromamba create -qy -p $(abspath .build/proxies) --override-channels -c conda-forge traefik=3.7.1 caddy=2.11.2
+
 .PHONY: bench-http
-bench-http: bench-deps build ## Measure the front door's requests, beside HAProxy and nginx alone, and distant uploads.
+bench-http: proxy-deps build ## Measure the front door's requests, beside HAProxy, nginx, Traefik and Caddy, and distant uploads.
 	@Tests/benchmarks/door.py $(RELEASE)
 
 .PHONY: bench-move
 bench-move: bench-deps build ## Move and back up a volume of GIGABYTES (2) under writes, compared with rsync and restic.
 	@Tests/benchmarks/move.py $(RELEASE)
+
+.PHONY: bench-recovery
+bench-recovery: bench-deps build ## Recover a cluster with GIGABYTES (2) from its kit, compared with restic alone.
+	@Tests/benchmarks/recovery.py $(RELEASE)
 
 .PHONY: bench-standby
 bench-standby: bench-deps build ## Lose PostgreSQL's node LOSSES (20) times, and check its copy; with FILE_SYSTEM=xfs, btrfs or ext4, measure freezes.
@@ -385,6 +395,10 @@ bench-growth: deps build ## Measure one scale, update, list and container start 
 .PHONY: bench-containers
 bench-containers: bench-deps build ## Measure what 1,000 idle containers cost a node, and docker stats of 100.
 	@Tests/benchmarks/containers.py $(RELEASE)
+
+.PHONY: bench-rest
+bench-rest: bench-deps build ## Measure the wakeups, processor time and memory of a machine at rest.
+	@Tests/benchmarks/rest.py $(RELEASE)
 
 .PHONY: bench-overlay
 bench-overlay: test-deps build ## Measure the encrypted overlay, compared with wireguard-go if it is installed.

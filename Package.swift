@@ -84,11 +84,11 @@ let subjects: KeyValuePairs<String, [String]> = [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
         "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "WorkerNode",
     ],
-    "API": ["Following", "EngineAPI", "BuildKitAPI"],
+    "API": ["Following", "Problems", "EngineAPI", "BuildKitAPI"],
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
     "CLI": [
-        "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "SwarmCommands",
-        "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "CConformances", "swarmctl",
+        "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
+        "SwarmCommands", "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "CConformances", "swarmctl",
     ],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
@@ -197,7 +197,7 @@ let core: [Target] = [
         "Simulation",
         [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
-            "ManagerCore", "AgentCore", heaps,
+            "Deploying", "ManagerCore", "AgentCore", heaps,
         ]),
     program("simulator", ["Primitives", "Simulation"]),
     tests(
@@ -276,7 +276,7 @@ let drivers: [Target] = [
         "NodeNetwork",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Telemetry", "NameService", "OverlayProtocol", "CNftables",
-            "CLinux", "FirewallRules", crypto,
+            "CLinux", "FirewallRules", crypto, x509, asn1,
         ]),
     program(
         "overlay-bench", ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "NodeNetwork", "CLinux"]),
@@ -291,8 +291,8 @@ let drivers: [Target] = [
     module(
         "ClusterWire",
         [
-            "Primitives", "ClusterModel", "Consensus", "ClusterMessages", "ConnectionFaults", "Sealing", grpc,
-            grpcTransport, nioCore, nioPosix, nioReloading, nioSSL, nioTLS, x509, asn1, crypto,
+            "Primitives", "ClusterModel", "Consensus", "ClusterMessages", "ConnectionFaults", "Sealing", "LinuxSystem",
+            grpc, grpcTransport, nioCore, nioPosix, nioReloading, nioSSL, nioTLS, x509, asn1, crypto,
         ]),
     tests(
         "ClusterWire",
@@ -316,9 +316,15 @@ let drivers: [Target] = [
     module("SOPS", ["Primitives", "Compose", crypto], for: .size),
     tests("SOPS", ["Primitives", "Age", "Compose"], resources: [.copy("testdata")]),
     module(
+        "Problems",
+        [
+            "Primitives", "ClusterModel", "ClusterState", "Access", "Orchestration", "LinuxSystem", "DockerSchema",
+            "Following", nioSSL, logging,
+        ], for: .size),
+    module(
         "EngineAPI",
         [
-            "Following",
+            "Following", "Problems",
             "Age",
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Orchestration", "LinuxSystem", "Telemetry", "Dockerfile",
@@ -343,7 +349,7 @@ let drivers: [Target] = [
         name: "EngineFakes",
         dependencies: [
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Dockerfile", "DockerSchema", "EngineAPI",
-            "Orchestration", crypto, nioCore, logging,
+            "Orchestration", "Problems", crypto, nioCore, logging,
         ],
         path: "Tests/EngineFakes", swiftSettings: settings + [Optimization.none.setting]),
     tests("DockerSchema", ["Primitives", "ClusterModel", "TestSupport"]),
@@ -352,7 +358,7 @@ let drivers: [Target] = [
         [
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "Telemetry", "Dockerfile", "DockerSchema", "EngineFakes",
-            "LinuxSystem", asyncHTTPClient, logging,
+            "LinuxSystem", "Problems", asyncHTTPClient, logging,
             nioCore, nioEmbedded, nioHTTP1, nioPosix,
         ]),
 ]
@@ -376,7 +382,8 @@ let shells: [Target] = [
         [
             "Primitives", "ClusterModel", "ClusterMessages", "AgentCore", "ClusterWire", "LinuxSystem",
             "LaunchProtocol", "ContainerRuntime", "DockerSchema", "ImageStore", "NodeNetwork", "CLinux",
-            "ConnectionFaults", "CArchive", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix, nioSSL,
+            "ConnectionFaults", "CArchive", "ContainerInit", "TreeSync", "Restic", grpc, logging, nioCore, nioPosix,
+            nioSSL,
             asyncHTTPClient, nioHTTP1,
         ], for: .size),
     tests(
@@ -402,9 +409,16 @@ let shells: [Target] = [
         ],
         for: .none),
     module(
+        "StackClient",
+        [
+            "Primitives", "ClusterModel", "Access", "Deploying", "LinuxSystem", "Archives", "Dockerfile", "ByteStreams",
+            "SOPS", "Compose", "DockerSchema", "AccessSchema", "SourceSchema", "SwarmClient", asyncHTTPClient, nioCore,
+            nioHTTP1, crypto,
+        ], for: .none),
+    module(
         "SwarmCommands",
         [
-            "Access", "AccessSchema", "SourceSchema", "ByteStreams", "Age", "SOPS", "Deploying",
+            "Access", "AccessSchema", "SourceSchema", "ByteStreams", "Age", "SOPS", "Deploying", "StackClient",
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", "SwarmClient", "LocalLab", "MachineSetup", argumentParser, asyncHTTPClient,
             nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
@@ -417,15 +431,14 @@ let shells: [Target] = [
         "Dashboard",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
-            "SourceSchema", "SwarmClient", "SwarmCommands", "DashboardPage", argumentParser, asyncHTTPClient, nioCore,
-            nioHTTP1, nioPosix, nioSSL, nioWebSocket,
+            "SourceSchema", "SwarmClient", "SwarmCommands", "StackClient", "DashboardPage", argumentParser,
+            asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, nioWebSocket,
         ], for: .none),
     module(
         "DockerMigration",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "DockerSchema", "SwarmClient",
-            "SwarmCommands",
-            argumentParser, asyncHTTPClient, nioCore,
+            "StackClient", "SwarmCommands", argumentParser, asyncHTTPClient, nioCore,
         ], for: .none),
     module(
         "RootCommand",
@@ -443,20 +456,20 @@ let shells: [Target] = [
         "SwarmCommands",
         [
             "SwarmClient", "LocalLab", "MachineSetup", "Dashboard", "DockerMigration", "RootCommand",
-            "Access", "AccessSchema", "SourceSchema",
+            "Access", "StackClient", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Archives", "Compose", "DockerSchema",
             "DashboardPage", "ByteStreams", "EngineAPI", "EngineFakes", "Deploying", argumentParser, nioHTTP1,
         ]),
     module(
         "NodeDaemon",
         [
-            "Following", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
+            "Following", "Problems", "ACME", asyncHTTPClient, nioHTTP1, nioSSL,
             "Access", "AccessSchema", "SourceSchema",
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
-            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", grpc, logging, nioCore, nioPosix,
-            x509,
+            "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore,
+            nioPosix, x509,
         ], for: .size),
     tests(
         "NodeDaemon",

@@ -42,6 +42,16 @@ import Testing
         }
     }
 
+    @Test func aDeployersMaintenancePageNeedsTheRightToItsHosts() throws {
+        var teams = try TwoTeams()
+        try teams.write(web.with { ($0.labels[HTTPRoute.label], $0.task.httpPorts) = ("bank.test", [0]) }, by: .root)
+        var record = StackRecord(id: StackID(value: 1), name: "shop")
+        record.maintenance = StackMaintenance(since: .zero)
+        #expect(teams.refusals(.create(.stack(record))).isEmpty)
+        try record.maintenance?.change(page: "<script>", allowed: nil)
+        #expect(teams.refusals(.create(.stack(record))).map(\.lift) == [Allowance(.host, "bank.test")])
+    }
+
     @Test func aDeployerRemovesItsObjectsAndAViewerNone() throws {
         var teams = try TwoTeams()
         let service = try teams.write(web)

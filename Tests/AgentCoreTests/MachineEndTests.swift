@@ -35,6 +35,39 @@ import Testing
         _ = agent.onStarted(task.id, .success(container), now: start, wallClock: clock)
     }
 
+    /// Runs a task of a service with one dependency.
+    private mutating func run(_ name: String, after dependency: String) -> TaskID {
+        let task = assign { $0.serviceName = name }
+        var service = ServiceEndpoint(
+            network: NetworkID(value: 1), service: task.serviceID, virtualIPs: [], name: name, aliases: [], stack: "")
+        service.traits = ServiceTraits()
+        service.traits?.dependencies = [dependency]
+        let message = AssignmentMessage(
+            kind: .incremental, sequence: 1, isLast: true, updates: [.service(service)], removals: [], managers: [],
+            heartbeatPeriod: .seconds(5))
+        _ = agent.onAssignments(message, now: start, wallClock: clock)
+        run(task)
+        return task.id
+    }
+
+    @Test mutating func aDependencyOutlastsItsDependentsForALimitedTime() {
+        let ids = [run("web", after: "app"), run("app", after: "db"), run("db", after: "absent")]
+        _ = agent.onMachineEnd(now: start, wallClock: clock)
+        #expect(phases(ids) == [.stopping, .running, .running])
+        _ = agent.onExited(ids[0], ContainerExit(code: 0, finishedAt: clock), now: start, wallClock: clock)
+        #expect(phases(ids) == [.ended, .stopping, .running])
+        _ = agent.onTick(now: start + .seconds(120), wallClock: clock)
+        #expect(phases(ids) == [.ended, .stopping, .stopping])
+    }
+
+    @Test mutating func servicesInACycleStopTogether() {
+        let ids = [run("a", after: "b"), run("b", after: "a")]
+        _ = agent.onMachineEnd(now: start, wallClock: clock)
+        #expect(phases(ids) == [.stopping, .stopping])
+    }
+
+    private func phases(_ ids: [TaskID]) -> [TaskRecord.Phase] { ids.compactMap { agent[$0]?.phase } }
+
     @Test mutating func aRunningTaskIsWithdrawnThenStoppedWithItsStopSignal() throws {
         let task = assign { $0.ports = [PortConfig(targetPort: 80, publishedPort: 8080)] }
         run(task)

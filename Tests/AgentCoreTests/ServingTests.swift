@@ -20,6 +20,7 @@ import Testing
         /// Whether a check that passes lets it serve at once.
         var trustsCheck = false
         var lacks: UInt16?
+        var firstAnswer: String?
     }
 
     static let rows: [Row] = [
@@ -81,6 +82,7 @@ import Testing
             spec: TaskSpec(container: ContainerSpec(image: "web")), status: TaskStatus(state: .assigned))
         task.networks = [NetworkAttachment(network: network, address: IPv4Address(10, 0, 0, 2))]
         task.spec.httpPorts = row.routed
+        task.spec.container.labels[FirstAnswer.label] = row.firstAnswer
         task.ports = [PortConfig(targetPort: 70, mode: .host), PortConfig(protocol: .udp, targetPort: 71)]
         task.ports += row.published.map { PortConfig(targetPort: $0) }
         task.predecessorPorts = row.former.map {
@@ -95,8 +97,9 @@ import Testing
     }
 
     @discardableResult
-    private mutating func scan(_ open: Set<UInt16>?, at second: Int) -> [Agent.Directive] {
-        agent.onPorts(id, open, now: start + .seconds(second), wallClock: Timestamp(nanoseconds: 2))
+    private mutating func scan(_ open: Set<UInt16>?, local: [UInt16: String] = [:], at second: Int) -> [Agent.Directive]
+    {
+        agent.onPorts(id, open, local: local, now: start + .seconds(second), wallClock: Timestamp(nanoseconds: 2))
     }
 
     private func reports(_ directives: [Agent.Directive]) -> Int {
@@ -122,6 +125,38 @@ import Testing
         #expect(status.isFullyServing && status.error.isEmpty && status.container?.listeningPorts == [80, 81])
         scan([], at: 100_002)
         #expect(status.isFullyServing && status.container?.listeningPorts == [])
+    }
+
+    /// The open ports, those on loopback, the cause's subject, and a part of the error.
+    static let findings: [(Set<UInt16>, UInt16?, String, String)] = [
+        ([], nil, "nowhere", "on no port yet"), ([81], nil, "other-port", "Set `port: 81`"),
+        ([], 80, "loopback", "port 80 only at 127.0.0.1"), ([81], 80, "loopback", "port 80 only at 127.0.0.1"),
+        ([], 81, "other-local-port", "port 81, and only at 127.0.0.1"),
+    ]
+
+    @Test(arguments: findings)
+    mutating func theErrorNamesWhatIsOpen(open: Set<UInt16>, port: UInt16?, subject: String, words: String) {
+        run(Row(routed: [80], former: [80]))
+        let local: [UInt16: String] = port.map { [$0: "127.0.0.1"] } ?? [:]
+        scan(open, local: local, at: 1)
+        #expect(status.statedCause?.listenerFault == nil)
+        scan(open, local: local, at: 11)
+        #expect(status.causeSubject == subject && status.error.contains(words))
+    }
+
+    @Test mutating func onlyTheFirstAnswerHasToBeGood() {
+        func asks(_ directives: [Agent.Directive]) -> Bool {
+            directives.contains { if case .ask = $0 { true } else { false } }
+        }
+        run(Row(routed: [80], former: [80], firstAnswer: "shop.test:80/"))
+        let early = [scan([], at: 1), scan([80], at: 2), scan([80], at: 3)]
+        #expect(early.map(asks) == [false, true, false])
+        _ = agent.onReadinessAnswer(id, "500", now: start + .seconds(3), wallClock: .zero)
+        let again = scan([80], at: 11)
+        #expect(asks(again) && !status.isServing && status.statedCause?.listenerFault == .badAnswer)
+        _ = agent.onReadinessAnswer(id, nil, now: start + .seconds(11), wallClock: .zero)
+        let late = scan([80], at: 100)
+        #expect(!asks(late) && status.isFullyServing && status.error.isEmpty)
     }
 
     @Test mutating func aQuickStartIsReportedOnceWithItsPorts() {

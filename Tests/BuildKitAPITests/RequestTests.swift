@@ -59,11 +59,16 @@ import Testing
     }
 
     @Test(arguments: [
-        ["no-cache": "base"], ["cgroup-parent": "x"], ["context:a": "oci-layout://b"], ["requestid": "frontend.lint"],
+        ["cgroup-parent": "x"], ["context:a": "oci-layout://b"], ["requestid": "frontend.lint"],
         ["attest:sbom": ""], ["ulimit": "nofile"], ["memory": "2g"],
     ])
     func unsupportedOrMalformedAttributesAreRejected(_ attributes: [String: String]) {
         #expect(throws: Failure.self) { try Self.read(attributes) }
+    }
+
+    @Test func aCacheFilterNamesStages() throws {
+        let options = try Self.read(["no-cache": "base,app"]).options
+        #expect(options.uncachedStages == ["base", "app"] && !options.ignoresCache)
     }
 
     @Test func duplicateCacheImportsAreMerged() throws {

@@ -65,7 +65,7 @@ import Testing
         Checked("NodeCondition", NodeCondition.self),
         Checked("TaskReport", TaskReport.self), Checked("ManagerMessage", ManagerMessage.self),
         Checked("SessionEnd", SessionEnd.self), Checked("AdmissionRequest", AdmissionRequest.self),
-        Checked("AddressTest", AddressTest.self),
+        Checked("AddressTest", AddressTest.self), Checked("ManagerMove", ManagerMove.self),
         Checked("RenewalRequest", RenewalRequest.self), Checked("AdmissionAnswer", AdmissionAnswer.self),
         Checked("Admission", Admission.self), Checked("LeaveRequest", LeaveRequest.self),
         Checked("LeaveAnswer", LeaveAnswer.self), Checked("ImageLocation", ImageLocation.self),
@@ -73,6 +73,7 @@ import Testing
         Checked("WriterLease", WriterLease.self), Checked("LeaseRequest", LeaseRequest.self),
         Checked("LeaseOrder", LeaseOrder.self),
         Checked("BlobRequest", BlobRequest.self), Checked("LogsRequest", LogsRequest.self),
+        Checked("KeptLogSelection", KeptLogSelection.self), Checked("HistoryEntry", HistoryEntry.self),
         Checked("LogFrames", LogFrames.self), Checked("LogFrame", LogFrame.self), Checked("Refusal", Failure.self),
         Checked("LinkHello", LinkHello.self), Checked("RaftMessage", Consensus.Message.Stored.self),
         Checked("RaftEntry", LogEntry.self), Checked("RaftMembership", Membership.self),
@@ -81,8 +82,13 @@ import Testing
         Checked("BackupRepository", BackupRepository.self), Checked("VolumeCopy", VolumeCopy.self),
         Checked("BackupStatus", BackupStatus.self), Checked("VolumeOrder", VolumeOrder.self),
         Checked("TransferOrder", TransferOrder.self), Checked("BackupOrder", BackupOrder.self),
+        Checked("NodeBackups", NodeBackups.self), Checked("KitBackup", NodeBackups.Entry.self),
+        Checked("BackupEstimate", BackupEstimate.self),
+        Checked("LostMachine", LostMachine.self), Checked("LostData", LostData.self),
         Checked("CopyMessage", CopyMessage.self), Checked("CopyStart", CopyStart.self),
         Checked("CopyStart.Volume", CopyStart.Volume.self), Checked("CopyAnswer", CopyAnswer.self),
+        Checked("RecoveryKit", RecoveryKit.self), Checked("KitManifest", KitManifest.self),
+        Checked("AwaitedData", AwaitedData.self), Checked("AwaitedData.Volume", AwaitedData.Volume.self),
         Checked("RefreshMark", RefreshMark.self),
         Checked("VolumeUsage", VolumeUsage.self), Checked("RestoreOrder", RestoreOrder.self),
         Checked("BackupProgress", BackupProgress.self), Checked("RepositoryCheck", RepositoryCheck.self),
@@ -110,13 +116,15 @@ import Testing
         Checked("PlannedDependency", PlannedService.Dependency.self),
         Checked("DeploymentChange", StoredDeployment.ServiceChange.self),
         Checked("StoredVolume", StoredVolume.self), Checked("StoredVolume.Policy", StoredVolume.Policy.self),
-        Checked("DataLoss", DataLoss.self),
+        Checked("DataLoss", DataLoss.self), Checked("BoundFolder", BoundFolder.self),
+        Checked("PathInquiry", PathInquiry.self), Checked("PathState", PathState.self),
+        Checked("FolderInventory", FolderInventory.self),
     ]
 
     @Test func messagesBuiltFromTheProtocolFilesRoundTrip() throws {
         for checked in ProtocolFileTests.all {
             // These rounds cover every case of every `oneof`.
-            for kind in 0..<14 {
+            for kind in 0..<15 {
                 let bytes = try bytes(of: checked.message, kind: kind)
                 #expect(try checked.copy(bytes) == bytes, "\(checked.message), kind \(kind)")
             }
@@ -162,8 +170,8 @@ import Testing
             "SnapshotObjects", "SnapshotTrailer", "LinkFrame", "LinkWelcome", "RaftMessages", "Proposals", "Proposal",
             "Outcomes", "Outcome", "NamedVolumesRequest", "NamedVolumesAnswer", "SurveyRequest", "SurveyAnswer",
             "OutdatedDoorsRequest", "OutdatedDoorsAnswer", "LeaseAnswer", "RenewLeasesRequest", "RenewedLeases",
-            "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer",
-            "AttendRequest", "ReachRequest", "CallTicket", "AddressTestAnswer",
+            "ManifestDigest", "NeededImagesRequest", "NeededImagesAnswer", "BackupEstimates",
+            "AttendRequest", "ReachRequest", "CallTicket", "AddressTestAnswer", "ManagerMoveAnswer",
         ]
         #expect(Set(file.messages.keys).subtracting(used) == others)
     }
@@ -176,6 +184,8 @@ import Testing
             #expect(try #require(file.enums[name]) == Dictionary(uniqueKeysWithValues: numbers))
         }
         try check("BindPropagation", BindPropagation.self)
+        try check("BoundFolder.Use", BoundFolder.Use.self)
+        try check("PathState.Content", PathState.Content.self)
         try check("BindRecursion", BindRecursion.self)
         try check("RestartCondition", RestartCondition.self)
         try check("WriterLease.Phase", WriterLease.Phase.self)
@@ -242,7 +252,7 @@ import Testing
         switch field.type {
         case "string": coder.write(field.number, name == "Refusal.code" ? "conflict" : "text of \(field.name)")
         case "bytes":
-            let count = name == "Cluster.unlock_key" ? UnlockKey.byteCount : 16
+            let count = ["Cluster.unlock_key", "RecoveryKit.key"].contains(name) ? UnlockKey.byteCount : 16
             coder.write(field.number, [UInt8](repeating: UInt8(field.number), count: count))
         case "bool": coder.write(field.number, true)
         case "sint64": coder.write(field.number, ZigZag(-5 as Int64))

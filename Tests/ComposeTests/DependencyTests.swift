@@ -19,7 +19,7 @@ import Testing
                   init: {condition: service_completed_successfully, required: false}
               db: {image: a}
               cache: {image: a}
-              init: {image: a}
+              init: {image: b}
             """)
         #expect(plan.warnings.isEmpty)
         #expect(plan.services.map(\.key) == ["api", "cache", "db", "init", "web"])

@@ -1,3 +1,4 @@
+import ClusterModel
 import Compose
 import Testing
 
@@ -24,6 +25,29 @@ import Testing
         #expect(try !warnings(text).isEmpty)
         let error = fault(line + text)
         #expect(error.contains(advice) && error.contains("an error with x-swarm-edition: 2027"))
+    }
+
+    /// A service's keys, whether it starts first, and its first request.
+    static let webServices: [(String, Bool, String?)] = [
+        ("init: true", false, nil), ("ports: ['80:80']", true, nil), ("x-http: shop.test", true, "shop.test/"),
+        ("x-http: {host: shop.test, port: 81, path: /api}\nlabels: [a=b]", true, "shop.test:81/api/"),
+        ("x-http: {host: shop.test, path: /api, strip_path: true}", true, "shop.test/"),
+        ("x-http: {host: shop.test, protocol: grpc}", true, nil),
+        ("x-http: shop.test\nx-readiness: {tcp: 80}", true, nil),
+        ("x-http: shop.test\nvolumes: ['/srv:/srv']", false, "shop.test/"),
+        ("ports: ['80:80']\nvolumes: ['/srv:/srv:ro']\ntmpfs: /tmp", true, nil),
+        ("ports: ['80:80']\ndevices: [/dev/fuse]", false, nil),
+        ("ports: [{target: 80, published: 80, mode: host}]", false, nil),
+        ("ports: ['80:80']\ndeploy: {update_config: {order: stop-first}}", false, nil),
+    ]
+
+    @Test(arguments: webServices) func webServicesAreGuarded(keys: String, startsFirst: Bool, request: String?) throws {
+        let spec = try load(line + webFile(keys)).services[0].spec
+        #expect((spec.update.order == .startFirst) == startsFirst && spec.rollback.order == spec.update.order)
+        #expect((spec.labels[UpdateOrder.fallbackLabel] != nil) == startsFirst)
+        #expect(spec.task.container.labels[FirstAnswer.label] == request)
+        let plain = try load(webFile(keys)).services[0].spec
+        #expect(plain.update.order == .stopFirst && plain.task.container.labels[FirstAnswer.label] == nil)
     }
 
     @Test func ownAndUnsupportedKeysPass() throws {

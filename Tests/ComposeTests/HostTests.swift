@@ -167,14 +167,49 @@ import Testing
         #expect(found.first?.hasPrefix("compose.yml:4: services.web.\(key) is not supported and ignored: ") == true)
     }
 
+    @Test func anOwnerGetsWhatItsSidecarsAskFor() throws {
+        let plan = try load(
+            """
+            services:
+              a: {image: x, network_mode: "container:torrent", sysctls: {net.ipv4.ip_forward: 1}}
+              b:
+                image: x
+                container_name: torrent
+                network_mode: service:vpn
+                depends_on: {vpn: {condition: service_healthy}}
+                deploy: {placement: {constraints: [node.role==worker]}}
+              vpn: {image: x, depends_on: [a]}
+            """)
+        let tasks = plan.services.map(\.spec.task)
+        let owner = plan.services[2].spec.name
+        #expect(tasks.map { $0.container.labels[Sidecar.ownerLabel] } == [owner, owner, nil])
+        #expect(tasks.map(\.awaitsHealthyOwner) == [false, true, false])
+        #expect(tasks.map(\.container.sysctls.count) == [0, 0, 1])
+        #expect(tasks.map(\.placement.constraints.count) == [0, 1, 1])
+        #expect(plan.services.map { $0.dependencies.map(\.service) } == [["vpn"], ["vpn"], []])
+        #expect(plan.warnings.count == 1 && plan.warnings[0].description.contains("vpn.depends_on a is ignored"))
+    }
+
+    @Test(arguments: [
+        ("ports: ['80:80']", "ports cannot be combined"), ("dns: 10.0.0.1", "dns cannot be combined"),
+        ("scale: 2", "pairs 2 replicas with 1 of vpn"),
+    ])
+    func aSidecarHasNoNetworkSettingsOrSpareReplicas(line: String, part: String) {
+        let message = fault("services: {vpn: {image: x}, app: {image: x, network_mode: 'service:vpn', \(line)}}")
+        #expect(message.contains(part), "\(message)")
+    }
+
+    @Test func aServiceCannotBeItsOwnSidecar() {
+        #expect(fault(webFile("network_mode: service:web")).contains("is circular"))
+    }
+
     /// The program must reach the internet through a VPN, so the key cannot be ignored.
     @Test(arguments: [
-        ("network_mode: service:vpn", "4:19: services.web.network_mode service:vpn is not possible in a stack"),
-        ("network_mode: \"container:vpn\"", "4:19: services.web.network_mode container:vpn is not possible in a stack"),
+        ("network_mode: service:vpn", "4:19: services.web.network_mode service:vpn names no service of the"),
+        ("network_mode: \"container:vpn\"", "4:19: services.web.network_mode container:vpn names no service of the"),
     ])
-    func sharingAnotherContainersNetworkIsRejected(line: String, message: String) throws {
+    func aNetworkOutsideOfTheFilesIsRejected(line: String, message: String) throws {
         #expect(fault(webFile(line)).hasPrefix("compose.yml:\(message)"), "\(fault(webFile(line)))")
-        #expect(throws: ComposeError.self) { try loader().merge(composeFiles([webFile(line)])) }
         let empty = String(line.prefix { $0 != ":" }) + ":"
         #expect(fault(webFile(empty)) == "no error")
     }

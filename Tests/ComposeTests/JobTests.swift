@@ -32,13 +32,23 @@ import Testing
     }
 
     @Test(arguments: [
+        ("init: true", 2), ("restart: unless-stopped", 2), ("deploy: {restart_policy: {delay: 1s}}", 2),
+        ("restart: 'no'", 0), ("restart: on-failure:7", 7), ("deploy: {restart_policy: {max_attempts: 0}}", 0),
+    ])
+    func theEditionLimitsAttemptsUnlessTheyAreStated(line: String, restarts: Int) throws {
+        let job = try web("x-schedule: '@daily'\n" + line, rest: "x-swarm-edition: 2027\n")
+        #expect(job.spec.task.restart.maxAttempts == UInt64(restarts))
+        #expect(try web("x-schedule: '@daily'").spec.task.restart.maxAttempts == 0)
+    }
+
+    @Test(arguments: [
         (
             "x-schedule: often",
             "compose.yml:4:17: services.web.x-schedule: the label swarm.job.schedule: \"often\" is not a schedule"
         ),
         (
             "x-schedule: {cron: '@daily', zone: UTC}",
-            "compose.yml:4:34: services.web.x-schedule.zone is not one of cron, timezone, concurrency, history"
+            "compose.yml:4:34: services.web.x-schedule.zone is not one of cron, timezone, concurrency, timeout, history"
         ),
         (
             "x-schedule: '@daily'\ndeploy: {mode: replicated}",

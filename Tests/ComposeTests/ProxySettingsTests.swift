@@ -88,7 +88,7 @@ import Testing
     }
 
     @Test(arguments: [
-        (["routers.a.middlewares=m", "middlewares.m.compress=true"], "the middleware m is ignored"),
+        (["routers.a.middlewares=m", "middlewares.m.retry.attempts=2"], "the middleware m is ignored"),
         (["services.a.loadbalancer.healthcheck.path=/up"], "loadbalancer.healthcheck is ignored"),
         (["routers.a.tls.domains[0].main=a.test"], "tls.domains of the router a is ignored"),
     ])

@@ -135,7 +135,7 @@ import Testing
             "2:5: --mount: type=cash is not one of bind, cache, secret, ssh, tmpfs"
         ),
         ("FROM a\nRUN --mount=target=/x,sharing=shared y", "2:5: --mount: sharing means nothing for type=bind"),
-        ("FROM a\nRUN --security=insecure y", "2:5: --security=insecure is not supported"),
+        ("FROM a\nRUN --security=none y", "2:5: --security=none is not one of sandbox, insecure"),
         ("FROM a\nRUN --device=nvidia.com/gpu=all,required y", "2:5: --device=nvidia.com/gpu=all,required is required"),
         ("FROM a\nRUN --device=nvidia.com/gpu=all y", "no error"),
         ("", "1:1: the Dockerfile cannot be empty"), ("# FROM a", "1:1: the file has no instructions"),

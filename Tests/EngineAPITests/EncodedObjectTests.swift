@@ -6,6 +6,7 @@ import Primitives
 import Testing
 
 @testable import EngineAPI
+@testable import Problems
 
 /// The JSON of objects is cached between responses, and must never be stale.
 @Suite struct EncodedObjectTests {

@@ -35,7 +35,9 @@ import Testing
         #expect(update(update(keyed, to: keyed), to: spec([:])) == keyed)
         #expect(update(keyed, to: spec([:]), isWhole: true) == spec([:]))
         let off = spec(["swarm.standby": "false", "swarm.backup": "false"])
-        #expect(update(spec(both), to: off) == spec(["swarm.standby": "false"]))
+        var ended = spec(["swarm.standby": "false"])
+        ended.kitSkips = [ended.task.container.mounts[0].target]
+        #expect(update(spec(both), to: off) == ended)
         #expect(update(update(nil, to: spec(both)), to: spec([:])) == spec([:]))
         #expect(update(spec(both), to: spec([:], volume: "other")) == spec([:], volume: "other"))
     }

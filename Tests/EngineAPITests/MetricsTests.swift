@@ -1,4 +1,3 @@
-// This module also declares `sockaddr_in`. Which declaration the compiler uses depends on which it reads first.
 import CNIOLinux
 import ClusterModel
 import ClusterState
@@ -13,6 +12,8 @@ import Telemetry
 import Testing
 
 @testable import EngineAPI
+// This module also declares `sockaddr_in`. Which declaration the compiler uses depends on which it reads first.
+@testable import Problems
 
 /// A manager with a service that has one failed task, and with a failed job.
 private struct FakeMetrics: MetricsPort {

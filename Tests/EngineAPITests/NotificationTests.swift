@@ -4,6 +4,7 @@ import Primitives
 import Testing
 
 @testable import EngineAPI
+@testable import Problems
 
 private func receiver(
     _ name: String = "ops", _ url: String = "http://hook.test/key", format: String? = nil, ping: String? = nil

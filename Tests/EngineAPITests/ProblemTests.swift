@@ -6,6 +6,7 @@ import Primitives
 import Testing
 
 @testable import EngineAPI
+@testable import Problems
 
 /// Three managers, and a service of the stack `shop` with one replica. Times are seconds.
 private struct ProblemScene {
@@ -121,6 +122,15 @@ private struct ProblemScene {
         #expect(scene.list(at: 5).map { "\($0.Kind) \($0.Name)" } == ["nat-needs-upgrade n1"])
         scene.nodes[0].status.address = "192.0.2.3"
         #expect(scene.kinds(at: 5) == "")
+    }
+
+    @Test func `A shutdown is a failure only after ten minutes`() {
+        var scene = ProblemScene()
+        scene.next(.running, at: 0)
+        scene.nodes[2].status = NodeStatus(state: .down, since: ProblemScene.time(10))
+        scene.nodes[2].status.cause = .shutDown
+        #expect(scene.list(at: 600).map(\.isFailure) == [false])
+        #expect(scene.list(at: 620).map(\.isFailure) == [true])
     }
 
     @Test func `A fault that other nodes measure is one problem`() {

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import EngineAPI
+@testable import Problems
 
 @Suite struct RefusalTextTests {
     // The account is ann:p@ss.

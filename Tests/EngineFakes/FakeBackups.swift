@@ -29,7 +29,10 @@ public struct FakeBackups: BackupPort {
     }
 
     public func open(_ repository: BackupRepository, usesMachineRole: Bool) throws { throw failure }
+    public func saveState() throws -> (snapshot: String, manifest: KitManifest) { throw failure }
+    public func verify(_ kit: KitFile) throws -> KitManifest { throw failure }
     public func create(_ repository: BackupRepository) throws { throw failure }
+    public func sharesDisk(_ repository: BackupRepository) throws -> Bool { throw failure }
     public func store(clusterBackup: UploadBody, in repository: BackupRepository) throws -> String { throw failure }
 
     public func backUp(

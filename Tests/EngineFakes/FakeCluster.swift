@@ -4,6 +4,7 @@ import DockerSchema
 public import EngineAPI
 import NIOCore
 public import Primitives
+public import Problems
 
 /// An in-memory cluster of one manager, whose tasks run as soon as they are created.
 public actor FakeCluster: ClusterPort {

@@ -20,6 +20,14 @@ public struct FakeClusterVolumes: ClusterVolumePort {
         return found
     }
 
+    /// A node has the paths that are the names of its readings.
+    public func states(of paths: [String], on node: Node, timeout: Duration) throws -> [PathState] {
+        let names = try survey(node, measures: false, timeout: timeout).map(\.name)
+        return paths.map { PathState(path: $0, names.contains($0) ? .filled : .missing) }
+    }
+
+    public func estimates(of names: [String], on node: Node, timeout: Duration) async throws -> [BackupEstimate] { [] }
+
     public func namedVolumes() -> NamedVolumes { named }
 }
 

@@ -148,6 +148,7 @@ public actor FakeImages: ImagePort {
         try Set(candidates.map(\.id)).sorted().flatMap { try remove($0, platform: nil, force: false) }
     }
 
+    public func survivorsOfPrune() -> Set<String> { [] }
     public func notePrune(reclaimedBytes: Int64) { reclaimed += reclaimedBytes }
     public func unpackedBytes() -> [String: Int64] {
         Dictionary(records.map { ($0.id, 2 * $0.sizeBytes) }) { first, _ in first }

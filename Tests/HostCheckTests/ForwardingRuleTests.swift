@@ -58,7 +58,10 @@ import Testing
         #expect(firewall("").filtersForwarding && !firewall(Self.ours, policy: "accept").filtersForwarding)
     }
 
-    @Test(arguments: ["jump refuse", "log drop", "ct state new drop", "counter drop comment \"the rest\""])
+    @Test(arguments: [
+        "jump refuse", "log drop", "ct state new drop", "counter drop comment \"the rest\"",
+        #"counter xt target "REJECT""#, #"xt match "comment" counter reject"#,
+    ])
     func anAllowListStaysClosed(end: String) {
         func list(_ rule: String) -> HostFirewall {
             firewall("ct state established accept|\(rule)|\(end)", policy: "accept", ["refuse": "drop"])

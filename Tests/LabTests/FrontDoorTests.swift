@@ -165,7 +165,11 @@ import Testing
         try expectNoWayAroundTheLogin()
         #expect(try get("http://shop.test/admin/a", "-u", "ann:secret").contains("version 1, /a,"))
         #expect(status(try get("http://shop.test/", "-d", String(repeating: "x", count: 2000))) == 413)
-        #expect(status(try get("http://shop.test/", "-d", "x", "-H", "Transfer-Encoding: chunked")) == 411)
+        #expect(
+            status(
+                try get(
+                    "http://shop.test/", "-d", String(repeating: "x", count: 2000), "-H", "Transfer-Encoding: chunked"))
+                == 413)
         #expect(try (1...3).map { _ in status(try get("http://rate.test/")) } == [200, 200, 429])
         #expect(try lab.api("n1", "/metrics").contains(#"{host="rate.test",service_name="shop_web",code="4xx"} 1"#))
 

@@ -29,6 +29,25 @@ import Testing
         directives.count(where: isMeant)
     }
 
+    @Test mutating func anIdleLeaderTicksOnlyForADeadlineOrAfterAChange() throws {
+        let cluster = Cluster(id: ClusterID(value: 1), addressPools: [])
+        _ = try tables.apply(Transaction([.create(.cluster(cluster))], time: .zero), at: 2).get()
+        #expect(nextTick(afterMilliseconds: 0) == LeaderLimits.tick)
+        // The loops have not run yet.
+        #expect(nextTick(afterMilliseconds: 5_000) == LeaderLimits.tick)
+        _ = duties.lendSchedule()
+        #expect(nextTick(afterMilliseconds: 5_000) == nil)
+        // The nodes are down after 15 s.
+        #expect(nextTick(afterMilliseconds: 14_700) == .milliseconds(300))
+        let joined = Node(id: NodeID(value: 7), spec: NodeSpec(role: .worker))
+        _ = try tables.apply(Transaction([.create(.node(joined))], time: .zero), at: 3).get()
+        #expect(nextTick(afterMilliseconds: 14_700) == LeaderLimits.tick)
+    }
+
+    private mutating func nextTick(afterMilliseconds time: Int) -> Duration? {
+        duties.nextTick(tables, now: start + .milliseconds(time), wallClock: .zero)
+    }
+
     /// The writer takes batches until none is left. Two concurrent writers would write the same reports.
     @Test mutating func reportsAreWrittenOneBatchAtATime() {
         let isCall = { (directive: LeaderDuties.Directive) in

@@ -1,3 +1,4 @@
+import AgentCore
 import ClusterModel
 import Glibc
 import LinuxSystem
@@ -15,6 +16,14 @@ import WorkerNode
         #expect(OwnHostLines.names(hostname: "db") == "db")
         #expect(OwnHostLines.names(hostname: "db", domainName: "shop.example") == "db.shop.example db")
         #expect(OwnHostLines.names(hostname: "db.shop") == "db.shop db")
+    }
+
+    @Test func `No generated host name is a number`() {
+        #expect(OwnHostLines.hostname(ofContainer: "52881658401f77c0") == "52881658401f")
+        #expect(OwnHostLines.hostname(ofContainer: "52881658401677c0") == "52881658401677c")
+        var random = SeededRandom(seed: 1)
+        let ids: [String] = (0..<3000).map { _ in ContainerID(using: &random).description }
+        #expect(ids.allSatisfy { UInt64($0.prefix(12)) == nil })
     }
 
     @Test func `Connecting and disconnecting change only the container's own lines`() {

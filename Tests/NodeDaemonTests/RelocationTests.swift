@@ -66,6 +66,24 @@ import Testing
         #expect(try settle(told: "lo:99", of: .init("eth1 10.9.0.1")).advertiseAddress == "10.0.0.1:2377")
     }
 
+    @Test func aLateInterfaceGetsTheNodeBack() throws {
+        var known = NodeMembership.manager
+        known.interface = "gone0"
+        let early = try NodeMembership(parsing: try settle(known, of: .init("eth1 10.9.0.1")).text)
+        #expect(early.host == "10.9.0.1" && early.movedFrom == ["10.0.0.1:2377"])
+        let late = try settle(early, of: .init("eth1 10.9.0.1", "gone0 10.0.0.1"))
+        #expect(late.host == "10.0.0.1" && late.dataPathAddress == "10.0.0.1" && late.interface == "gone0")
+        #expect(late.replacedHosts.isEmpty && late.movedFrom == ["10.9.0.1:2377"])
+    }
+
+    @Test func thePrivateAddressBehindNATFollowsItsInterface() throws {
+        var known = NodeMembership.manager
+        (known.advertiseAddress, known.interface) = ("192.0.2.9:2377", "")
+        known = try settle(known, of: .init("eth0 10.0.0.1", "eth1 10.8.0.1"))
+        let settled = try settle(known, of: .init("eth1 10.8.0.1", "eth0 10.9.0.1"))
+        #expect(settled.host == "192.0.2.9" && settled.dataPathAddress == "10.9.0.1" && settled.movedFrom.isEmpty)
+    }
+
     @Test func anAddressBeyondANATStays() throws {
         var known = NodeMembership.manager
         (known.advertiseAddress, known.interface) = ("node.example:2377", "")

@@ -155,8 +155,8 @@ import Testing
             try sweep("web.1,b,MAINT,0,0,2") == ["set server web.1/b state drain", "set server web.1/b state maint"])
     }
 
-    @Test func refusedRequestsDoNotUseUpARate() throws {
+    @Test func aRateAdmitsItsWholeNumber() throws {
         let text = ProxyConfiguration(try .sample(["swarm.http.rate": "20/m"]), name: "").text()
-        #expect(text.contains("429 if { sc_gpc0_rate(0) ge 20 }\n    http-request sc-inc-gpc0(0)\n"))
+        #expect(text.contains("429 if { sc_inc_gpc0(0) gt 20 }\n"))
     }
 }

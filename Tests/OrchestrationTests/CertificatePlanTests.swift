@@ -65,6 +65,35 @@ extension World {
         #expect(world.certificatePlan().starts.count == 1)
     }
 
+    /// The certificate lasts 90 days, and is due after 60.
+    @Test(arguments: [(-2, -1, 0), (-2, 4, 2), (10, 12, 11), (59, 69, 60), (62, 64, 63), (100, 102, 75)])
+    func theAuthoritysWindowMovesARenewal(start: Int, end: Int, due: Int) throws {
+        var world = try World(hosts: ["a.example.com"])
+        try world.attempt("a.example.com", days: 90)
+        let now = world.now
+        func day(_ number: Int) -> Timestamp { now + .seconds(number * 86_400) }
+        var record = try #require(world.tables.certificates.sorted.first)
+        for share in [0.5, 0.25] {
+            record.scheduleRenewal(in: day(start)...day(end), share: share, at: now)
+            #expect(record.renewAt > day(due) - .seconds(1) && record.renewAt < day(due) + .seconds(1))
+        }
+    }
+
+    @Test func anAuthorityThatAlwaysWantsARenewalIsAskedLessOften() throws {
+        var world = try World(hosts: ["a.example.com"])
+        try world.attempt("a.example.com", days: 90)
+        var inquiries = RenewalInquiries()
+        var minutes: [Int] = []
+        for minute in 0..<100 {
+            let now = world.now + .seconds(60 * minute)
+            for host in inquiries.begin(world.tables, now: now) {
+                inquiries.finish(host, renewAt: now, retryAfter: .zero, now: now)
+                minutes.append(minute)
+            }
+        }
+        #expect(minutes == [0, 1, 5, 21, 85])
+    }
+
     @Test func newSettingsEndABackOff() throws {
         var world = try World(hosts: ["a.example.com"])
         try world.attempt("a.example.com")

@@ -50,6 +50,24 @@ import Testing
         #expect(live.count == 1)
     }
 
+    @Test mutating func eachRunIsStoppedAtItsOwnTimeout() throws {
+        let node = try #require(world.tables.nodes.sorted.first)
+        var description = node.description
+        description?.engineVersion = EngineVersion.current.description
+        try world.apply([.observeNode(node.id, node.status, description)])
+        try set(.allow)
+        try world.update(job) { $0.labels["swarm.job.timeout"] = "25h" }
+        let expected = [("01T03:00:00", 1), ("02T03:00:00", 2), ("02T03:59:59", 2), ("02T04:00:00", 1)]
+        for (time, count) in expected {
+            try wait(until: "2026-01-\(time)Z")
+            #expect(live.count == count, "\(time)")
+        }
+        #expect(try world.stored(job).job?.setback?.hasTimedOut == true)
+        try world.observe(try #require(live.first), .complete)
+        try settle()
+        #expect(try world.stored(job).job?.setback == nil)
+    }
+
     @Test mutating func missedRunsAreCoalescedIntoOne() throws {
         try wait(until: "2026-01-05T12:00:00Z")
         try world.observe(try #require(live.first), .complete)
@@ -165,6 +183,14 @@ import Testing
         try wait(until: "2027-01-01T03:00:00Z")
         try world.observe(try #require(live.first), .complete)
         try wait(until: "2026-01-01T02:40:00Z")
+        #expect(live.isEmpty)
+        try wait(until: "2026-01-01T03:00:00Z")
+        #expect(live.count == 1)
+    }
+
+    @Test mutating func aClockThatIsSetAfterTheBootStartsNoRun() throws {
+        try wait(until: "2025-12-01T02:40:00Z")
+        try wait(until: "2026-01-01T02:50:00Z")
         #expect(live.isEmpty)
         try wait(until: "2026-01-01T03:00:00Z")
         #expect(live.count == 1)

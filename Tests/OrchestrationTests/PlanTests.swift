@@ -78,14 +78,14 @@ import Testing
 
     @Test mutating func `A plan is completed without its client by changing leaders, and starts its hook once`() throws
     {
-        let id = try submit(step("api"), step("web", hasHook: true))
+        let id = try submit(step("api", "a2"), step("web", hasHook: true))
         try passLeaders(seconds: 20)
-        #expect(shop.images == ["api v2", "web v1", "web_pre-deploy v2"])
+        #expect(shop.images == ["api a2", "web v1", "web_pre-deploy v2"])
         try shop.pass(seconds: 35)
         #expect(shop[id]?.client == .silent && shop[id]?.turn == .held)
         try endHook(.complete)
         try passLeaders(seconds: 10)
-        #expect(shop.images == ["api v2", "web v2"] && count(.hookStarted, id) == 1)
+        #expect(shop.images == ["api a2", "web v2"] && count(.hookStarted, id) == 1)
         for name in ["api", "web"] { try shop.world.task(of: try shop.service(name), .running) }
         try shop.pass(seconds: 40)
         #expect(shop[id]?.phase == .succeeded && shop.world.tables.revisions(of: .deployment(id)).isEmpty)
@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test mutating func `A failed hook is rolled back without the client, and a retry runs the plan again`() throws {
-        let id = try submit(step("api"), step("web", hasHook: true))
+        let id = try submit(step("api", "a2"), step("web", hasHook: true))
         try shop.pass(seconds: 5)
         try endHook(.failed)
         try shop.pass(seconds: 40)
@@ -106,7 +106,7 @@ import Testing
         try shop.pass(seconds: 6)
         try endHook(.complete)
         try shop.pass(seconds: 6)
-        #expect(shop.images == ["api v2", "web v2"] && shop.world.tables.revisions(of: .deployment(id)).isEmpty)
+        #expect(shop.images == ["api a2", "web v2"] && shop.world.tables.revisions(of: .deployment(id)).isEmpty)
     }
 
     @Test mutating func `An administrator's retry keeps a deployer's limits`() throws {
@@ -133,14 +133,14 @@ import Testing
     }
 
     @Test mutating func `A renewal leaves the execution alone, and a report with a cause stops it`() throws {
-        let id = try submit(step("api"), step("web", hasHook: true))
+        let id = try submit(step("api", "a2"), step("web", hasHook: true))
         try shop.pass(seconds: 5)
         try shop.report(id) { ($0.phase, $0.turn, $0.steps) = (.preparing, .released, []) }
         #expect(shop[id]?.isExecuting == true && shop[id]?.turn == .held && shop[id]?.steps.count == 3)
         try shop.report(id) { $0.cause = Cause(DeploymentCause.tasksFailed) }
         try endHook(.complete)
         try shop.pass(seconds: 5)
-        #expect(shop.images == ["api v2", "web v1", "web_pre-deploy v2"])
+        #expect(shop.images == ["api a2", "web v1", "web_pre-deploy v2"])
     }
 
     @Test mutating func `Each step needs the author's present rights`() throws {
@@ -162,12 +162,12 @@ import Testing
     }
 
     @Test mutating func `A rollback returns to what a user had set while the plan waited`() throws {
-        let id = try submit(step("api"), step("web", hasHook: true))
+        let id = try submit(step("api", "a2"), step("web", hasHook: true))
         try shop.pass(seconds: 5)
         try shop.write("web", image: "hotfix", by: nil)
         try endHook(.complete)
         try shop.pass(seconds: 6)
-        #expect(shop.images == ["api v2", "web v2"])
+        #expect(shop.images == ["api a2", "web v2"])
         try shop.pass(seconds: 120)
         #expect(shop.images == ["api v1", "web hotfix"] && shop[id]?.isRolledBack == true)
     }

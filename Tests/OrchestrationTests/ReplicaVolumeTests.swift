@@ -81,6 +81,18 @@ import Testing
         #expect(test.places(members) == [0, 2])
     }
 
+    @Test mutating func `A clock that is set back does not send a replica to its former volume`() throws {
+        let members = try members()
+        test.jumpClock(by: .seconds(-600))
+        try stop(1, .heartbeatFailure)
+        try test.set(1, isDown: false)
+        try test.play(for: 10)
+        #expect(test.places(members) == [0, 2])
+        try test.update(members) { $0.task.container.environment = ["A=1"] }
+        try test.play(for: 30)
+        #expect(test.places(members) == [0, 2])
+    }
+
     @Test mutating func aProtectedVolumeThatAMoveHasLeftBehindDoesNotStartEmpty() throws {
         let mounts = [TransferWorld.mount("data"), TransferWorld.mount("wal")]
         let db = try test.deploy("db", mounts) { $0.labels[SlotHomes.label] = "true" }

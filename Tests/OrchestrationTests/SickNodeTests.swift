@@ -57,7 +57,7 @@ import Testing
         try report([kind], on: 0)
         let web = try deploy(.replicated(6)) { if !usesOverlay { $0.task.networks = [] } }
         let harmless: [NodeCondition.Kind] =
-            usesOverlay ? [.proxy, .clock] : [.proxy, .clock, .overlay, .networkProcess]
+            [.proxy, .clock, .address, .moved, .images] + (usesOverlay ? [] : [.overlay, .networkProcess])
         let expected = harmless.contains(kind) ? [0, 0, 1, 1, 2, 2] : [1, 1, 1, 2, 2, 2]
         #expect(places(web) == expected)
     }

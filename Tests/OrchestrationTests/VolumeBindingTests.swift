@@ -92,8 +92,8 @@ private func mounts(_ name: String) -> [Mount] {
         return task
     }
 
-    private mutating func startAnonymous() throws {
-        try world.update(db) { $0.task.container.mounts = [] }
+    private mutating func startAnonymous(mounting mounts: [Mount] = []) throws {
+        try world.update(db) { $0.task.container.mounts = mounts }
         var anonymous = volume(first, name: "0a1b")
         anonymous.service = db.id
         anonymous.data?.target = "/data"
@@ -260,6 +260,73 @@ private func mounts(_ name: String) -> [Mount] {
         try world.apply([.delete(.service(old.id), version: nil)])
         try expect(.waits(.volumeRenamed))
         #expect(try world.stored(db).volumeBindings.map(\.node) == [nodes[newest]])
+    }
+
+    @Test(arguments: [true, false], [true, false])
+    mutating func `Another command without the mount is no renamed service`(hasCommand: Bool, hasMount: Bool) throws {
+        try startAnonymous(mounting: mounts(""))
+        let old = try world.stored(db)
+        db = try world.service("worker") {
+            $0.task = old.spec.task
+            if hasCommand { $0.task.container.command = ["work"] }
+            if !hasMount { $0.task.container.mounts = [] }
+        }
+        try world.apply([.delete(.service(old.id), version: nil)])
+        try expect(hasCommand && !hasMount ? .startsEmpty : .waits(.volumeRenamed))
+    }
+
+    @Test(arguments: ["shop", "blog"], [true, false])
+    mutating func `A database that its backup never started is offered its stack's unknown data`(
+        stack: String, isRestored: Bool
+    ) throws {
+        try world.update(db) {
+            ($0.task.container.image, $0.task.container.mounts[0].target) = ("mysql", "/var/lib/mysql")
+        }
+        var restorer = Node(
+            id: NodeID(value: 99), spec: NodeSpec(role: .manager),
+            description: world.tables.nodes[nodes[0]]?.description,
+            status: NodeStatus(state: .down, since: world.now))
+        restorer.manager = ManagerStatus(raftID: 9, address: "192.0.2.99:2377")
+        var cluster = try #require(world.tables.cluster)
+        if isRestored { cluster.lineage = 9 }
+        try world.apply([.create(.node(restorer)), .update(.cluster(cluster), bySpec: false)])
+        var later = volume(moved, name: "rows")
+        (later.service, later.usedBy, later.stack) = (ServiceID(value: 7), "mysql.1", stack)
+        try report([1: later])
+        guard stack == "shop", isRestored else { return try expect(.startsEmpty) }
+        try expect(.waits(.volumeRenamed))
+        let mount = try #require(SlotMount.all(of: try world.stored(db), in: world.tables).first)
+        let use = VolumeUse(mount, in: world.tables, now: world.now)
+        try world.apply(use.choose(mount.candidates(in: world.tables).first, id: HandoverID(value: 5)).changes)
+        try expect(.runs(1, moved.after(HandoverID(value: 5))))
+    }
+
+    @Test(arguments: [true, false])
+    mutating func `A paused update does not return to a volume that was carried over`(isCarried: Bool) throws {
+        let old = try start(on: volume(first))
+        try report(0, [volume(moved, name: "rows")] + (isCarried ? [] : [volume(first)]))
+        try world.update(db) { $0.task.container.mounts = mounts("rows") }
+        var service = try world.stored(db)
+        service.update = UpdateStatus(state: .paused, startedAt: world.now, completedAt: nil, message: "")
+        (service.volumeBindings[0].volume, service.volumeBindings[0].identity) = ("rows", moved)
+        let former = try #require(FormerVersion(of: service, world.tables))
+        let replacement = former.task(replacingFailed: old.slotKey, [old], random: &world.random)
+        #expect((replacement == nil) == isCarried && (former.task(forEmptySlot: [old]) == nil) == isCarried)
+    }
+
+    @Test(arguments: [Protection.nothing, .standby, .sticky, .database])
+    mutating func `A protected service records a further anonymous volume before the start`(_ protection: Protection)
+        throws
+    {
+        try startRecorded(protection)
+        try world.update(db) {
+            $0.task.container.mounts.append(Mount(source: .volume(name: "", copiesImageContent: true), target: "/wal/"))
+        }
+        let service = try world.stored(db)
+        try end()
+        let task = try world.task(of: service, on: nodes[0], .assigned) { $0.volumeBindings = service.volumeBindings }
+        #expect(service.spec.unboundProtectedTargets(of: task) == (protection == .nothing ? [] : ["/wal"]))
+        #expect(world.tables.awaitsRecord(task) == (protection != .nothing))
     }
 
     @Test mutating func aServiceThatIsRenamedAtZeroReplicasWaitsLater() throws {

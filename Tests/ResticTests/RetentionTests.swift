@@ -21,6 +21,17 @@ import Testing
         return retention.expired(in: listing, now: try #require(Timestamp(rfc3339: "2026-06-01T00:00:00Z")))
     }
 
+    @Test func statesExpireOnlyWithinTheirLineage() throws {
+        let start = try #require(Timestamp(rfc3339: "2026-06-01T00:00:00Z"))
+        // State 0 is the last of its day, and state 1 is another cluster's.
+        let states = (0..<14).map { number -> StateSnapshot in
+            var state = StateSnapshot(kit: "k", sequence: UInt64(number), lineage: number == 1 ? 8 : 7, bytes: 0)
+            (state.id, state.time) = ("\(number)", start + Duration.seconds(number - 1))
+            return state
+        }
+        #expect(states.expired(of: 7, now: start + Duration.seconds(60)) == ["2", "3"])
+    }
+
     /// 2026-03-02 is a Monday.
     private static let times = [
         "2025-12-30T03", "2025-12-31T03", "2026-02-28T03", "2026-03-01T03", "2026-03-01T23", "2026-03-02T00",

@@ -4,6 +4,7 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

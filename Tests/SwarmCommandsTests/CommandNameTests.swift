@@ -6,6 +6,7 @@ import EngineFakes
 import Testing
 
 @testable import RootCommand
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

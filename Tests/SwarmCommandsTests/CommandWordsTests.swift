@@ -1,6 +1,7 @@
 import DockerSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 struct CommandWordsTests {

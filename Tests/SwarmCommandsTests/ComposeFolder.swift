@@ -1,6 +1,8 @@
 import EngineFakes
 import Foundation
 
+@testable import StackClient
+
 /// A directory with one compose file, which a test rewrites repeatedly.
 final class ComposeFolder: Sendable {
     private let folder = FileManager.default.temporaryDirectory.appendingPathComponent("compose-\(UUID().uuidString)")

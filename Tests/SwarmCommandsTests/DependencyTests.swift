@@ -5,6 +5,7 @@ import DockerSchema
 import EngineFakes
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

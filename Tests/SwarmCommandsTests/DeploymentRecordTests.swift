@@ -5,6 +5,8 @@ import EngineFakes
 import SourceSchema
 import Testing
 
+@testable import StackClient
+
 /// The records and turns of `stack deploy`. The leader's part is in `DeploymentTests` and the scenarios.
 @Suite struct DeploymentRecordTests {
     private let swarmctl = CommandLineTool.swarmctl
@@ -84,7 +86,8 @@ import Testing
             await engine.cluster.failTasks(with: "no database", of: "migrate:1")
             let second = Self.file.replacing(":1", with: ":2")
                 .replacing("\"web:2\"", with: #""web:2", x-pre-deploy: {image: "migrate:1"}"#)
-            #expect(try await folder.stack("deploy", second, on: engine).status == 2)
+            // The fake registry has one digest for all images, so `db` would wait for the hook.
+            #expect(try await folder.stack("deploy", second, "--resolve-image=never", on: engine).status == 2)
             #expect(try await status(engine).CanRetry == true)
             #expect(try await swarmctl("stack", "retry", "app", on: engine).status == 2)
             #expect(try await images(engine) == ["db:2", "web:1"])

@@ -4,6 +4,7 @@ import DockerSchema
 import EngineFakes
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 /// A deployment names what it takes away or leaves behind.
@@ -178,7 +179,7 @@ import Testing
         ),
         (
             "a: {I, volumes: ['x:/x']}, b: {I, volumes: ['/y:/y:ro']}, c: {I, volumes: ['x:/x', '/y:/y:ro']}",
-            [nil, nil, nil]
+            ["a", nil, "a"]
         ),
         (
             "a: {I, volumes: ['x:/x']}, b: {I, volumes: ['x:/x'], deploy: {placement: {constraints: [node.role==worker]}}}",

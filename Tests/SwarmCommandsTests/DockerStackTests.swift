@@ -7,6 +7,7 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 /// Compose files must mean the same here as to Docker's client. Tests/docker-stacks has its results and the intended

@@ -2,6 +2,7 @@ import DockerSchema
 import Foundation
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct DrainNoticeTests {

@@ -3,6 +3,7 @@ import Compose
 import Deploying
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 /// `entrypoint: ""` for daemons that start no container without an entrypoint.

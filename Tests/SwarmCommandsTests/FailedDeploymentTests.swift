@@ -4,6 +4,7 @@ import Primitives
 import Testing
 
 @testable import Deploying
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct FailedDeploymentTests {

@@ -3,6 +3,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite(.timeLimit(.minutes(5))) struct FollowedLogTests {

@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct HTTPCommandTests {

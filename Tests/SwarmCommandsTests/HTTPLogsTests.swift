@@ -1,6 +1,8 @@
 import EngineFakes
 import Testing
 
+@testable import StackClient
+
 @Suite struct HTTPLogsTests {
     private let swarmctl = CommandLineTool.swarmctl
 

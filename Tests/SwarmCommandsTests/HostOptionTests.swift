@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

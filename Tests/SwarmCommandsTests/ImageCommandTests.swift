@@ -5,6 +5,7 @@ import ImageContents
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 
@@ -64,8 +65,7 @@ struct ImageCommandTests {
             let push = try await CommandLineTool.swarmctl("push", "web:1", on: engine)
             #expect(push.status == 1 && push.stderr.contains("web:1 is on this manager only: no "), "\(push)")
             // A deployment goes on, because its tasks can pull from this manager.
-            try await ImagePush.pushToCluster(
-                "web:1", try EngineClient(host: "unix://\(engine.socketPath)", environment: [:]))
+            try await EngineClient(host: "unix://\(engine.socketPath)", environment: [:]).pushToCluster("web:1")
         }
     }
 }

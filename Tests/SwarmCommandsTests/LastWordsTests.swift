@@ -2,6 +2,7 @@ import Deploying
 import DockerSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct LastWordsTests {

@@ -4,6 +4,7 @@ import EngineAPI
 import EngineFakes
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -7,6 +7,7 @@ import Foundation
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -4,6 +4,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct NetworkCheckTests {

@@ -3,6 +3,7 @@ import Deploying
 import DockerSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

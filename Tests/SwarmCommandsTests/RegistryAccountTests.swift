@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -3,6 +3,7 @@ import ClusterState
 import EngineFakes
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 
 /// A number with a plus sign looks like an increment, and must not be read as the new value.

@@ -5,6 +5,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 
 /// A renamed service must not write to its volume while the old one does.

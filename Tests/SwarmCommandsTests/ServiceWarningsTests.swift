@@ -2,6 +2,7 @@ import ClusterModel
 import DockerSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct ServiceWarningsTests {

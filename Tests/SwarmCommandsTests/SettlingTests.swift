@@ -1,6 +1,8 @@
 import EngineFakes
 import Testing
 
+@testable import StackClient
+
 /// The fake's tasks run at the first poll, so a short timeout always falls into the settling time.
 @Suite(.timeLimit(.minutes(5))) struct SettlingTests {
     @Test func aServiceThatRunsAtTheTimeoutIsComplete() async throws {

@@ -3,6 +3,7 @@ import ClusterState
 import EngineFakes
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

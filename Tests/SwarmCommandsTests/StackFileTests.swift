@@ -4,6 +4,7 @@ import EngineFakes
 import Foundation
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 
 /// Compose file handling that `stack config` and `stack deploy` share.

@@ -5,6 +5,7 @@ import Primitives
 import Synchronization
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 
@@ -43,11 +44,10 @@ import Testing
 
     @Test func messagesKeepOnlyTheirLayout() {
         let output = Mutex("")
-        Console.$sink.withValue(Console.Sink { text in output.withLock { $0 += text } }) {
-            Console.line("a\u{1b}\nb")
-            Console.error("c\u{7}")
-            Console.row("d\ne")
-        }
+        let sink = CommandOutput { text in output.withLock { $0 += text } }
+        sink.line("a\u{1b}\nb")
+        sink.error("c\u{7}")
+        sink.row("d\ne")
         #expect(output.withLock { $0 } == "a\\x1b\nb\nc\\x07\nd\\ne\n")
     }
 

@@ -8,6 +8,7 @@ import Primitives
 import Testing
 
 @testable import Deploying
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -2,6 +2,7 @@ import ClusterModel
 import EngineFakes
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 
 /// Commands that lock managers.

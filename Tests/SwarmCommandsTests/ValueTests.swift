@@ -53,9 +53,9 @@ import Testing
     }
 
     @Test func anImagesNameIsSplitAtItsTag() {
-        #expect(ImageList.split("reg:5000/web").tag == "<none>")
-        #expect(ImageList.split("reg:5000/web:2").repository == "reg:5000/web")
-        #expect(ImageList.split("reg:5000/web:2").tag == "2")
+        #expect(ImageText.split("reg:5000/web").tag == "<none>")
+        #expect(ImageText.split("reg:5000/web:2").repository == "reg:5000/web")
+        #expect(ImageText.split("reg:5000/web:2").tag == "2")
         let digests = ["web-old@sha256:1", "web@sha256:2"]
         #expect(ImageList.digest(in: "web", among: digests) == "sha256:2")
         #expect(ImageList.digest(in: "local", among: digests) == nil)

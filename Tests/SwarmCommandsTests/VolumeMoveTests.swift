@@ -7,6 +7,7 @@ import Primitives
 import Testing
 
 @testable import Dashboard
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -5,6 +5,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -5,6 +5,7 @@ import EngineFakes
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 
 /// The service and the backup that `volume use` means, and what it says about a slot's data.

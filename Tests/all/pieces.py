@@ -97,6 +97,7 @@ def all_pieces(root: Path) -> list[Piece]:
         Piece("package/cloud-init", f"{SCRIPTS}/package.sh cloud-init", 900, ("package-deps",)),
         Piece("package/debian-13", f"DEBIAN_SUITE=trixie {SCRIPTS}/package.sh lifecycle", 1100, ("package-deps",)),
         Piece("package/lifecycle", f"{SCRIPTS}/package.sh lifecycle", 1100, ("package-deps",)),
+        Piece("package/reboot", f"{SCRIPTS}/package.sh reboot", 600, ("package-deps",)),
         Piece("package/installations", f"{SCRIPTS}/package.sh installations", 700, ("package-deps",)),
         Piece("storage", f"STORAGE_TIMEOUT_SECONDS=2400 {SCRIPTS}/storage.sh", 800, ("storage-deps",)),
         Piece("power", f"{SCRIPTS}/power.sh", 600, ("bench-deps",)),

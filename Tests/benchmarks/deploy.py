@@ -2,8 +2,9 @@
 """deploy.py PROGRAMS: measures `stack deploy` of a change to SERVICES (20) services over a slow link.
 
 The client reaches its manager through a relay on loopback, which delays each round trip by DELAY_MS (80), also that of
-a new connection. "written" ends when `--detach` returns, and "running" when the new tasks have run for their `monitor`
-of 1 s. ROUNDS (5) sets the repetitions. baseline.py describes BASELINE.
+a new connection. "written" ends when `--detach` returns, "started" when the last new task runs, and "running" when the
+client has watched them for their `monitor` of 1 s.
+ROUNDS (5) sets the repetitions. baseline.py describes BASELINE.
 """
 import asyncio
 import contextlib
@@ -14,6 +15,7 @@ import sys
 import tempfile
 import threading
 import time
+from datetime import datetime
 from pathlib import Path
 
 from baseline import compare, find_sides, in_order
@@ -76,7 +78,7 @@ class Stack:
         service = {"image": "box:1", "command": "sleep 1000000", "stop_signal": "KILL",
                    "environment": [f"V={self.version}"], "deploy": {"update_config": {"monitor": "1s"}}}
         self.file.write_text(json.dumps({"services": {f"s{number}": service for number in range(SERVICES)}}))
-        started = time.monotonic()
+        started, self.began = time.monotonic(), time.time()
         self.deploy(self.far, *options)
         seconds = time.monotonic() - started
         services = self.lab.api("n1").call("GET", "/services")
@@ -86,6 +88,12 @@ class Stack:
         # The next round begins on a cluster at rest.
         self.deploy(self.near)
         return seconds
+
+    def last_start(self):
+        """Returns the seconds from the beginning of the last update until its last task ran."""
+        states = [task["Status"] for task in self.lab.api("n1").call("GET", "/tasks")]
+        starts = [datetime.fromisoformat(each["Timestamp"]) for each in states if each["State"] == "running"]
+        return max(starts).timestamp() - self.began
 
 
 def main():
@@ -103,6 +111,8 @@ def main():
             for way, options in WAYS.items():
                 for side in in_order(sides, number):
                     times.setdefault(side.label(way), []).append(stacks[side].update(*options))
+                    if not options:
+                        times.setdefault(side.label("started"), []).append(stacks[side].last_start())
     table([("until the services are", "p50 s", "least s", "most s")] + [
         (name, *(f"{pick(values):.2f}" for pick in (median, min, max))) for name, values in times.items()])
     medians = {name: round(median(values), 3) for name, values in times.items()}

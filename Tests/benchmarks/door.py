@@ -1,23 +1,26 @@
 #!/usr/bin/env python3
-"""door.py PROGRAMS: measures the front door's requests a second, beside Debian's HAProxy and nginx alone.
+"""door.py PROGRAMS: measures the front door's requests a second, beside HAProxy, nginx, Traefik and Caddy.
 
-All three proxies run on the only node of a lab, listen in its host's network, and reach the same task: an nginx that
+All proxies run in one cgroup on the only node of a lab, listen in its host's network, and reach the same task: an nginx that
 answers two bytes. The peers have the smallest configuration that adds X-Forwarded-For and reuses connections. wrk
 (HTTP/1.1) and h2load (HTTP/2 with TLS) keep CONNECTIONS (64) busy for SECONDS (5), in ROUNDS (5) that alternate between
 the proxies. Prints the ranges and medians of the rates, and of each proxy's processor time for a request. Then curl uploads
 by HTTP/2 through a relay that adds DELAY_MS (40), to an ordinary host and to one for gRPC, and h2load calls the latter.
-The front door of the BASELINE runs in a second lab.
+The front door of the BASELINE runs in the same cgroup of a second lab. PROXIES is the folder with traefik and caddy.
 """
 import contextlib
 import json
+import os
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
 import time
+from pathlib import Path
 
-from baseline import compare, find_sides, in_order
+from baseline import ROOT, compare, find_sides, in_order
 from cluster import HERE, PYTHON, add_libraries, median, setting, spread, table
 
 SECONDS = setting("SECONDS", 5, 1)
@@ -30,14 +33,14 @@ UPLOAD_BYTES = 64 << 20
 PROTOCOLS = ("HTTP/1.1", "HTTP/2, TLS")
 UPLOAD_HOSTS = {"http": "localhost", "grpc": "grpc.localhost"}
 # The ports for HTTP and HTTPS.
-PORTS = {"front door": (80, 443), "HAProxy": (8001, 8002), "nginx": (8003, 8004)}
+PORTS = {"front door": (80, 443), "HAProxy": (8001, 8002), "nginx": (8003, 8004), "Traefik": (8005, 8006), "Caddy": (8007, 8008)}
+PROXIES = os.path.abspath(os.environ.get("PROXIES", ROOT / ".build/proxies/bin"))
 TASK = """daemon off; user root; pid /tmp/pid; error_log stderr; events {}
 http { access_log off; keepalive_requests 1000000; %s server { listen 80; listen 81 http2; location / { return 200 "ok"; }
 location /upload { client_max_body_size 0; proxy_pass http://127.0.0.1:80/; proxy_pass_request_body off;
 proxy_set_header Content-Length ""; } } }"""
-# Prints the nanoseconds on a processor of each thread of the node's processes that match a pattern, and of their children.
-THREAD_TIMES = """found=$(pgrep -d, --ns $$ --nslist mnt -f "$0")
-for pid in $(ps -o pid= -p $found --ppid $found); do cut -d' ' -f1 /proc/$pid/task/*/schedstat; done"""
+# Matches the command of the front door's HAProxy.
+DOOR = "master.sock"
 TEMPORARY = "".join(f"{kind}_temp_path /tmp;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
 HAPROXY = """defaults
     mode http
@@ -55,12 +58,58 @@ http {{ access_log off; keepalive_requests 1000000; upstream task {{ server {tas
 server {{ listen 8003; listen 8004 ssl http2; ssl_certificate {work}/own.pem; ssl_certificate_key {work}/own.pem;
 location / {{ proxy_pass http://task; proxy_http_version 1.1; proxy_set_header Connection "";
 proxy_set_header X-Forwarded-For $remote_addr; }} }} }}"""
+TRAEFIK = """http:
+  routers:
+    plain: {{entryPoints: [plain], rule: "PathPrefix(`/`)", service: task}}
+    secure: {{entryPoints: [secure], rule: "PathPrefix(`/`)", service: task, tls: {{}}}}
+  services: {{task: {{loadBalancer: {{servers: [url: "http://{task}:80"]}}}}}}
+tls: {{certificates: [{{certFile: {work}/own.pem, keyFile: {work}/own.pem}}]}}
+"""
+CADDY = """{{
+    admin off
+    auto_https off
+    ocsp_stapling off
+    persist_config off
+    log {{
+        level ERROR
+    }}
+    servers {{
+        protocols h1 h2
+    }}
+}}
+(task) {{
+    reverse_proxy {task}:80 {{
+        transport http {{
+            keepalive_idle_conns_per_host 1000
+        }}
+    }}
+}}
+http://:8007 {{
+    bind fd/3
+    import task
+}}
+https://:8008 {{
+    bind fd/4
+    tls {work}/own.pem {work}/own.pem
+    import task
+}}
+"""
+# The name and text of each peer's configuration, and its command, which that file's path follows.
+PEERS = {
+    "HAProxy": ("haproxy.cfg", HAPROXY, ["haproxy", "-f"]),
+    "nginx": ("nginx.conf", NGINX, ["nginx", "-e", "stderr", "-c"]),
+    "Traefik": ("routes.yml", TRAEFIK, [
+        f"{PROXIES}/traefik", "--global.checknewversion=false", "--global.sendanonymoususage=false",
+        "--entrypoints.plain.address=:8005", "--entrypoints.secure.address=:8006", "--providers.file.filename"]),
+    "Caddy": ("Caddyfile", CADDY, [f"{PROXIES}/caddy", "run", "--config"]),
+}
 # Listens in the host's network, and runs a program in the node's, as the front door does.
 INHERIT = """import os, socket, sys
 kept = [socket.create_server(("", int(port)), backlog=4096) for port in sys.argv[1:3]]
 for each in kept: each.set_inheritable(True); each.setblocking(False)
-os.environ["NGINX"] = "3;4;"
-os.execvp("nsenter", ["nsenter", "--net=/run/swarm/network/node.netns"] + sys.argv[3:])"""
+variables = dict(PATH=os.environ["PATH"], HOME=os.path.dirname(sys.argv[-1]), NGINX="3;4;",
+                 LISTEN_PID=str(os.getpid()), LISTEN_FDS="2", LISTEN_FDNAMES="plain:secure")
+os.execvpe("nsenter", ["nsenter", "--net=/run/swarm/network/node.netns"] + sys.argv[3:], variables)"""
 
 
 def on_node(lab, *command):
@@ -98,9 +147,28 @@ def await_answer(lab, port):
         time.sleep(0.1)
 
 
+def processes(lab, pattern):
+    """Returns the node's processes whose command matches the pattern, and their children."""
+    found = subprocess.check_output(["pgrep", "-d,", "--ns", str(lab.daemon("n1")), "--nslist", "pid", "-f", pattern], text=True).strip()
+    return subprocess.check_output(["ps", "-o", "pid=", "-p", found, "--ppid", found], text=True).split()
+
+
 def processor_microseconds(lab, pattern):
-    command = on_node(lab, "sh", "-c", THREAD_TIMES, f"[{pattern[0]}]{pattern[1:]}")
-    return sum(map(int, subprocess.run(command, capture_output=True, check=True).stdout.split())) / 1000
+    threads = [file for pid in processes(lab, pattern) for file in Path(f"/proc/{pid}/task").glob("*/schedstat")]
+    return sum(int(file.read_text().split()[0]) for file in threads) / 1000
+
+
+def join_cgroup_of_door(lab, pattern):
+    """The kernel divides busy processors by cgroups, so a peer in another one would get another share."""
+    wanted = Path(f"/proc/{processes(lab, DOOR)[0]}/cgroup").read_text().splitlines()
+    for pid in processes(lab, pattern):
+        own = Path(f"/proc/{pid}/cgroup")
+        for line in set(wanted) - set(own.read_text().splitlines()):
+            _, controllers, path = line.split(":", 2)
+            hierarchy = controllers.removeprefix("name=") or ("unified" if len(wanted) > 1 else "")
+            Path(f"/sys/fs/cgroup/{hierarchy}{path}/cgroup.procs").write_text(pid)
+        if own.read_text().splitlines() != wanted:
+            sys.exit(f"door.py: the process of {pattern} is not in the front door's cgroup")
 
 
 def generate(lab, command):
@@ -175,19 +243,23 @@ def report(title, figures, share):
 def main():
     sides = find_sides()
     with contextlib.ExitStack() as stack:
-        labs = [stack.enter_context(side.lab(managers=1)) for side in sides]
+        labs = [stack.enter_context(side.lab("/run/swarm-bench-door", managers=1)) for side in sides]
         works = [stack.enter_context(tempfile.TemporaryDirectory()) for _ in sides]
         tasks = [deploy(lab, work) for lab, work in zip(labs, works)]
         lab, work, task = labs[0], works[0], tasks[0]
-        proxies = {side.label("front door"): (own, PORTS["front door"], "master.sock") for side, own in zip(sides, labs)}
-        rates, times = ({name: ([], []) for name in [*proxies, *PORTS]} for _ in range(2))
+        proxies = {side.label("front door"): (own, PORTS["front door"], DOOR) for side, own in zip(sides, labs)}
         with contextlib.ExitStack() as peers:
-            for name, text, command in (("HAProxy", HAPROXY, ["haproxy", "-f"]), ("nginx", NGINX, ["nginx", "-e", "stderr", "-c"])):
-                with open(f"{work}/{name}", "w") as file:
-                    file.write(text.format(work=work, task=task))
-                peers.enter_context(running(on_node(lab, PYTHON, "-c", INHERIT, *map(str, PORTS[name]), *command, f"{work}/{name}")))
-                proxies[name] = (lab, PORTS[name], f"{work}/{name}")
+            for name, (file, text, command) in PEERS.items():
+                if command[0].startswith(PROXIES) and not shutil.which(command[0]):
+                    print(f"skipped: {name}: it is not in {PROXIES}: make proxy-deps, with micromamba", file=sys.stderr)
+                    continue
+                path = f"{work}/{file}"
+                Path(path).write_text(text.format(work=work, task=task))
+                peers.enter_context(running(on_node(lab, PYTHON, "-c", INHERIT, *map(str, PORTS[name]), *command, path)))
+                proxies[name] = (lab, PORTS[name], path)
                 await_answer(lab, PORTS[name][0])
+                join_cgroup_of_door(lab, path)
+            rates, times = ({name: ([], []) for name in proxies} for _ in range(2))
             for number in range(ROUNDS):
                 for is_tls in (False, True):
                     for name, (own, ports, pattern) in in_order(proxies.items(), number):

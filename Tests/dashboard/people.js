@@ -1,5 +1,5 @@
 // Uses the dashboard of people.sh as `role`, who logs in with `ticket`.
-/* global all, confirmWith, devTools, mustFit, pictures, press, role, see, text, ticket, type, until */
+/* global all, confirmWith, openTab, pictures, press, role, see, shootSizes, text, ticket, type, until */
 const offered = () => all("a, button").filter(node => node.checkVisibility()).map(node => node.innerText);
 
 function mustLack(...names) {
@@ -8,13 +8,7 @@ function mustLack(...names) {
   if (/bank|hunter/.test(document.body.innerText)) throw new Error(`${location.hash} shows too much:\n${document.body.innerText}`);
 }
 
-async function shoot(name) {
-  for (const width of [390, 1360]) {
-    await devTools("Emulation.setDeviceMetricsOverride", {width, height: 1100, deviceScaleFactor: 1, mobile: width < 500});
-    mustFit(width);
-    await devTools("Page.captureScreenshot", {}, `${pictures}/${name}-${width}.png`);
-  }
-}
+const shoot = name => shootSizes(`${pictures}/${name}`);
 
 async function visitAll(...lacking) {
   const pages = {Cluster: "shop", Services: "shop_web", Nodes: "n2", Networks: "shop_default", Volumes: "There are no",
@@ -32,8 +26,10 @@ const roles = {
     await see("#caller", "vic\nviews shop");
     await visitAll(...changes);
     await press("shop");
-    await see("[aria-label=History]", "replicas 1 → 2");
+    await openTab("History");
+    await see("[aria-label=Revisions]", "replicas 1 → 2");
     mustLack(...changes);
+    await openTab("Overview");
     await press("shop_web");
     await see("table", "Running");
     mustLack(...changes);
@@ -47,16 +43,19 @@ const roles = {
     await press("blog");
     await see(".story", "Bea Baker");
     await see(".story", "blog_web: deploy.replicas 1 → 2");
-    await see("[aria-label=Previews]", "Try a dark theme");
     await see(".sites", "http://blog.test");
-    await see("[aria-label=History]", "blog_web: other files in /www");
-    await see("[aria-label=History]", "Start the blog");
-    if (text("[aria-label=History]").includes("sha256")) throw new Error("the history shows digests");
-    if (text("[aria-label=Activity]").includes("sha256")) throw new Error("the activity shows digests");
-    await see("[aria-label=Deployment]", "succeeded");
     await shoot("source");
+    await openTab("Deployments");
+    await see("[aria-label=Previews]", "Try a dark theme");
+    await see("[aria-label=Deployment]", "succeeded");
+    await openTab("History");
+    await see("[aria-label=Revisions]", "blog_web: other files in /www");
+    await see("[aria-label=Revisions]", "Start the blog");
+    if (text("[aria-label=Revisions]").includes("sha256")) throw new Error("the history shows digests");
+    if (text("[aria-label=Activity]").includes("sha256")) throw new Error("the activity shows digests");
+    await shoot("history");
     all(".digests summary")[0].click();
-    await see("[aria-label=History]", "sha256");
+    await see("[aria-label=Revisions]", "sha256");
     await press("Edit");
     await see("[role=note]", "The next deployment from main overwrites");
     await shoot("edit");
@@ -66,6 +65,7 @@ const roles = {
     await see(".cost", '"Start the blog" by Bea Baker');
     await shoot("rollback");
     await confirmWith("Roll back", "swarmctl stack rollback --to 1 blog");
+    await openTab("Overview");
     await see(".story", "paused");
     await press("Resume");
     await confirmWith("Resume", "swarmctl git resume blog");
@@ -77,7 +77,8 @@ const roles = {
     await see("table", "shop_key");
     await press("Stacks");
     await press("shop");
-    await see("[aria-label=History]", "environment.KEY changed");
+    await openTab("History");
+    await see("[aria-label=Revisions]", "environment.KEY changed");
     await see("[aria-label=Activity]", "echo with 1 argument");
     mustLack();
     await press("Remove");
@@ -92,6 +93,7 @@ const roles = {
     await shoot("held");
     await press("Approve");
     await confirmWith("Approve", "swarmctl stack approve blog");
+    await openTab("Deployments");
     await see("[aria-label=Deployment]", "Forget the key");
     await see("[aria-label=Deployment]", "succeeded");
   },
@@ -100,17 +102,21 @@ const roles = {
     await press("Stacks");
     await press("blog");
     await see(".story", "Failed commit");
+    await openTab("Deployments");
     await see("[aria-label=Deployment]", "rolled back");
     await see("[aria-label=Deployment] pre", "blog_web");
     await shoot("failed");
+    await openTab("Overview");
     await press("Deploy again");
     await confirmWith("Deploy", "swarmctl git sync --deploy blog");
+    await openTab("History");
     await see("[aria-label=Activity]", "sync");
   },
   async stuck() {
     await see("#caller", "ann\ndeploys");
     await press("Stacks");
     await press("blog2");
+    await openTab("Deployments");
     await press("Stop deploying");
     await confirmWith("Stop", "swarmctl stack cancel --deployment");
     await see("[aria-label=Deployment]", "cancelled");
@@ -121,6 +127,7 @@ const roles = {
     await see("#caller", "ann\ndeploys");
     await press("Stacks");
     await press("blog2");
+    await openTab("Deployments");
     await press("Retry");
     await shoot("retry");
     await confirmWith("Retry", "swarmctl stack retry");

@@ -14,7 +14,11 @@ const hasCurves = () => all(".chart .line")[0]?.getAttribute("d")?.includes("L")
 const views = {
   cluster: ["Cluster", () => text(".last-words") && all(".task").length && hasCurves() && text(".charts").includes("shop.test")],
   stacks: ["Stacks", () => text("table").includes("blog")],
-  history: ["shop", () => text("[aria-label=History] table") && text(".log") && hasCurves()],
+  application: ["shop", () => text(".sites") && text(".last-words") && hasCurves()],
+  deployments: ["Deployments", () => text(".story").includes("State")],
+  variables: ["Variables", () => text("table").includes("MAIL_HOST")],
+  data: ["Data", () => text("[aria-label=Backups] table").includes("manual")],
+  history: ["History", () => text("[aria-label=Revisions] td")],
   services: ["Services", () => text("table").includes("shop_web")],
   service: ["shop_web", () => text(".log") && text("table").includes("Running") && hasCurves()],
   nodes: ["Nodes", () => text("table").includes("n4")],
@@ -44,6 +48,8 @@ for (const [width, height] of [[1440, 1000], [820, 1180], [390, 844]]) {
 await screen(1360, 960);
 await visit("cluster");
 await shoot(`${folder}/cluster`);
+await visit("application");
+await shoot(`${folder}/application`);
 await screen(1360, 1030, "dark");
 await visit("services");
 await press("shop_api");

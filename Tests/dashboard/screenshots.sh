@@ -21,6 +21,8 @@ for image in shop/web:2.5 $(sed -n 's/^ *image: //p' "$here"/*.yml); do
     on n1 swarmctl image push "$image" >/dev/null
 done
 echo example | on n1 swarmctl secret create db_password - >/dev/null
+on n1 swarmctl stack env set shop MAIL_HOST=mail.example MAIL_PASSWORD=example >/dev/null
+on n1 swarmctl volume repository add "$work/backups" >/dev/null
 for stack in watch blog shop; do on n1 swarmctl stack deploy --detach -c "$here/$stack.yml" $stack >/dev/null; done
 
 for ((end = SECONDS + ${WAIT:-60}; SECONDS < end; )); do
@@ -29,6 +31,7 @@ for ((end = SECONDS + ${WAIT:-60}; SECONDS < end; )); do
     sleep 1
 done
 
+on n1 swarmctl volume backup shop_data >/dev/null
 on n1 swarmctl dashboard >"$work/link" &
 timeout 30 sh -c 'until [ -s "$1" ]; do sleep 0.1; done' sh "$work/link"
 { echo "const folder = '$folder', rest = '$rest';"; cat "$here/user.js" "$here/screenshots.js"; } |

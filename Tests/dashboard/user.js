@@ -46,3 +46,17 @@ function mustFit(width) {
   const wide = document.documentElement.scrollWidth;
   if (wide > width) throw new Error(`${location.hash} is ${wide} pixels wide on a screen of ${width}`);
 }
+
+async function openTab(title) {
+  (await until(`the tab ${title}`, () => all("[role=tab]").find(node => node.innerText === title))).click();
+  await see("[aria-selected=true]", title);
+}
+
+// Saves pictures of a phone's screen and a desktop's, both of which the page must fit.
+async function shootSizes(path) {
+  for (const width of [390, 1360]) {
+    await devTools("Emulation.setDeviceMetricsOverride", {width, height: 900, deviceScaleFactor: 1, mobile: width < 500});
+    mustFit(width);
+    await devTools("Page.captureScreenshot", {}, `${path}-${width}.png`);
+  }
+}

@@ -149,8 +149,8 @@ def files_reach_every_node(bed: Testbed) -> None:
     expect_text(site.stack("diff", "--ship-files", status=2), "app.env is shipped encrypted")
 
     site.write({"data/.gitkeep": ""})
-    for source, reason in (("./data", "it is empty"), ("./none", "it does not exist")):
-        site.write({"compose.yml": {"x-ship-files": True, "services": {"db": service(volumes=[f"{source}:/db"])}}})
+    for source, reason in (("./data:/db", "it is empty"), ("./none:/db:ro", "it does not exist")):
+        site.write({"compose.yml": {"x-ship-files": True, "services": {"db": service(volumes=[source])}}})
         expect_text(site.stack("deploy", status=1), reason)
 
 

@@ -56,7 +56,7 @@ def steps_of(page: str) -> list[File | Command]:
         if language == "console":
             for text, output in re.findall(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", block, re.MULTILINE):
                 steps.append(Command(text, [line.strip() for line in output.splitlines() if line.strip()]))
-        elif named := re.match(r"(?:#!.*\n)?# ([\w./-]+)\n", block):
+        elif named := re.match(r"(?:#!.*\n)?(?:#|//) ([\w./-]+)\n", block):
             steps.append(File(named[1], block))
     return steps
 

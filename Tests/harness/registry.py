@@ -64,6 +64,8 @@ class Registry(contextlib.ExitStack):
     needs_account = False
     # Whether it asks for a token instead, which everybody gets, as for the public images of Docker Hub.
     has_public_tokens = False
+    # Whether it gives everybody a token too, but answers 404 unless the token is that of the account.
+    hides_images = False
     # The status with which all requests are refused. Amazon ECR answers an expired token with 403.
     expired_status = 0
     # The headers of a 429 for counted requests; None while there is quota.
@@ -106,9 +108,13 @@ class Registry(contextlib.ExitStack):
                 return answer
         if self.expired_status:
             return error(self.expired_status, "the token has expired")
-        if self.has_public_tokens:
+        if self.has_public_tokens or self.hides_images:
             if request.path.startswith("/token"):
+                if self.hides_images and request.authorization != ACCOUNT:
+                    return 200, b'{"token": "stranger"}', {}
                 return 200, b'{"token": "public"}', {}
+            if request.authorization == "Bearer stranger":
+                return error(404, "unknown")
             if request.authorization != "Bearer public":
                 return error(401, "token required", {"WWW-Authenticate": f'Bearer realm="http://{self.host}/token"'})
         elif self.needs_account and request.authorization != ACCOUNT:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Tests `init MACHINE…`, `node add` and `upgrade` on machines that have only systemd and sshd.
+"""Tests `init MACHINE…`, `node add`, `node reboot` and `upgrade` on machines that have only systemd and sshd.
 
 Run it as root through Tests/scripts/inside.sh. VERBOSE=1 shows each command's output.
 """
@@ -568,9 +568,56 @@ def mixed_cluster():
         mixed.readme_commands(lab)
 
 
+# Takes the place of `systemctl reboot` in a lab's machine, which also lacks the capability to reboot anything.
+REBOOT = """cat >/usr/local/sbin/systemctl <<'END'
+#!/bin/sh
+[ "$1" = reboot ] || exec /usr/bin/systemctl "$@"
+exec systemd-run --quiet sh -c 'echo >>/root/boots; systemctl stop lab-sshd swarm-containers swarmd
+    rm /run/swarmctl-*; [ -e /root/broken ] || systemctl start lab-sshd swarm-containers'
+END
+chmod +x /usr/local/sbin/systemctl; touch /root/boots"""
+
+
+def reboots():
+    with Lab(options.programs, "ab") as lab:
+        for machine in lab.machines.values():
+            assert "sys_boot" not in machine.sh("setpriv --dump | grep 'bounding set'")
+            machine.sh(REBOOT)
+
+        def boots(names="ab"):
+            return [int(lab[name].sh("wc -l </root/boots")) for name in names]
+
+        lab.swarmctl("init", "--package", today().deb, "--managers=1", "root@a", "root@b")
+        deploy_web(lab)
+        image = lab.swarmctl("service", "inspect", "-f", "{{.Spec.TaskTemplate.ContainerSpec.Image}}", "site_web")
+        pinned = ["--name=db", "--init", "--constraint=node.hostname==b", "--mount=src=db,dst=/data"]
+        lab.swarmctl("service", "create", *pinned, image.strip(), "sleep", "9999")
+        output = lab.swarmctl("node", "reboot", "--all", "--dry-run")
+        has(output, "worker b\n    db is down until b is back\n  reboot the leader a: no service is down")
+        has(lab.swarmctl("node", "reboot", "--machine=b=root@a", "b", status=1), "is not the node b")
+        assert boots() == [0, 0]
+
+        key = re.search(r"SWMKEY-\S+", lab.swarmctl("update", "--autolock=true"))[0]
+        output = lab.swarmctl("node", "reboot", "--all", "--machine=b=admin@b", stdin=f"{key}\n{PASSWORD}\n")
+        has(output, "b is back", "a is back", "The reboot is complete.")
+        assert boots() == [1, 1]
+        places = lab.swarmctl("service", "ps", "-f", "desired-state=running", "--format={{.Node}}", "site_web")
+        assert set(places.split()) == {"a", "b"}, places
+        lab.swarmctl("update", "--autolock=false")
+
+        lab["b"].sh("touch /root/broken")
+        load = Load(lab)
+        load.machines = [lab["a"]]
+        with load:
+            output = lab.swarmctl("node", "reboot", "--all", "--timeout=20s", status=2)
+        has(output, "b did not return", "continue: swarmctl node reboot a")
+        assert boots("a") == [1]
+        has(lab.swarmctl("node", "reboot", "a"), "site_web is down until a is back", "The reboot is complete.")
+
+
 QUICK = [first_cluster, upgrade_under_load, git_push]
 LONG = [refusals, killed_installations, killed_upgrade, ways_back, bad_day, on_a_terminal, own_package]
-LONG += [twenty_pushes, other_systems, lost_managers, two_architectures]
+LONG += [reboots, twenty_pushes, other_systems, lost_managers, two_architectures]
 # These run only by name.
 OTHERS = [push_speed, tutorial, signed_release, mixed_cluster]
 

@@ -90,3 +90,7 @@ def volume_labelled(service: "Service") -> None:
 def autoscaled(service: "Service") -> None:
     if "AutoscaleStatus" not in service.inspect():
         raise Fault("the service has no AutoscaleStatus")
+
+
+def has_timeout(service: "Service") -> None:
+    expect("the schedule's timeout", service.inspect()["Spec"]["Labels"].get("swarm.job.timeout"), "17m")

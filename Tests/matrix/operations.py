@@ -144,6 +144,10 @@ def roll_back(service: Service) -> None:
 def fail_update(service: Service) -> None:
     good, service.version = service.version, BROKEN
     code = change(service, must_succeed=False)
+    if service.has(Trait.SCHEDULED):
+        expect("the exit code of a change that starts no run", code, 0)
+        code = service.cluster.swarmctl("service", "run", service.name, must_succeed=False).returncode
+        service.last_run = None
     service.version = good
     if code == 0:
         raise Fault("the command reports success for a version that exits at once")

@@ -68,8 +68,9 @@ class Case:
 
 # Most of a seed's services have settings that limit what the manual promises, such as `disconnect`. These have none.
 PLAIN_CASES = [
-    Case.parse("single:volume,port,route,constraint"),
+    Case.parse("single:volume,port,route,constraint,no-backup"),
     Case.parse("replicated:volume-options,port,healthcheck,constraint"),
+    Case.parse("replicated-job:schedule,environment"),
 ]
 
 
@@ -84,7 +85,10 @@ def all_pairs(seed: int, limit: int | None = None) -> list[Case]:
     The modes take turns, so the first five cases have all of them.
     """
     chance = random.Random(seed)
-    names = [name for name in SETTINGS if name not in unavailable()]
+    # A schedule would keep nearly all jobs from running at their changes, so it has a plain case instead.
+    names = [name for name in SETTINGS if name not in unavailable() and Trait.SCHEDULED not in SETTINGS[name].traits]
+    # So has the label that matters only with a recovery kit, which the matrix does not make.
+    names.remove("no-backup")
     smallest = [
         case for mode in Mode for pair in itertools.combinations_with_replacement(names, 2)
         if (case := Case.of(mode, set(pair))).is_valid]

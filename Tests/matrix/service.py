@@ -59,6 +59,8 @@ class Service:
         self.stranded: dict[str, JSON] = {}
         # The state after the previous operation.
         self.kept: dict[str, Any] | None = None
+        # The version and replicas with which a scheduled job has last been run.
+        self.last_run: tuple[str, int] | None = None
         self.known_tasks: dict[str, JSON] = {}
         # The rows, version and state that a rollback is to restore.
         self.undone: tuple[Any, ...] = ()
@@ -109,7 +111,7 @@ class Service:
             # The server uses the machine's Python.
             "volumes": ["/usr:/usr:ro"],
         }
-        parts = [{"services": {"app": row.keys}, **row.top} for row in self.rows]
+        parts = [merged({"services": {"app": row.keys}}, row.top) for row in self.rows]
         return self.filled(functools.reduce(merged, parts, {"services": {"app": app}}))
 
     def deploy(self, *options: str, must_succeed: bool = True, file: JSON | None = None) -> int:
@@ -197,6 +199,9 @@ class Service:
 
     def check_tasks(self) -> None:
         """The expected number of tasks has the expected version, on eligible nodes."""
+        if self.has(Trait.SCHEDULED) and self.last_run != (self.version, self.replicas):
+            self.cluster.swarmctl("service", "run", self.name)
+            self.last_run = (self.version, self.replicas)
         tasks = [task for task in self.tasks() if self.mode.is_job or task["DesiredState"] == "running"]
         nodes = [self.node(task) for task in tasks]
         is_right = (
@@ -226,6 +231,9 @@ class Service:
         spec["Labels"].pop("com.docker.stack.image", None)
         if not self.mode.is_job:
             expect("the update's order", spec["UpdateConfig"].pop("Order"), self.order)
+        if self.has(Trait.SCHEDULED):
+            # `service run` raises it.
+            del spec["TaskTemplate"]["ForceUpdate"]
         if "Replicated" in spec["Mode"]:
             expect("replicas", spec["Mode"]["Replicated"].pop("Replicas"), self.replicas)
         if "ReplicatedJob" in spec["Mode"]:

@@ -54,6 +54,8 @@ class Trait(Flag):
     AWAITED = auto()
     # No overlay network, so no name leads to the tasks.
     NAMELESS = auto()
+    # A change of the job starts no run.
+    SCHEDULED = auto()
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ export NEEDRESTART_MODE=a
 cd /checks || exit
 . ./support.sh
 . ./installations.sh
+. ./reboot.sh
 . ./cloud-init.sh
 words=/var/lib/swarm/volumes/s_last-words/_data
 
@@ -168,6 +169,14 @@ if [ "$scenario" = all ] || [ "$scenario" = lifecycle ]; then
         exit
     fi
     second_start
+fi
+if [ "$scenario" = reboot ]; then
+    if [ ! -e /begun ]; then
+        touch /begun
+        before_reboot
+        exit
+    fi
+    after_reboot
 fi
 [ "$scenario" != cloud-init ] || joins_by_cloud_init
 if [ "$scenario" = all ] || [ "$scenario" = installations ]; then

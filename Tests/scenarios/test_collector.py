@@ -97,6 +97,22 @@ class Deployments(SmallDisks, LabCase):
 
 
 @slow
+class ReclaimableSpace(LabCase):
+    def test_only_what_a_prune_frees_is_reclaimable(self) -> None:
+        def reclaimable() -> list[str]:
+            return self.swarmctl("system", "df", "--format={{.Type}}: {{.Reclaimable}}").stdout.splitlines()
+
+        for volume in ("named", "spare"):
+            self.swarmctl("run", "--rm", f"--volume={volume}:/d", IMAGE, "sh", "-c", "head -c 1000 /dev/zero >/d/f")
+        options = ("--no-resolve-image", "--replicas=0", "--mount=source=named,target=/d")
+        self.swarmctl("service", "create", *options, IMAGE, "true")
+        self.becomes(lambda: reclaimable()[2], "Local Volumes: 1kB (50%)")
+        self.swarmctl("volume", "prune", "--all", "--force")
+        self.swarmctl("image", "prune", "--all", "--force")
+        self.assertLess({"Images: 0B (0%)", "Local Volumes: 0B (0%)"}, set(reclaimable()))
+
+
+@slow
 class CopiesOnOtherNodes(SmallDisks, LabCase):
     managers, workers, budget_seconds = 2, 1, 200
 

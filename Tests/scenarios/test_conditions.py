@@ -14,6 +14,7 @@ import test_full_disks
 import test_hangs
 import test_memory
 from harness import IMAGE, LabCase, eventually, releases, slow
+from harness.disks import replace_disk
 from harness.receiver import Receivers
 from test_full_disks import FILL, FILLER, INODES, STATE
 
@@ -128,6 +129,30 @@ class LoadedCase(ConditionCase, test_hangs.HangCase):
 
     def tearDown(self) -> None:
         self.assertNotIn("this node has the condition", self.log("n1"))
+
+
+@slow
+class DiskAtRest(ConditionCase):
+    workers, budget_seconds, notifies = 1, 150, False
+
+    def test_disk_may_sleep_and_its_faults_are_found(self) -> None:
+        for node in self.nodes:
+            replace_disk(self.lab, node, "ext4", 500, STATE)
+        self.bed.wait_for_nodes()
+        self.deploy({"services": {"idle": {"image": IMAGE, "command": "sleep 9999", "deploy": {"mode": "global"}}}})
+        for node in self.nodes:
+            changed = ("find", STATE, "-xdev", "-newerct", "20 seconds ago")
+            self.becomes(lambda node=node, changed=changed: self.on(node, *changed).text, "")
+        # The faults must hit the lab's own file system.
+        self.assertRegex(self.on("n2", "df", "--output=source", STATE).text, "/dev/loop")
+        self.on("n2", "fsfreeze", "--freeze", STATE)
+        try:
+            self.assertIn("does not answer", str(self.listed("n2", "read-only")))
+        finally:
+            self.on("n2", "fsfreeze", "--unfreeze", STATE)
+        self.becomes(lambda: self.problems("n2"), [])
+        self.on("n2", "mount", "-o", "remount,abort", STATE)
+        self.assertIn("cannot write", str(self.listed("n2", "read-only")))
 
 
 @slow

@@ -66,6 +66,8 @@ class StoppedDeployments(DeploymentCase):
         eventually(lambda: self.execute(*own, "context", "add", "ann", invitation))
         self.deploy({"services": {"api": service(1), "web": service(1)}})
         web = service(2) | {"x-pre-deploy": ["sh", "-c", "until [ -e /go ]; do sleep 0.2; done"]}
+        # This deployment pins the image, for which `api` would otherwise await the hook.
+        web["depends_on"] = ["api"]
         path = self.write("second.yml", {"services": {"api": service(2), "web": web}})
         words = (*own, "--context", "ann", "stack", "deploy", "-c", path, *ROLLBACK, self.name)
         self.spawn(list(map(str, words)))

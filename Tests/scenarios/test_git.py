@@ -265,6 +265,13 @@ class Commits(GitCase):
         self.await_commit(repository.commit({}))
         self.assertEqual(len(self.tasks(f"{self.name}_web")), 1)
 
+    def test_list_names_the_commit_that_a_rollback_has_restored(self) -> None:
+        repository = self.begin({"V": "1"}, "")
+        first = repository.git("rev-parse", "HEAD")
+        self.await_commit(repository.commit({"compose.yml": compose({"V": "2"})}))
+        self.swarmctl("stack", "rollback", "--detach", self.name)
+        self.assertIn(f"{self.name} {first[:7]}", self.swarmctl("git", "ls", "--format={{.Stack}} {{.Commit}}").stdout)
+
     def test_dockerfile_keeps_its_variables_and_secrets(self) -> None:
         repository, secret = Repository(self.forge.folder / self.name), f"{self.name}_key"
         dockerfile = f'FROM {IMAGE}\nCOPY version /\nSTOPSIGNAL SIGKILL\nCMD ["sleep", "999"]\n'

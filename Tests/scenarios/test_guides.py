@@ -6,9 +6,9 @@ import unittest
 from pathlib import Path
 
 from harness import IMAGE, LabCase, slow
-from harness.guides import follow, read_page
+from harness.guides import Command, follow, read_page
+from postgres import POSTGRES, build_postgres, copy_programs
 
-POSTGRES = Path("/usr/lib/postgresql/15")
 # The reader's application. Version 3 crashes, and version 4 never becomes ready.
 SHOP = f"""
 FROM {IMAGE}
@@ -36,29 +36,6 @@ reindex) echo "indexed 120 products" ;;
 *) echo "unknown command: $1" >&2 && exit 1 ;;
 esac
 """
-# Debian's PostgreSQL, with the variable, the folders and the defaults that the guide uses of the official image.
-DATABASE = f"""
-FROM {IMAGE}
-COPY root /
-RUN echo postgres:x:999:999::/tmp:/bin/sh >>/etc/passwd && echo postgres:x:999: >>/etc/group && chmod 1777 /tmp \\
-    && mkdir -p -m 700 /var/lib/postgresql/data /var/run/postgresql \\
-    && chown 999:999 /var/lib/postgresql/data /var/run/postgresql
-ENV PATH={POSTGRES}/bin:/bin PGDATA=/var/lib/postgresql/data
-VOLUME /var/lib/postgresql/data
-STOPSIGNAL SIGINT
-COPY --chmod=755 docker-entrypoint.sh /bin/
-ENTRYPOINT ["docker-entrypoint.sh"]
-CMD ["postgres"]
-"""
-ENTRYPOINT = """#!/bin/sh -e
-[ "$(id -u)" != 0 ] || exec su postgres -c "PATH=$PATH exec $0 $*"
-if [ ! -e "$PGDATA/PG_VERSION" ]; then
-    initdb --pwfile "$POSTGRES_PASSWORD_FILE" --auth-local trust --auth-host scram-sha-256 --locale C
-    echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
-    echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
-fi
-exec "$@"
-"""
 
 
 class GuideCase(LabCase):
@@ -77,9 +54,10 @@ class GuideCase(LabCase):
 
     def follow(self, page: str, *replacements: tuple[str, str]) -> None:
         self.addCleanup(self.swarmctl, "stack", "rm", "shop")
-        path = f"{self.programs}:{os.environ['PATH']}"
-        environment = os.environ | {"PATH": path, "SWARM_HOST": self.bed.socket()}
-        follow(read_page(page, [("192.0.2.11", self.bed.address("n1")), *replacements]), self.folder, environment)
+        follow(read_page(page, [("192.0.2.11", self.bed.address("n1")), *replacements]), self.folder, self.variables())
+
+    def variables(self) -> dict[str, str]:
+        return os.environ | {"PATH": f"{self.programs}:{os.environ['PATH']}", "SWARM_HOST": self.bed.socket()}
 
 
 class Guides(GuideCase):
@@ -90,6 +68,9 @@ class Guides(GuideCase):
 
     def test_updates(self) -> None:
         self.follow("docs/apps/updates.md")
+
+    def test_folders(self) -> None:
+        self.follow("docs/data/folders.md")
 
     def test_jobs(self) -> None:
         self.follow("docs/apps/jobs.md")
@@ -112,6 +93,19 @@ class LongGuides(GuideCase):
         self.swarmctl("push", "--to-cluster", "shop/web")
         self.follow("docs/apps/ci.md")
 
+    @unittest.skipUnless(Path("/usr/bin/node").exists(), "needs Node.js: make client-deps")
+    def test_web_application(self) -> None:
+        root = copy_programs(self, ["/usr/bin/node"])
+        # Debian's Node.js loads these at its start.
+        for name in ("acorn", "acorn-walk", "cjs-module-lexer", "undici"):
+            if (folder := Path("/usr/share/nodejs", name)).exists():
+                shutil.copytree(folder, root / folder.relative_to("/"))
+        self.write("image/Dockerfile", f"FROM {IMAGE}\nCOPY root /\nENV PATH=/usr/bin:/bin\n")
+        self.swarmctl("build", "-t", "node:20", "image")
+        shutil.rmtree(root.parent)
+        self.addCleanup(self.swarmctl, "stack", "env", "rm", "--all", "shop", must_succeed=False)
+        self.follow("docs/apps/web-application.md")
+
     def test_login(self) -> None:
         name = ("-subj", "/CN=shop.example.com", "-addext", "subjectAltName=DNS:shop.example.com")
         files = ("-keyout", "key.pem", "-out", "cert.pem")
@@ -120,21 +114,27 @@ class LongGuides(GuideCase):
 
     @unittest.skipUnless(POSTGRES.exists() and shutil.which("restic"), "needs PostgreSQL and restic: make bench-deps")
     def test_database(self) -> None:
-        names = ("postgres", "initdb", "psql", "pg_isready", "pg_dump", "pg_dumpall")
-        programs = [str(POSTGRES / "bin" / name) for name in names]
-        libraries = {word for word in self.execute("ldd", *programs).stdout.split() if Path(word).is_file()}
-        root = self.folder / "image/root"
-        # The base image links /lib and /lib64 into /usr.
-        for file in {*programs, *libraries}:
-            target = root / "usr" / file.removeprefix("/usr").lstrip("/")
-            target.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(file, target)
-        for folder in (POSTGRES / "lib", Path("/usr/share/postgresql/15"), Path("/usr/share/zoneinfo/Etc")):
-            shutil.copytree(folder, root / folder.relative_to("/"), ignore=shutil.ignore_patterns("bitcode", "man"))
-        self.write("image/Dockerfile", DATABASE)
-        self.write("image/docker-entrypoint.sh", ENTRYPOINT)
-        self.swarmctl("build", "--push", "-t", "postgres:15", "image")
+        build_postgres(self)
         self.follow("docs/data/database.md", ("/mnt/backup", str(self.folder / "backup")))
+
+
+@slow
+@unittest.skipUnless(shutil.which("restic"), "there is no restic command: make test-deps")
+class KitGuide(GuideCase):
+    workers, budget_seconds = 3, 300
+
+    def test_recovery_kit(self) -> None:
+        machines = {"spare": "n2", "staging": "n3", "new": "n4"}
+        for node in machines.values():
+            self.swarmctl("leave", node=node)
+            self.swarmctl("node", "rm", "--force", node)
+        self.swarmctl("init", "--advertise-addr", self.bed.address("n3"), node="n3")
+        hosts = [(f"ssh://root@{name}", self.bed.socket(node)) for name, node in machines.items()]
+        steps = read_page("docs/data/recovery-kit.md", [("/mnt/backup", str(self.folder / "backup")), *hosts])
+        loss = next(i for i, step in enumerate(steps) if isinstance(step, Command) and "--dry-run" in step.text)
+        follow(steps[:loss], self.folder, self.variables())
+        self.kill("n1")
+        follow(steps[loss:], self.folder, self.variables())
 
 
 @slow

@@ -1,6 +1,8 @@
 """What files that were written for one machine expect of host names, bridges, LANs and GPUs."""
 
+import os
 import re
+import unittest
 import urllib.request
 from typing import Any
 
@@ -29,6 +31,19 @@ class HostNames(LabCase):
     def test_route_reaches_a_server_at_its_host_name(self) -> None:
         self.deploy({"services": {"web": server() | {"x-http": {"host": f"{self.name}.test", "port": 3000}}}})
         self.becomes(lambda: [self.visit(node) for node in NODES], ["hello"] * 2)
+
+    @slow
+    @unittest.skipUnless(os.path.exists("/usr/bin/node"), "Node.js is not installed")
+    def test_node_js_answers_as_next_js_listens(self) -> None:
+        program = 'require("http").createServer((_, answer) => answer.end("hello")).listen(3000, process.env.HOSTNAME)'
+        ports = [f"{self.port}:3000", {"target": 3000, "published": self.port + 1000, "mode": "host"}]
+        web = server(f"exec /usr/bin/node -e '{program}'", volumes=["/usr:/usr:ro"], ports=ports)
+        web["x-http"] = {"host": f"{self.name}.test", "port": 3000}
+        self.deploy({"services": {"web": web, "other": server()}})
+        self.becomes(lambda: [(self.visit(node), self.page(node=node)) for node in NODES], [("hello", "hello")] * 2)
+        self.becomes(lambda: self.page(port=self.port + 1000), "hello")
+        self.assertEqual(self.inside("other", "wget -qO- web:3000"), "hello")
+        self.assertRegex(self.inside("web", "netstat -tln"), r" 10\.[\d.]+:3000 ")
 
     def test_published_port_reaches_it_and_neighbours_of_other_networks_do_not(self) -> None:
         # The host name is in the internal network, and the default route in the other one.

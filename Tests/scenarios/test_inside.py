@@ -147,7 +147,8 @@ class TaskContainers(InsideCase):
         self.start("n1")
         self.assertEqual((self.running(), self.containers("exited")), (last, []))
         self.assertEqual(self.docker("exec", last, "ls", "/data").text, "row")
-        self.becomes(lambda: self.docker("service", "logs", "--raw", self.name, must_succeed=False).text, last[:12])
+        lines = [container[:12] for container in (first, second, third, last)]
+        self.becomes(lambda: self.docker("service", "logs", "--raw", self.name).text.split(), lines)
         self.assertEqual(len(self.docker("service", "ps", "--quiet", self.name).text.split()), 4)
 
     def test_agent_sees_volumes_and_its_endpoint(self) -> None:

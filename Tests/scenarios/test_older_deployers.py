@@ -1,4 +1,4 @@
-"""A deployment takes the same steps with the client or the manager of 0.5.0, and behind a socket proxy."""
+"""A deployment takes the same steps with the client or the manager of a release, and behind a socket proxy."""
 
 import shutil
 import unittest
@@ -6,8 +6,8 @@ from pathlib import Path
 
 from harness import IMAGE, LabCase, Result, releases, slow, wait_for
 
-# The commit of 0.5.0. A search by version would unpack all releases.
-RELEASE = "3d58e7b6"
+# A search by version would unpack all releases.
+COMMITS = {"0.5.0": "3d58e7b6", "0.6.0": "52b756db"}
 HAPROXY = shutil.which("haproxy", path="/usr/sbin:/usr/local/sbin")
 PROXY = """
 defaults
@@ -25,10 +25,10 @@ DB = "rm -f /test/up; sleep 1; echo db $$V >>/test/log; touch /test/up; exec sle
 WEB = "[ $$V != broken ] || exit 1; { [ -e /test/up ] || echo early; echo web $$V; } >>/test/log; exec sleep 999"
 
 
-def release() -> Path:
-    if RELEASE not in releases.archives():
-        raise unittest.SkipTest(f"there is no release 0.5.0 in {releases.RELEASED}")
-    return releases.unpack(RELEASE)
+def release(version: str = "0.5.0") -> Path:
+    if COMMITS[version] not in releases.archives():
+        raise unittest.SkipTest(f"there is no release {version} in {releases.RELEASED}")
+    return releases.unpack(COMMITS[version])
 
 
 class DeployerCase(LabCase):
@@ -61,10 +61,38 @@ class DeployerCase(LabCase):
         self.assertEqual([each["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] for each in services], [["V=2"]] * 2)
         self.assertEqual((self.folder / "log").read_text().count("hook broken"), 1)
 
+    def check_endings(self, *client: object) -> None:
+        """Goes on with the status, a failed hook, pruning, the logs and a rollback by hand."""
+        self.check_deployments(*client)
+        status = self.execute(*client, "status", must_succeed=False)
+        self.assertEqual(status.status, 2, status.output)
+        self.assertIn(f"{self.name}_web has failed, and was rolled back", status.stdout)
+        api = {"image": IMAGE, "command": "sh -c 'echo serving; sleep 999'", "stop_signal": "KILL"}
+        path = self.write("api.yml", {"services": {"api": api | {"x-pre-deploy": "ls ${FOLDER}"}}})
+        deploy = ("deploy", "--resolve-image=never", "--on-failure=rollback", "--prune", "-c", path)
+
+        def services() -> list[str]:
+            names = self.stack([*client], "services", "--format={{.Name}}").text
+            return names.replace(f"{self.name}_", "").split()
+
+        failed = self.stack([*client], *deploy, must_succeed=False, FOLDER="/missing")
+        self.assertEqual((failed.status, services()), (2, ["db", "web"]))
+        self.assertIn("No such file", failed.output)
+        self.stack([*client], *deploy, FOLDER="/")
+        self.assertEqual(services(), ["api"])
+        self.assertIn("serving", self.stack([*client], "logs").stdout)
+        self.assertEqual(self.execute(*client, "service", "logs", "--raw", f"{self.name}_api").text, "serving")
+        self.stack([*client], "rollback")
+        self.assertEqual(services(), ["db", "web"])
+
 
 class OtherClients(DeployerCase):
     def test_client_of_the_last_release(self) -> None:
         self.check_deployments(release() / "swarmctl", "-H", self.bed.socket())
+
+    @slow
+    def test_client_with_its_own_ending(self) -> None:
+        self.check_endings(release("0.6.0") / "swarmctl", "-H", self.bed.socket())
 
     @unittest.skipUnless(HAPROXY, "there is no haproxy: make test-deps")
     def test_proxy_that_refuses_the_routes_of_deployments(self) -> None:
@@ -98,3 +126,14 @@ class OlderManagerOfDeployments(DeployerCase):
 
     def test_todays_client(self) -> None:
         self.check_deployments(self.current / "swarmctl", "-H", self.bed.socket())
+
+
+@slow
+class OlderManagerWithPlans(DeployerCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.current, cls.programs = cls.programs.resolve(), release("0.6.0")
+        super().setUpClass()
+
+    def test_todays_client(self) -> None:
+        self.check_endings(self.current / "swarmctl", "-H", self.bed.socket())

@@ -132,8 +132,9 @@ class OlderFolders(StandbyCase):
         self.choose(SOURCE)
         self.assert_protected(SOURCE, OLD)
         self.assertEqual(self.rows(COPY, "-aside-*"), NEW)
-        self.prune_aside_volumes()
-        self.assertEqual(list(self.volume(COPY).parent.glob(f"{self.name}-aside-*")), [])
+        # A prune spares the aside volume until the nodes' reports show the managers that it is not the newest.
+        folder = self.volume(COPY).parent
+        self.becomes(lambda: (self.prune_aside_volumes(), list(folder.glob(f"{self.name}-aside-*"))), ("", []))
 
     def test_the_task_continues_when_its_disk_covers_the_old_folder_again(self) -> None:
         data = self.volume(SOURCE) / "_data"

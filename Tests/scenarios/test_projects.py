@@ -1,6 +1,9 @@
 """Projects that were written for Compose: their files, set-up services and builds."""
 
+import functools
+import http.server
 import json
+import threading
 
 from harness import IMAGE, LabCase, slow
 from harness.forge import Repository
@@ -28,6 +31,13 @@ class Projects(LabCase):
 
     def inside(self, service: str, script: str) -> str:
         return self.swarmctl("exec", f"{self.name}_{service}.1", "sh", "-c", script).text
+
+    def test_mode_of_a_config_decides_whether_it_runs(self) -> None:
+        self.write("start.sh", "#!/bin/sh\necho ran\n")
+        uses = [{"source": "start", "target": "/script", "mode": 0o555}, {"source": "start", "target": "/text"}]
+        web = SLEEPS | {"image": IMAGE, "configs": uses}
+        self.deploy({"services": {"web": web}, "configs": {"start": {"file": "start.sh"}}})
+        self.assertEqual(self.inside("web", "/script; /text 2>/dev/null || echo denied").split(), ["ran", "denied"])
 
     def test_files_are_read_or_named(self) -> None:
         self.write("compose.yml", MAIN)
@@ -93,6 +103,44 @@ class Projects(LabCase):
         for target, fault in (("app", "in a circle"), ("none", "the files lack")):
             broken = {"build": {"context": "app", "additional_contexts": [f"base=service:{target}"]}}
             self.assertIn(fault, self.deploy({"services": {"app": broken}}, must_succeed=False).stderr)
+
+    @slow
+    def test_layout_and_folder_beside_a_remote_context(self) -> None:
+        self.write("base/Dockerfile", f"FROM {IMAGE}\nRUN echo layout >/a")
+        self.swarmctl("build", "--output=type=oci,dest=base.tar", "base")
+        self.execute("tar", "-xf", "base.tar", "-C", "base")
+        self.write("more/b", "folder ")
+        self.write("app/c", "archive")
+        self.write("app/Dockerfile", "FROM base\nCOPY --from=more b /\nCOPY --from=far c /")
+        self.execute("tar", "-cf", "app.tar", "-C", "app", ".")
+        handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=self.folder)
+        server = self.enterContext(http.server.HTTPServer((self.host_address, self.port), handler))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        url = f"http://{self.host_address}:{self.port}/app.tar"
+        contexts = {"base": "oci-layout://./base", "more": "more", "far": url}
+        file = {"services": {"app": SLEEPS | {"build": {"context": url, "additional_contexts": contexts}}}}
+        self.deploy(file, "--strict", cwd="/")
+        self.assertEqual(self.inside("app", "cat /a /b /c").split(), ["layout", "folder", "archive"])
+        contexts["base"] += ":other"
+        self.assertIn("it has no image other", self.deploy(file, must_succeed=False).stderr)
+
+    def test_privileged_step_and_uncached_stage(self) -> None:
+        draw = "cat /proc/sys/kernel/random/uuid >>/ids"
+        steps = f"FROM {IMAGE} AS old\nRUN --security=insecure mount -t tmpfs x /www && {draw}\n"
+        steps += f"FROM old AS new\nRUN ! mount -t tmpfs x /www && {draw}\nFROM {IMAGE}\nCOPY --from=new /ids /"
+        self.write("app/Dockerfile", steps)
+        build = {"context": "app", "privileged": True, "no_cache_filter": ["new"]}
+        file, seen = {"services": {"app": SLEEPS | {"build": build}}}, []
+        for _ in range(2):
+            self.deploy(file, "--strict")
+            seen.append(self.inside("app", "cat /ids").split())
+        self.assertEqual([first == second for first, second in zip(*seen, strict=True)], [True, False])
+        self.assertIn("--allow security.insecure", self.swarmctl("build", "app", must_succeed=False).stderr)
+        self.swarmctl("build", "--allow", "security.insecure", "app")
+        Repository(self.forge.folder / self.name).commit({"compose.yml": json.dumps(file), "app/Dockerfile": steps})
+        self.swarmctl("git", "follow", f"{self.name}git", self.forge.url(self.name), must_succeed=False)
+        self.becomes(lambda: "only administrators run" in str(self.bed.get(f"/stacks/{self.name}git/source")), True)
 
     def test_commit_gets_no_key_and_no_dangerous_limit(self) -> None:
         key = self.folder / "key"

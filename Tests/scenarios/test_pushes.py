@@ -1,6 +1,7 @@
 """Pushes that are held, mended or interrupted. Tests/machines/push.py has those that need a real sshd."""
 
 import json
+import re
 import shlex
 import subprocess
 
@@ -74,6 +75,26 @@ class Pushes(LabCase):
         self.assertIn("deployed although", self.push("-o", "approve"))
         self.assertEqual((self.state(), self.version()), (("deployed", second), ""))
 
+    @slow
+    def test_same_commit_is_pushed_again_with_a_changed_variable(self) -> None:
+        web = service("${WORD}") | {"deploy": {"replicas": 0}}
+        self.deploy({"services": {"web": web}}, WORD="by hand")
+        commit = self.commit(web=web)
+        self.assertIn("swarmctl stack env set", self.push(status=1))
+        self.swarmctl("stack", "env", "set", self.name, "WORD=one")
+        self.push()
+        self.assertIn("`git push`", self.swarmctl("stack", "env", "set", self.name, "WORD=$two").stdout)
+        self.assertEqual((self.state(), self.version()), (("drifted", commit), "one"))
+        self.push()
+        self.assertEqual((self.state(), self.version()), (("deployed", commit), "$two"))
+
+    def test_host_name_is_refused_before_the_build(self) -> None:
+        build = {"context": ".", "dockerfile_inline": f"FROM {IMAGE}"}
+        self.commit(web=service(1) | {"build": build, "x-http": {"host": "other.test", "port": 80}})
+        output = self.push(status=1)
+        self.assertIn("--http-host other.test", output)
+        self.assertNotIn("Building", output)
+
     def test_push_deletes_a_variable_and_an_empty_one_deploys_again(self) -> None:
         self.commit("WORD=sale", web=service("${WORD}"), worker=service(1))
         self.push()
@@ -83,6 +104,14 @@ class Pushes(LabCase):
         self.repository.commit({})
         self.push()
         self.assertEqual((self.version(), self.version("worker")), ("", "1"))
+
+    @slow
+    def test_failed_build_keeps_its_whole_log(self) -> None:
+        build = {"context": ".", "dockerfile_inline": f"FROM {IMAGE}\nRUN seq 3000 | sed s/^/line/; exit 7"}
+        self.commit(web={"build": build})
+        self.assertIn("line3000", self.push(status=1))
+        log = self.swarmctl("stack", "logs", "--raw", "--builds", self.name).stdout
+        self.assertEqual(re.findall(r"(?m)^#\d+ line(\d+)$", log), [str(number) for number in range(1, 3001)])
 
     @slow
     def test_mend_does_not_wait_behind_a_broken_push(self) -> None:

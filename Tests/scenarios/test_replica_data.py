@@ -59,26 +59,26 @@ class SharedFiles(DataCase):
         self.becomes(lambda: self.read("all.1", "/a/f", "/b/f", "/c/f").split(), keys)
         self.assertNotIn("Updating", self.deploy(file).output)
 
-    def test_a_missing_relative_folder_ends_the_deployment_with_the_remedy(
+    def test_a_missing_read_only_folder_ends_the_deployment_with_the_remedy(
         self,
     ) -> None:
         failed = self.deploy(
-            {"services": {"app": service("./inbox:/inbox")}},
+            {"services": {"app": service("./inbox:/inbox:ro")}},
             "--timeout=50s",
             must_succeed=False,
         )
         self.assertNotEqual(failed.status, 0)
-        self.assertIn("create_host_path", failed.stderr.splitlines()[-1])
+        self.assertIn("mkdir", failed.stderr.splitlines()[-1])
         self.assertNotIn("not complete after", failed.stderr)
         (self.folder / "inbox").mkdir()
-        self.deploy({"services": {"app": service("./inbox:/inbox")}})
+        self.deploy({"services": {"app": service("./inbox:/inbox:ro")}})
 
     @slow
     def test_a_folder_that_another_service_creates_is_waited_for(self) -> None:
         (self.folder / "data").mkdir()
         maker = service("./data:/data", script="sleep 6; mkdir /data/inbox")
         self.deploy(
-            {"services": {"maker": maker, "app": service("./data/inbox:/inbox")}}
+            {"services": {"maker": maker, "app": service("./data/inbox:/inbox:ro")}}
         )
 
     @slow

@@ -179,10 +179,19 @@ class Accounts(AccountCase):
             self.send(server, f"/distribution/{self.image}/json")
             self.assertTrue(got_account(self.registry), server)
 
-    def test_request_with_the_account_of_another_registry(self) -> None:
-        self.send(self.registry.host, f"/distribution/{self.other_image}/json")
-        self.send(self.registry.host, f"/images/create?fromImage={self.other_image}", "-XPOST")
-        self.send(self.registry.host, "/services/create", "--json", json.dumps(self.spec(self.other_image, 1)))
+    def test_client_fills_in_a_default_address(self) -> None:
+        default = "https://index.docker.io/v1/"
+        self.send(default, f"/images/create?fromImage={self.image}", "-XPOST")
+        self.assertTrue(got_account(self.registry))
+        spec = self.spec(self.other_image, 1)
+        spec["TaskTemplate"]["ContainerSpec"] |= {"Args": ["sleep", "999"], "Init": True}
+        self.send(default, "/services/create", "--json", json.dumps(spec))
+        self.runs()
+
+    def test_update_still_sends_the_account_of_the_former_registry(self) -> None:
+        self.create("n2", *WITH_ACCOUNT, "--replicas=0")
+        path = f"/services/{self.name}/update?version={self.service()['Version']['Index']}"
+        self.send(self.registry.host, path, "--json", json.dumps(self.spec(self.other_image, 1)))
         self.is_refused_by_the_other()
 
     def deploy_images(self, images: dict[str, str], *words: str, **keys: Any) -> Result:
@@ -203,6 +212,11 @@ class Accounts(AccountCase):
         self.assertEqual((done.status, got_account(self.other)), (0, False))
         self.deploy_images({"web": self.image, "db": f"{self.other_image}-mistyped"}, *WITH_ACCOUNT, "--dry-run")
         self.assertFalse(got_account(self.other))
+
+    def test_username_for_a_registry_that_hides_its_images(self) -> None:
+        self.other.has_public_tokens = self.registry.hides_images = True
+        done = self.deploy_images({"web": self.image, "db": self.other_image}, *WITH_ACCOUNT)
+        self.assertEqual((done.status, got_account(self.other)), (0, False), done.output)
 
     def test_username_for_one_of_two_private_registries(self) -> None:
         images = {"web": self.image, "db": self.other_image}

@@ -4,10 +4,13 @@ prints its result. FOLDER is the browser's own directory, WIDTH the screen width
 exits with 1 and the page's text.
 
 The script can `await devTools(method, parameters, file)`, which calls Chrome's DevTools protocol. With `file`, the
-answer's `data`, such as a screenshot, is written there."""
+answer's `data`, such as a screenshot, is written there.
+
+With PAGE_FILES, the files of that folder replace those that the server has embedded, so they are tried without a build."""
 import base64
 import fcntl
 import json
+import mimetypes
 import os
 import signal
 import subprocess
@@ -62,6 +65,19 @@ class Browser:
                 output.write(base64.b64decode(result["data"]))
         self.send("Runtime.evaluate", session, {"expression": "devToolsDone()"})
 
+    def replace(self, session, paused):
+        """Replaces a response with its file in PAGE_FILES, and keeps the server's policies."""
+        file = os.path.join(os.environ["PAGE_FILES"], paused["request"]["url"].split("/")[-1] or "page.html")
+        request = {"requestId": paused["requestId"]}
+        if not os.path.isfile(file):
+            self.send("Fetch.continueRequest", session, request)
+            return
+        headers = [header for header in paused["responseHeaders"] if header["name"].endswith("Policy")]
+        headers.append({"name": "Content-Type", "value": mimetypes.guess_type(file)[0]})
+        with open(file, "rb") as source:
+            body = base64.b64encode(source.read()).decode()
+        self.send("Fetch.fulfillRequest", session, request | {"responseCode": 200, "responseHeaders": headers, "body": body})
+
     def send(self, method, session, parameters):
         self.number += 1
         message = {"id": self.number, "method": method, "params": parameters}
@@ -84,6 +100,8 @@ class Browser:
                 return answer
             if answer.get("method") == "Runtime.bindingCalled":
                 self.serve(session, **json.loads(answer["params"]["payload"]))
+            if answer.get("method") == "Fetch.requestPaused":
+                self.replace(session, answer["params"])
 
 
 def main():
@@ -96,6 +114,9 @@ def main():
         if width:
             browser.ask(
                 "Emulation.setDeviceMetricsOverride", session, width=int(width[0]), height=800, deviceScaleFactor=1, mobile=True)
+        if "PAGE_FILES" in os.environ:
+            kinds = ["Document", "Script", "Stylesheet"]
+            browser.ask("Fetch.enable", session, patterns=[{"resourceType": kind, "requestStage": "Response"} for kind in kinds])
         browser.ask("Page.navigate", session, url=link)
         browser.wait_for_page(session)
         browser.ask("Runtime.addBinding", session, name="callDevTools")

@@ -35,6 +35,11 @@ for subject in $(sed -nE 's/^    "([A-Za-z]+)": \[.*/\1/p' Package.swift | tac);
     fi
     for module in "Sources/$subject"/*; do later="$later|${module##*/}"; done
 done
+# StackClient also serves git and the dashboard, which have no command line and no terminal.
+if grep -rnE "${import}ArgumentParser|\bConsole\." Sources/CLI/StackClient >&2; then
+    echo "StackClient takes its options as values, and writes to EngineClient.output" >&2
+    failed=1
+fi
 # ManagerNode and WorkerNode must not import each other; only NodeDaemon imports both.
 if grep -rnE "${import}WorkerNode" Sources/Daemon/ManagerNode >&2; then
     echo "ManagerNode must not import WorkerNode" >&2

@@ -1,11 +1,12 @@
 #!/bin/bash
 # package.sh [SCENARIO]: tests the Debian package on a fresh machine. Boots Debian with systemd in a virtual machine (QEMU
-# in software, as KVM is not always available) and runs Tests/package/checks.sh there. The scenarios, by default all but the last:
+# in software, as KVM is not always available) and runs Tests/package/checks.sh there. The scenarios, by default all but the last two:
 #   files          the contents of package and archive, without a machine
 #   release        a signed release, which apt verifies; without a machine
 #   first-boot     the user data of `swarmctl token --format`, run against a lab; without a machine
 #   lifecycle      installation, upgrade, reboot and removal
 #   installations  the package alongside `make install` and a handwritten unit
+#   reboot         the order in which an application and its database stop and start
 #   cloud-init     Debian's cloud-init installs the package, and joins a lab
 # DEBIAN_SUITE=trixie boots Debian 13, on the kernel of this machine's Debian.
 # Needs root to create the machine's files. The last line is "package: N passed, N failed".
@@ -37,10 +38,10 @@ fail() {
 }
 
 case $scenario in
-all | lifecycle) boots="1 2" ;;
+all | lifecycle | reboot) boots="1 2" ;;
 installations | cloud-init) boots=1 ;;
 files | release | first-boot) boots= ;;
-*) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations cloud-init" ;;
+*) fail "there is no scenario $scenario, only: files release first-boot lifecycle installations reboot cloud-init" ;;
 esac
 [ "$(id -u)" = 0 ] || fail "only root can make the machine's files"
 [ "$(uname -m)" = x86_64 ] || fail "the virtual machine runs programs for x86_64, this machine's are for $(uname -m)"
@@ -118,7 +119,7 @@ mkdir -p $start/{bin,checks}
 cp -r $kernel/lib $start/
 cp "$(command -v busybox)" $start/bin/busybox
 install -m 755 Tests/package/init $start/init
-install -m 644 Tests/package/{checks,support,installations,cloud-init}.sh Tests/package/stack.yml $start/checks/
+install -m 644 Tests/package/{checks,support,installations,reboot,cloud-init}.sh Tests/package/{stack,order}.yml $start/checks/
 echo "$scenario" >$start/checks/scenario
 mkdir $start/checks/source
 cp -r deploy $start/checks/source/

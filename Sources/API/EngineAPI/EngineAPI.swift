@@ -6,6 +6,7 @@ import HTTPTypes
 import HummingbirdCore
 import NIOCore
 import Primitives
+public import Problems
 
 /// Checks a service's spec against the cluster before it is proposed.
 ///
@@ -16,7 +17,7 @@ public typealias ServiceCheck = @Sendable (_ spec: ServiceSpec, _ tables: Cluste
 /// The Engine API's operations, implemented on the port protocols, such as ``ClusterPort``. Its own state is limited to
 /// caches and bookkeeping, such as the nodes of remote execs and request metrics.
 public struct EngineAPI: Sendable {
-    let cluster: any ClusterPort
+    package let cluster: any ClusterPort
     let images: any ImagePort
     let volumes: any VolumePort
     let node: any NodePort
@@ -31,6 +32,7 @@ public struct EngineAPI: Sendable {
     public var clusterVolumes: (any ClusterVolumePort)?
     /// Set by the daemon. If nil, the routes of backups answer that they are not supported.
     public var backups: (any BackupPort)?
+    public var kitRestore: (any KitRestorePort)?
     /// Set by the daemon. If nil, every request to a receiver fails.
     public var notifications: (any NotificationPort)?
     let metrics: (any MetricsPort)?
@@ -192,13 +194,6 @@ struct Exchange: Sendable {
         } catch is NIOTooManyBytesError {
             throw Failure(.invalidArgument, "the request body is larger than \(limit) bytes")
         }
-    }
-
-    /// The request's credentials, unless they name another registry than that of the image.
-    func credentials(for image: String) throws(Failure) -> APICredentials? {
-        guard let sent = try sentCredentials() else { return nil }
-        if sent.isAnonymous || sent.serverAddress.isEmpty { return sent }
-        return RegistryLogin.isServer(sent.serverAddress, ofImage: image) ? sent : nil
     }
 
     /// The credentials in `X-Registry-Auth`; nil if the header is missing or holds an empty object.

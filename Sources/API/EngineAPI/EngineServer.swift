@@ -1,6 +1,7 @@
 import Access
 import ClusterModel
 import DockerSchema
+import Glibc
 import HTTPTypes
 import HummingbirdCore
 public import LinuxSystem
@@ -89,10 +90,26 @@ public struct EngineServer: Sendable {
             let api = api.acting(as: Caller(author: author, rights: .administrator, origin: origin))
             return TLSConnections.Client(isIdentified: true) { api.serve($0, scope: scope, logger) }
         }
-        let listener = try await connections.listen(host: secure.host, port: secure.port)
+        let listener = try await listen(connections, at: secure)
         logger.info("the API answers at tcp://\(secure.host):\(secure.port)")
         try await listener.run()
         throw Failure(.unavailable, "the API no longer accepts connections at \(secure.host):\(secure.port)")
+    }
+
+    /// Waits for an address that the machine does not have, as early in a boot.
+    private func listen(_ connections: TLSConnections, at secure: SecureListener) async throws -> ConnectionListener {
+        var isLogged = false
+        while true {
+            do {
+                return try await connections.listen(host: secure.host, port: secure.port)
+            } catch let error as IOError where error.errnoCode == EADDRNOTAVAIL {
+                if !isLogged {
+                    logger.error("the API is not served over TLS until this machine has the address \(secure.host)")
+                }
+                isLogged = true
+            }
+            try await Task.sleep(for: EngineLimits.metricsRetryPause)
+        }
     }
 }
 

@@ -134,10 +134,6 @@ public enum EngineLimits {
     static let volumeSurveyTimeout = Duration.seconds(5)
     static let volumeSizeTimeout = Duration.seconds(30)
     static let surveyedNodesAtOnce = 50
-    /// A standby copy is stale once it is this much older than two intervals: a refresh and its report take time.
-    static let standbyGrace = Duration.seconds(60)
-    /// Maximum problems of volumes among the warnings of `/info`.
-    static let volumeWarnings = 10
     /// Maximum events buffered for one reader of a node's events.
     static let waitingEvents = 1024
 }

@@ -89,6 +89,7 @@ public struct Follower: Sendable {
     /// Labelled managers with a sound disk come first. Memory does not count: a build may use it up, and would then be
     /// handed from manager to manager.
     public static func isDuty(of manager: NodeID, isLeader: Bool, in tables: ClusterTables) -> Bool {
+        if tables.cluster?.isDrill == true { return false }
         var builders: [(Handicap, NodeID)] = []
         tables.nodes.forEachUnordered { node in
             guard node.manager != nil, node.spec.role == .manager, node.status.state != .down,

@@ -54,6 +54,11 @@ public enum FollowLimits {
     public static let unsetVariables = 200
     /// All settings of a source together.
     public static let settingsBytes = 64 << 10
+    /// The stored variables of a stack, and their names and values together.
+    public static let variables = 500
+    public static let variableBytes = 64 << 10
+    /// The stacks with variables among those of one deployer, whose pattern covers any number of names.
+    public static let stacksWithVariables = 200
 
     /// `first`, doubled for each failure after the first one, and at most `longest`.
     static func backoff(_ first: Duration, failures: Int, longest: Duration) -> Duration {

@@ -32,6 +32,10 @@ extension SourceView {
         } else if State == .deployed, let first = SkippedPreviews.first {
             Why = "no preview of " + first
         }
+        // The cluster does not keep a pushed commit. Drift lets the same one be pushed again.
+        guard kind == .pushed, let deployed = source.deployed, deployed.request < source.deployRequests else { return }
+        if State != .deploying { Drift.append("stored variables") }
+        if State == .deployed { (State, Why) = (.drifted, "its stored variables have changed: push again") }
     }
 
     private static func phase(of source: StackSource, pollFault: SourceFault?, now: Timestamp) -> (Phase, SourceFault?)
@@ -46,7 +50,8 @@ extension SourceView {
         if let pollFault, source.previewOf.isEmpty || pollFault.cause != .branchMissing {
             return (.unreachable, pollFault)
         }
-        guard let last = source.attempt ?? source.deployed, last.request >= source.deployRequests else {
+        guard let last = source.attempt ?? source.deployed, last.request >= source.deployRequests || !source.isFollowed
+        else {
             return (.pending, nil)
         }
         if last.fault?.cause == .held { return (.held, last.fault) }

@@ -1,7 +1,7 @@
 import Access
 public import ClusterModel
 public import ClusterState
-import Orchestration
+public import Orchestration
 public import Primitives
 import SourceSchema
 
@@ -9,6 +9,24 @@ extension StackSource {
     /// The deployment that the run in ``attempt`` has submitted. It has the run's id.
     func record(in tables: ClusterTables) -> StoredDeployment? {
         attempt.flatMap { DeploymentID($0.runID) }.flatMap { tables.deployments[$0] }
+    }
+
+    /// The earlier run whose revision a user has restored since the last deployment, perhaps with changes by hand.
+    ///
+    /// - Parameter revisions: the stack's, oldest first.
+    public func restoredRun(among revisions: [RevisionHistory.Entry]) -> SourceDeployment? {
+        guard let last = deployed?.revision else { return nil }
+        func versions(_ entry: RevisionHistory.Entry) -> [UInt64] { entry.services.map(\.fingerprint) }
+        for later in revisions.reversed() where later.number > last {
+            let own = versions(later)
+            guard let target = revisions.last(where: { $0.number <= last && versions($0) == own }) else { continue }
+            if target.number == last { return nil }
+            if let run = history.first(where: { $0.revision ?? .max <= target.number }) { return run }
+            var run = SourceDeployment()
+            (run.commit, run.time) = (target.author?.commit ?? "", target.since)
+            return run
+        }
+        return nil
     }
 
     /// The source of a pushed stack, with what the leader has made of a push whose process is gone. That push keeps its

@@ -117,6 +117,7 @@ extension StackSource {
             if isDeploying { forgetDigest() }
             var run = SourceDeployment()
             (run.runID, run.commit, run.time, run.runs, run.runner) = (push.ID, push.Commit, now, 1, user)
+            run.request = deployRequests
             run.author = push.Author.clipped(to: FollowLimits.textBytes)
             run.subject = push.Subject.clipped(to: FollowLimits.textBytes)
             (attempt, branch, returnRevision) = (run, push.Branch, returnRevision ?? revision)

@@ -27,6 +27,8 @@ package struct PrefixedLogLine: Sendable {
 
     package var task: String { detail("com.docker.swarm.task.id") }
     package var node: String { detail("com.docker.swarm.node.id") }
+    /// The name of a build, or of a task that the managers have forgotten; otherwise empty.
+    package var keptName: String { detail("swarm.name") }
 
     /// Whether the daemon wrote the line, about logs that are missing.
     package var isNotice: Bool { detail("swarm.notice") == "1" }

@@ -52,8 +52,13 @@ public struct ComposeLoader: Sendable {
     public var shipsFiles = false
     /// False while a node is too old for `allow` and `forward_auth`: a proxy's settings that need them give no routes.
     public var translatesGuards = true
+    /// The stored variables that apply, and the names of the others.
+    var stored: [String: String] = [:]
+    var overridden: [String] = []
+    /// False while a node is too old for `compress`, `sticky` and `redirects`: editions and proxies' settings give none.
+    public var addsRouteOptions = true
     /// Warnings about the `.env` files.
-    private var diagnostics = Diagnostics()
+    var diagnostics = Diagnostics()
     private(set) var keepsVariables = false
 
     public init(
@@ -82,6 +87,10 @@ public struct ComposeLoader: Sendable {
             loader: loader, project: project, stack: try loader.stackName(project.root), isPartial: false)
         var plan = try reader.read(project.root)
         plan.nameSource = source
+        plan.storedSecrets = clearText.stored
+        plan.warnings += hintsOnStoredVariables(
+            used: reader.diagnostics.mentionedVariables.union(reader.diagnostics.variablesInLines),
+            at: Place(file: files[0].name))
         if plan.name == folderName { plan.folder = namingFolder }
         plan.nearMisses = try NearMissSearch(
             project.root, stack: plan.name, volumes: reader.volumes.mapValues { $0.name },
@@ -111,6 +120,7 @@ public struct ComposeLoader: Sendable {
                     "there is nothing to deploy: add services under services:", at: Place(file: names), cause: .hint))
             if root.isNull { root.content = .map([]) }
         }
+        reader.webDefaults.show(in: &root)
         try ComposeSpelling.complete(&root, from: loader.environment)
         try InlinedFiles.inline(in: &root, from: plan, except: reader.diagnostics.unreadFiles)
         return MergedFiles(text: root.yaml, warnings: plan.warnings + faults)
@@ -149,6 +159,7 @@ public struct ComposeLoader: Sendable {
         try ProjectReader.dropTemplates(in: &root)
         edition?.state(in: &root)
         var diagnostics = reader.diagnostics
+        if !stored.isEmpty { diagnostics.mentionedVariables = root.mentionedVariables }
         let disabled = try Profiles.apply(activeProfiles, to: &root, asked: profiles, &diagnostics)
         if let hint = try Edition.apply(to: &root, files: search) {
             diagnostics.warn(hint, at: Place(file: first.name), cause: .hint)

@@ -105,6 +105,12 @@ struct Diagnostics {
     var optionalFiles: Set<String> = []
     /// The variables that env files provide for interpolation.
     var fileVariables: Set<String> = []
+    /// The variables that lines of env files use.
+    var variablesInLines: Set<String> = []
+    /// Maps each of ``StoredVariables/untrusted``, and each line of an env file that uses one, to its stored variable.
+    var untrustedVariables: [String: String] = [:]
+    /// The variables that the compose files may use, in any profile. Empty unless the stack has stored ones.
+    var mentionedVariables: Set<String> = []
     /// See ``StackPlan/unsetInLines``.
     var unsetInLines: [Place: [String]] = [:]
     /// The lines of env files that use an unset variable, by the variable that they set.

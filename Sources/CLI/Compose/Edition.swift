@@ -9,17 +9,32 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
     enum Rule {
         /// A key that neither Compose nor this project has is an error instead of a warning.
         case refusesMisspeltKeys
+        /// A scheduled run has three attempts: see ``ScheduledAttempts``.
+        case limitsScheduledAttempts
         /// If no file is given, those of `COMPOSE_FILE` are read, or else the usual one with its override file.
         case readsWholeProject
         /// ``SetUpServices`` are complete when they exit with 0.
         case completesSetUpServices
+        /// Replicas, global services and jobs wait for the backups that another cluster has made of their volumes.
+        case awaitsBackups
+        /// `--on-failure` is `rollback`.
+        case rollsBackFailures
+        /// Services with a route, a published port or several replicas get the ``WebDefaults``.
+        case guardsWebServices
+        /// Routes to HTTP/1 tasks have `compress`, unless they are translated from a proxy's settings.
+        case compressesResponses
     }
 
     static let key = "x-swarm-edition"
 
     var rules: Set<Rule> {
         switch self {
-        case .year2027: [.refusesMisspeltKeys, .readsWholeProject, .completesSetUpServices]
+        case .year2027:
+            [
+                .awaitsBackups, .refusesMisspeltKeys, .limitsScheduledAttempts, .readsWholeProject,
+                .completesSetUpServices,
+                .guardsWebServices, .rollsBackFailures, .compressesResponses,
+            ]
         }
     }
 
@@ -55,6 +70,7 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
         let rules: Set<Rule> = (try? stated(in: Field(root: root)))?.rules ?? []
         var cases: [String] = []
         if let unread = files.unread { cases.append("\(unread) is not read (-c names the files)") }
+        if rules.contains(.limitsScheduledAttempts) { ScheduledAttempts.limit(in: &root) }
         let setUp = SetUpServices(in: root)
         if rules.contains(.completesSetUpServices) {
             try setUp.complete(in: &root)

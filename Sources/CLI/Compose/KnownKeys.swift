@@ -156,7 +156,7 @@ enum KnownKeys {
         "x-pre-deploy": ["command", "entrypoint", "environment", "image", "timeout"],
         "x-readiness": ["exec", "http", "interval", "retries", "start_period", "tcp", "timeout"],
         "x-readiness.http": ["headers", "path", "port", "status"],
-        "x-schedule": ["concurrency", "cron", "history", "timezone"],
+        "x-schedule": ["concurrency", "cron", "history", "timeout", "timezone"],
     ]
 }
 

@@ -3,6 +3,9 @@ enum ComposeLimits {
     /// The length of a Traefik rule, and the nesting of its parentheses.
     static let traefikRuleCharacters = 4_096
     static let traefikRuleDepth = 8
+    /// The `*` and `+`, and the `?` and `|`, in the pattern of a redirect.
+    static let redirectRepetitions = 3
+    static let redirectChoices = 8
     /// Size of a compose file, and of each file that it names.
     static let fileBytes = 4 << 20
     /// Compose files per stack, counting `include` and `extends`; also YAML documents per file.
@@ -35,6 +38,10 @@ enum ComposeLimits {
     static let nestedVariables = 16
     /// Hexadecimal digits of a content's hash in an object's name.
     static let versionDigits = 8
+    /// The part of a folder's path in the name of its volume. Another value would lead to other volumes.
+    static let folderNameCharacters = 48
+    /// The most names in the path of a folder that a node is asked to create.
+    static let createdFolderDepth = 64
     /// Ports per service, with ranges expanded.
     static let servicePorts = 4096
     /// The kernel's maximum CPU time per period.

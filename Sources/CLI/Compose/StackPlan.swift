@@ -20,6 +20,8 @@ public struct StackPlan: Hashable, Sendable {
     public var volumeMoves: [VolumeMove]
     /// Whether the files say `services: {}`, so that pruning may remove all services.
     public var hasNoServicesOnPurpose = false
+    /// Whether a failed deployment is rolled back unless the command says otherwise.
+    public var rollsBack = false
     public var nameSource = StackNameSource.argument
     /// The path of the files' folder if the stack has its name, whatever the name's source.
     public var folder: String?
@@ -30,6 +32,8 @@ public struct StackPlan: Hashable, Sendable {
     public var optionalFiles: Set<String> = []
     /// The variables that env files provide for interpolation, except for encrypted ones.
     public var clearVariables: Set<String> = []
+    /// The stored variables whose values the compose files do not spell out.
+    public var storedSecrets: [String: String] = [:]
     /// The unset variables that each line of an env file uses. No message may show them: see ``MissingValue/Cause``.
     public var unsetInLines: [Place: [String]] = [:]
     public var nearMisses: [NearMiss] = []
@@ -49,6 +53,10 @@ public struct RelativeBind: Hashable, Sendable {
     public var path: String
     /// ``path`` for messages.
     public var shownPath: String
+    /// ``path`` relative to the project's folder.
+    var writtenPath: String
+    /// The name of the volume that ``DataFolders`` may choose for it.
+    var volume: String
     /// Whether the file says `rw` or `read_only: false`.
     public var asksToWrite: Bool
     public var place: Place
@@ -94,9 +102,12 @@ public enum StackLabels {
     public static let dependencies = ServiceSpec.dependenciesLabel
     /// On a service: ``StackPlan/folder``. Not a Docker label.
     public static let folder = ServiceSpec.folderLabel
-    /// On a service and its containers: the settings that hold values of encrypted files, separated by commas. Not a
-    /// Docker label.
+    /// On a service and its containers: the settings that hold values of encrypted files or stored variables,
+    /// separated by commas. Not a Docker label.
     public static let encrypted = ServiceSpec.encryptedLabel
+    /// On a service: each ``VariableTemplate`` of its environment, in JSON, for the dashboard's editor. Not a Docker label.
+    /// The word "secret" hides it from viewers.
+    public static let templates = "swarm.stack.secret-templates"
     /// On a secret or config with an explicit name: the first digits of its content's hash, because a secret's content
     /// cannot be read back. Also on one whose name has a salted hash, to show that a deployment has made it. Not a
     /// Docker label.
@@ -120,10 +131,14 @@ public struct ServicePlan: Hashable, Sendable {
     public var build: BuildDefinition?
     /// Whether the file sets the endpoint mode. If not, an existing service keeps its mode.
     public var choosesEndpointMode = false
-    /// Whether the file has a `monitor` period for updates. The first deployment is then watched too.
+    /// Whether the file has a `monitor` period for updates. The first deployment is then watched strictly.
     public var setsMonitor = false
+    /// The values of the stored variables that it uses.
+    public var storedValues: [String] = []
     /// Sorted by target.
     public var relativeBinds: [RelativeBind] = []
+    /// The targets of the binds whose missing source is created: those of the short syntax that the stack writes to.
+    public var createdBinds: Set<String> = []
     /// Set if `container_name` has added an alias in any of the networks.
     public var containerName: ContainerAlias?
 }

@@ -1,6 +1,7 @@
 import AccessSchema
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 import SwarmCommands
 

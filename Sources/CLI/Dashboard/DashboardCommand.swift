@@ -1,5 +1,6 @@
 package import ArgumentParser
 import DockerSchema
+import StackClient
 package import SwarmClient
 package import SwarmCommands
 

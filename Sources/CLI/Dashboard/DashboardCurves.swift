@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import FoundationEssentials
+import StackClient
 import SwarmClient
 import SwarmCommands
 

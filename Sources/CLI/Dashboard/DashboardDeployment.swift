@@ -1,6 +1,6 @@
 import Compose
+import StackClient
 import SwarmClient
-import SwarmCommands
 
 extension EngineClient {
     /// Starts the deployment, which continues if the stream's reader goes away.
@@ -12,7 +12,7 @@ extension EngineClient {
         // A slow reader loses old lines, never the outcome.
         let (lines, continuation) = AsyncThrowingStream.makeStream(
             of: [UInt8].self, bufferingPolicy: .bufferingNewest(DashboardLimits.pieces))
-        let sink = Console.Sink { text in
+        let output = CommandOutput { text in
             for line in text.split(separator: "\n") {
                 continuation.yield(with: Result { try DashboardLine(text: String(line)).bytes })
             }
@@ -20,7 +20,7 @@ extension EngineClient {
         // The task is never cancelled. It ends anyway, because the deployment's waits have a timeout.
         Task {
             do {
-                try await Console.$sink.withValue(sink) { try await run(draft, plan) }
+                try await run(draft, plan, output: output)
                 continuation.yield(Array("{\"done\":true}\n".utf8))
             } catch {
                 continuation.yield(with: Result { try DashboardLine(problem: CommandFailure.text(of: error)).bytes })

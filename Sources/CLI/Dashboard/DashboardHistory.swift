@@ -2,6 +2,7 @@ import AccessSchema
 import ArgumentParser
 import DockerSchema
 import SourceSchema
+import StackClient
 import SwarmClient
 import SwarmCommands
 
@@ -24,13 +25,21 @@ struct DashboardHistory: Codable, Hashable {
         var failed: [String]
     }
 
+    struct Deployment: Codable, Hashable {
+        var view: DeploymentView
+        /// As `stack status` words it.
+        var state: String
+    }
+
     /// Newest first.
     var revisions: [Revision]
     var source: SourceView?
     var previews: [SourceView]
-    /// The running or last deployment, and its state as `stack status` words it.
-    var deployment: DeploymentView?
-    var deploymentState: String?
+    /// Newest first, and the ID of the running or last one.
+    var deployments: [Deployment] = []
+    var presentDeployment: String?
+    /// Nil if the daemon is too old for it.
+    var maintenance: Docker.MaintenanceState?
     /// The URLs at which the front door serves the stack.
     var addresses: [String] = []
     /// One line for each service that differs from the deployed commit.
@@ -85,6 +94,7 @@ enum DashboardStackAction: Hashable {
     case rollBack(to: UInt64)
     case remove, pause, resume, retry
     case approve(commit: String), cancel(deployment: String), repeatPlan(deployment: String)
+    case beginMaintenance(page: String?, allow: [String]?), endMaintenance
 }
 
 extension EngineClient {
@@ -116,9 +126,10 @@ extension EngineClient {
             try await get(["stacks", name, "deployments"], as: [DeploymentView].self)
         }
         if let deployments, !deployments.isEmpty {
-            history.deployment = deployments.present
-            history.deploymentState = DeploymentText.state(of: deployments.present)
+            history.deployments = deployments.map { .init(view: $0, state: DeploymentText.state(of: $0)) }
+            history.presentDeployment = deployments.present.ID
         }
+        history.maintenance = try await unlessMissing { try await maintenance(ofStack: name) }
         return history
     }
 
@@ -129,7 +140,7 @@ extension EngineClient {
         return try await unlessMissing { try await get(["whoami"], as: AccessJSON.Identity.self) } ?? administrator
     }
 
-    private func unlessMissing<Value>(_ request: () async throws -> Value) async throws -> Value? {
+    func unlessMissing<Value>(_ request: () async throws -> Value) async throws -> Value? {
         do { return try await request() } catch let failure as CommandFailure where failure.httpStatus == 404 {
             return nil
         }
@@ -138,7 +149,7 @@ extension EngineClient {
     func perform(_ action: DashboardStackAction, onStack name: String) async throws {
         switch action {
         case .rollBack(let number):
-            try await checkWriters(ofStack: name, returningTo: number, try WaitOptions.parse([]))
+            try await checkWriters(ofStack: name, returningTo: number, Waiting())
             _ = try await rollBackStack(name, to: number)
         case .remove:
             // A browser that stops waiting must not leave half a stack. The removal's waits have a timeout.
@@ -149,6 +160,12 @@ extension EngineClient {
         case .approve(let commit): try await send("POST", ["stacks", name, "source", "approve"], [("commit", commit)])
         case .cancel(let id): try await send("POST", ["stacks", name, "deployments", id, "cancel"])
         case .repeatPlan(let id): try await send("POST", ["stacks", name, "deployments", id, "retry"])
+        case .beginMaintenance(let page, let allow):
+            try await beginMaintenance(ofStack: name, page: page, allow: allow)
+            try await awaitEntryNodes()
+        case .endMaintenance:
+            try await endMaintenance(ofStack: name)
+            try await awaitEntryNodes()
         }
     }
 }

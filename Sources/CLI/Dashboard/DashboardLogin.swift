@@ -1,6 +1,7 @@
 import Compose
 import Glibc
 import LinuxSystem
+import StackClient
 import SwarmClient
 import SwarmCommands
 

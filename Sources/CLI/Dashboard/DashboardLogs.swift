@@ -79,7 +79,7 @@ private struct LogNames {
         }
         let text = LogNames.text(record.text[...])
         if record.isNotice { return DashboardLine(text: text) }
-        let task = await name("tasks", record.task) { TaskListing.place($0) }
+        let task = await name("tasks", record.task) { (task: Docker.Task) in task.place }
         let node = await name("nodes", record.node) { (node: Docker.Node) in node.Description?.Hostname }
         return DashboardLine(
             time: record.time, task: task, node: node, isError: record.stream == 2 ? true : nil, text: text)

@@ -3,6 +3,7 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 import SwarmCommands
 

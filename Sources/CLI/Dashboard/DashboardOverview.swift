@@ -2,6 +2,8 @@ import AccessSchema
 import ClusterModel
 import DockerSchema
 import Primitives
+import StackClient
+import SwarmClient
 import SwarmCommands
 
 /// The cluster as the page shows it: rows of text, keyed by the field names of the listings. Pure.
@@ -13,6 +15,8 @@ struct DashboardOverview: Codable, Hashable {
     /// Failures first.
     var troubles: [ClusterTrouble]
     var advice: [Docker.ClusterAdvice]
+    /// The names of stacks.
+    var inMaintenance: [String]
     /// The IDs of the nodes in the picture, if the cluster has too many tasks to show all.
     var pictured: [String]?
     /// Whether the dashboard has a login, so that users can log out.
@@ -31,12 +35,12 @@ struct DashboardOverview: Codable, Hashable {
             return row
         }.sorted { ($0["Hostname"] ?? "", $0["ID"] ?? "") < ($1["Hostname"] ?? "", $1["ID"] ?? "") }
         let used = DashboardOverview.byKey("Name", usage.services(by: .name))
-        let (found, atRisk) = (survey.troubles, survey.servicesAtRisk)
+        let found = survey.troubles
         troubles = found
         advice = survey.advice
+        inMaintenance = survey.stacksInMaintenance
         self.services = services.map { service in
-            var row = DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, output)
-            if atRisk.contains(service.Spec.Name ?? "") { row["AtRisk"] = "yes" }
+            let row = DashboardOverview.row(of: service, ended: ended[service.ID] ?? 0, output)
             return row.merging(used[service.Spec.Name ?? ""] ?? [:]) { own, _ in own }
         }.sorted { ($0["Stack"] ?? "", $0["Name"] ?? "") < ($1["Stack"] ?? "", $1["Name"] ?? "") }
         gaps = usage.gaps
@@ -69,7 +73,7 @@ struct DashboardOverview: Codable, Hashable {
         row["UpdateState"] = service.UpdateStatus?.State
         row["UpdateMessage"] = service.UpdateStatus?.Message
         row["Former"] = service.PreviousSpec.map {
-            TaskListing.withoutDigest($0.TaskTemplate?.ContainerSpec?.Image ?? "")
+            ImageText.withoutDigest($0.TaskTemplate?.ContainerSpec?.Image ?? "")
         }
         row["Pace"] = service.paceOfUpdates
         if service.isTestingCanary { row["Canary"] = "yes" }
@@ -130,7 +134,7 @@ struct DashboardService: Codable, Hashable {
         }
         self.tasks = TaskListing.rows(of: tasks, nodes: nodes, now: now, output).map { row in
             var row = row
-            row["Image"] = row["Image"].map(TaskListing.withoutDigest)
+            row["Image"] = row["Image"].map(ImageText.withoutDigest)
             row["Note"] = notes[row["ID"] ?? ""] ?? nil
             if !current.contains(row["ID"] ?? "") { row["Outdated"] = "yes" }
             return row

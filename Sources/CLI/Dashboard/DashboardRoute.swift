@@ -1,6 +1,7 @@
 import DashboardPage
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmCommands
 
 /// The dashboard's routes. They expose only the parts of the API that the page needs.
@@ -17,6 +18,9 @@ enum DashboardRoute: Hashable {
     case objects(DashboardKind)
     case stack(name: String), preview(StackDraft), deploy(StackDraft)
     case sources, history(stack: String), stackAction(String, DashboardStackAction)
+    case data(stack: String), backups(stack: String), backUp(DashboardBackup)
+    /// A nil value removes the variable.
+    case variables(stack: String), setVariable(stack: String, name: String, value: String?)
     case change(DashboardChange)
     case logIn(password: String), redeem(ticket: String), logOut
 
@@ -30,6 +34,10 @@ enum DashboardRoute: Hashable {
         var revision: UInt64?
         var commit: String?
         var deployment: String?
+        var page: String?
+        var allow: [String]?
+        var variable: String?
+        var value: String?
     }
 
     /// Returns nil for an unknown route, or an invalid query or body.
@@ -67,6 +75,9 @@ enum DashboardRoute: Hashable {
         case (1, "stack", _): return query["name"].map { .stack(name: $0) }
         case (1, "sources", _): return .sources
         case (1, "history", _): return query["name"].flatMap { $0.isEmpty ? nil : .history(stack: $0) }
+        case (1, "data", _): return query["name"].map { .data(stack: $0) }
+        case (1, "backups", _): return query["name"].map { .backups(stack: $0) }
+        case (1, "variables", _): return query["name"].map { .variables(stack: $0) }
         case (1, let name, _): return DashboardFile(name).map { .file($0) }
         case (2, "services", let id): return .service(id)
         case (2, "objects", let kind): return DashboardKind(rawValue: kind).map { .objects($0) }
@@ -87,6 +98,7 @@ enum DashboardRoute: Hashable {
                 login.ticket.map { .redeem(ticket: $0) } ?? login.password.map { .logIn(password: $0) }
             }
         case ["logout"]: .logOut
+        case ["backups"]: (try? DockerJSON.decode(DashboardBackup.self, from: body)).map { .backUp($0) }
         case ["stack", "preview"]: (try? DockerJSON.decode(StackDraft.self, from: body)).map { .preview($0) }
         case ["stack", "deploy"]: (try? DockerJSON.decode(StackDraft.self, from: body)).map { .deploy($0) }
         case _ where words.count == 2 && words[0] == "stack": action(words[1], body)
@@ -106,6 +118,10 @@ enum DashboardRoute: Hashable {
             return .stackAction(wish.name, wish.deployment.map { .repeatPlan(deployment: $0) } ?? .retry)
         case ("approve", nil): return wish.commit.map { .stackAction(wish.name, .approve(commit: $0)) }
         case ("cancel", nil): return wish.deployment.map { .stackAction(wish.name, .cancel(deployment: $0)) }
+        case ("maintain", nil): return .stackAction(wish.name, .beginMaintenance(page: wish.page, allow: wish.allow))
+        case ("reopen", nil): return .stackAction(wish.name, .endMaintenance)
+        case ("set", nil) where wish.value != nil, ("unset", nil) where wish.value == nil:
+            return wish.variable.map { .setVariable(stack: wish.name, name: $0, value: wish.value) }
         default: return nil
         }
     }

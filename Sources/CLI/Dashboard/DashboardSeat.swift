@@ -1,5 +1,6 @@
 import AccessSchema
 import FoundationEssentials
+import StackClient
 import SwarmClient
 import SwarmCommands
 

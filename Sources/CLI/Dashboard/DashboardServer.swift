@@ -5,6 +5,8 @@ import NIOHTTP1
 import NIOPosix
 import NIOSSL
 import Primitives
+import SourceSchema
+import StackClient
 import SwarmClient
 import SwarmCommands
 import Synchronization
@@ -160,9 +162,22 @@ final class DashboardServer: Sendable {
         case .deploy(let draft): return .lines(try await engine.deploy(draft))
         case .sources: return try .json(try await engine.sources())
         case .history(let name): return try .json(try await engine.history(ofStack: name))
+        case .data(let name): return try .json(try await engine.data(ofStack: name, .size))
+        case .backups(let name): return try .json(try await engine.backups(ofStack: name))
+        case .backUp(let wish): return try .json(try await engine.backUp(wish))
+        case .variables(let name): return try .json(try await engine.variableList(ofStack: name))
+        case .setVariable(let stack, let name, let value):
+            guard let value else {
+                return try .json(try await engine.changeVariables(ofStack: stack, removing: [name]))
+            }
+            return try .json(try await engine.changeVariables(ofStack: stack, setting: [name: value]))
         case .stackAction(let name, let action):
-            try await engine.perform(action, onStack: name)
-            return try .json([String]())
+            let warnings = Mutex<[String]>([])
+            var noting = engine
+            noting.output.onWarning = { text in warnings.withLock { $0.append(text) } }
+            try await noting.perform(action, onStack: name)
+            let texts: [String] = warnings.withLock { $0 }
+            return try .json(texts)
         case .logOut:
             access.withLock { $0.logOut(caller) }
             return .text("", .ok)

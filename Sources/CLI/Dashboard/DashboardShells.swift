@@ -1,6 +1,7 @@
 import DockerSchema
 import NIOCore
 import NIOWebSocket
+import StackClient
 import SwarmClient
 import Synchronization
 

@@ -65,7 +65,7 @@ extension EngineClient {
         // An update's state is empty until the next update begins.
         let new = attributes.filter { $0.key.hasSuffix(".new") && !$0.value.isEmpty }.sorted { $0.key < $1.key }
         let changes = new.map { key, value in
-            " \(key.dropLast(4))=\(key == "image.new" ? TaskListing.withoutDigest(value) : value)"
+            " \(key.dropLast(4))=\(key == "image.new" ? ImageText.withoutDigest(value) : value)"
         }
         let state = attributes["state"].map { " \($0)" } ?? ""
         return "\(event.`Type`) \(event.Action) \(name)\(state)\(changes.joined())"

@@ -1,4 +1,6 @@
 import DockerSchema
+import StackClient
+import SwarmClient
 import SwarmCommands
 
 /// A task as a box in the picture of the cluster. It is small, because the page asks for thousands. Pure.
@@ -30,8 +32,8 @@ struct DashboardTask: Codable, Hashable {
         (id, service, node) = (task.ID, task.ServiceID ?? "", task.NodeID)
         self.stack = stack
         // The name of a global service's task ends with its node's ID, which its column already tells.
-        name = task.Slot == nil ? String(TaskListing.place(task).prefix { $0 != "." }) : TaskListing.place(task)
-        image = TaskListing.withoutDigest(task.Spec.ContainerSpec?.Image ?? "")
+        name = task.Slot == nil ? String(task.place.prefix { $0 != "." }) : task.place
+        image = ImageText.withoutDigest(task.Spec.ContainerSpec?.Image ?? "")
         state = status.State
         if state == "running", !task.isRunningAndReady { state = "not ready" }
         if status.State == "running", status.ContainerStatus?.Health == "unhealthy" { state = "unhealthy" }

@@ -62,7 +62,7 @@ struct TaskShell: Sendable {
         _ size: ShellSize, onStart: (Terminal) -> Void, output: (ByteBuffer) async throws -> Void
     ) async throws -> Int32 {
         let task = try await engine.get(["tasks", taskID], as: Docker.Task.self)
-        let name = TaskListing.place(task)
+        let name = task.place
         guard task.Status.State == "running", let container = task.Status.ContainerStatus?.ContainerID else {
             throw CommandFailure("task \(name) is not running (its state is \(task.Status.State)): choose another task")
         }

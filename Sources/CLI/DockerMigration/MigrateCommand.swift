@@ -2,6 +2,7 @@ package import ArgumentParser
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import StackClient
 import SwarmClient
 import SwarmCommands
 

@@ -4,6 +4,7 @@ import DockerSchema
 import FoundationEssentials
 import Glibc
 import NIOCore
+import StackClient
 import SwarmClient
 import SwarmCommands
 

@@ -1,4 +1,5 @@
 import DockerSchema
+import StackClient
 import SwarmClient
 import SwarmCommands
 

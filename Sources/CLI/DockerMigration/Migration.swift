@@ -1,5 +1,6 @@
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 import SwarmCommands
 

@@ -1,5 +1,6 @@
 import Compose
 import DockerSchema
+import StackClient
 import SwarmCommands
 
 /// A snapshot of one side of a migration: Docker's swarm, or this cluster.

@@ -2,6 +2,7 @@ import Archives
 import AsyncHTTPClient
 import DockerSchema
 import NIOCore
+import StackClient
 import SwarmClient
 import SwarmCommands
 import Synchronization

@@ -5,6 +5,7 @@ import FoundationEssentials
 import Glibc
 import LinuxSystem
 import Primitives
+import StackClient
 import SwarmClient
 import SwarmCommands
 

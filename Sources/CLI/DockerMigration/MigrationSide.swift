@@ -1,5 +1,6 @@
 import ClusterModel
 import DockerSchema
+import StackClient
 import SwarmClient
 import SwarmCommands
 

@@ -85,7 +85,7 @@ package struct ClusterUpgrade {
         return affected.contains { !$0.findings.isEmpty }
     }
 
-    private static func checkMajority(restarting node: UpgradeNode, among nodes: [UpgradeNode]) throws {
+    static func checkMajority(restarting node: UpgradeNode, among nodes: [UpgradeNode]) throws {
         guard let danger = UpgradePlan.danger(ofRestarting: node, among: nodes) else { return }
         throw CommandFailure("\(danger). Bring that manager back or demote it, and run this command again")
     }
@@ -161,14 +161,7 @@ package struct ClusterUpgrade {
         return try await MachineWait.until(timeout + steady) {
             let process = try await machine.outcome(of: script)
             guard process.status == 0 else { return "the new swarmd does not run" }
-            guard let swarm = try await machine.swarmInfo() else { return "swarmd does not answer" }
-            if swarm.LocalNodeState == "locked", let key {
-                let unlocking = try await machine.outcome(of: MachineScripts.swarmctl(["unlock"], input: key))
-                return unlocking.status == 0 ? "it was locked until now" : "it is locked: \(unlocking.lastWords)"
-            }
-            guard swarm.LocalNodeState == "active", swarm.Error.isEmpty else {
-                return swarm.Error.isEmpty ? "its state is \(swarm.LocalNodeState)" : swarm.Error
-            }
+            if let absence = try await machine.absence(unlockKey: key) { return absence }
             if seen?.process != process.output { seen = (process.output, .now) }
             guard let since = seen?.since, ContinuousClock.now - since >= steady else {
                 return "swarmd keeps restarting"

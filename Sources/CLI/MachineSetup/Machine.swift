@@ -58,6 +58,19 @@ package struct Machine: Sendable {
         return try DockerJSON.decode(Docker.Info.self, answer: Array(outcome.output.utf8)).Swarm
     }
 
+    /// Unlocks the daemon if necessary. Returns why it is not a working member; nil if it is.
+    func absence(unlockKey key: String?) async throws -> String? {
+        guard let swarm = try await swarmInfo() else { return "swarmd does not answer" }
+        if swarm.LocalNodeState == "locked", let key {
+            let unlocking = try await outcome(of: MachineScripts.swarmctl(["unlock"], input: key))
+            return unlocking.status == 0 ? "it was locked until now" : "it is locked: \(unlocking.lastWords)"
+        }
+        guard swarm.LocalNodeState == "active", swarm.Error.isEmpty else {
+            return swarm.Error.isEmpty ? "its state is \(swarm.LocalNodeState)" : swarm.Error
+        }
+        return nil
+    }
+
     /// The cluster's nodes as this manager sees them; nil if it cannot tell now.
     package func nodes() async throws -> [Docker.Node]? {
         let outcome = try await outcome(of: "ids=$(swarmctl node ls -q); swarmctl node inspect $ids")
@@ -201,11 +214,11 @@ extension [Machine] {
     }
 }
 
-enum MachineWait {
+package enum MachineWait {
     /// Repeats `obstacle` until it returns nil.
     ///
     /// - Returns: the last obstacle, after the timeout.
-    static func until(_ timeout: Duration, _ obstacle: () async throws -> String?) async throws -> String? {
+    package static func until(_ timeout: Duration, _ obstacle: () async throws -> String?) async throws -> String? {
         let deadline = ContinuousClock.now + timeout
         while let found = try await obstacle() {
             if ContinuousClock.now >= deadline { return found }

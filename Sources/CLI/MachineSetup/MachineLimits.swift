@@ -1,4 +1,4 @@
-/// Limits of `init MACHINE…`, `node add` and `upgrade`.
+/// Limits of `init MACHINE…`, `node add`, `node reboot` and `upgrade`.
 package enum MachineLimits {
     /// Machines that are worked on at once.
     static let parallelMachines = 8
@@ -19,6 +19,12 @@ package enum MachineLimits {
     static let pollMilliseconds = 250
     /// An upgraded daemon must keep its process for this long, so that a crash loop does not count as a return.
     static let steadySeconds = 2
+    /// After a reboot, the services must serve for this long.
+    package static let servingSeconds = 3
+    /// A rebooting machine counts as gone after this long without an answer.
+    static let silenceSeconds = 15
+    /// Pause between logins to a rebooting machine. `ufw limit` blocks the sixth connection within 30 s.
+    static let loginRetrySeconds = 7
     /// Room for a package's files. They are on the disk twice during an installation.
     static let unpackedBytes: Int64 = 250_000_000
     static let outputBytes = 64 << 20

@@ -6,17 +6,28 @@ package import SwarmClient
 package enum MachineLogin {
     /// - Parameter advice: follows the reason of a failed login.
     package static func open(_ destinations: [SSHDestination], advice: String = "") async throws -> [Machine] {
-        try await BlockingIO.run {
-            var password: String?
+        var password: String?
+        return try await open(destinations, advice: advice, password: &password)
+    }
+
+    /// - Parameter known: the password for sudo, which is kept for later logins.
+    static func open(_ destinations: [SSHDestination], advice: String = "", password known: inout String?) async throws
+        -> [Machine]
+    {
+        let (machines, last): ([Machine], String?) = try await BlockingIO.run { [known] in
+            var password = known
             let command = UUID().uuidString
-            return try destinations.map { destination in
+            let machines: [Machine] = try destinations.map { destination in
                 do { return try open(destination, for: command, password: &password) } catch {
                     var failure = CommandFailure(error, on: destination.name)
                     failure.message += "\nNothing was changed" + (failure.status == .unreachable ? advice : "")
                     throw failure
                 }
             }
+            return (machines, password)
         }
+        known = last
+        return machines
     }
 
     /// - Parameter password: the last one that the user gave for sudo. It is tried first.

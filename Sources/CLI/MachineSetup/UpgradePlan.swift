@@ -3,7 +3,7 @@ package import DockerSchema
 
 /// A node as an upgrade sees it. Pure.
 package struct UpgradeNode: Hashable, Sendable {
-    var id: String
+    package var id: String
     package var name: String
     var version: String
     var isManager = false
@@ -25,7 +25,7 @@ extension UpgradeNode {
         }
     }
 
-    var role: String { isLeader ? "leader" : isManager ? "manager" : "worker" }
+    package var role: String { isLeader ? "leader" : isManager ? "manager" : "worker" }
 }
 
 /// The decisions of an upgrade. Pure.
@@ -65,11 +65,11 @@ package enum UpgradePlan {
     }
 
     /// The condition that an upgraded node still lacks in the managers' list; nil if it is back.
-    static func absence(of id: String, version: String, among nodes: [UpgradeNode]) -> String? {
+    package static func absence(of id: String, version: String?, among nodes: [UpgradeNode]) -> String? {
         guard nodes.contains(where: \.isLeader) else { return "the managers have no leader" }
         guard let node = nodes.first(where: { $0.id == id }) else { return "the managers do not list it" }
         if let trouble = node.trouble { return "it is \(trouble)" }
-        return node.version == version ? nil : "the managers still list it with \(node.version)"
+        return version == nil || node.version == version ? nil : "the managers still list it with \(node.version)"
     }
 
     package static func restoring(_ backup: String, keyFile: String) -> String {

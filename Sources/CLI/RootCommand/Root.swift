@@ -3,6 +3,7 @@ import ClusterModel
 import Dashboard
 import DockerMigration
 import Glibc
+import StackClient
 import SwarmClient
 import SwarmCommands
 

@@ -31,8 +31,8 @@ package struct CommandFailure: Error, Hashable, CustomStringConvertible {
     package var missingServices: [String] = []
     /// Whether another command has overwritten this one's change, so that a rollback would undo the other's work.
     package var isOvertaken = false
-    /// Whether a failed deployment could not write its rollback.
-    package var isRollbackDue = false
+    /// Whether a task waits for the user's choice of its data, which the message offers.
+    package var awaitsChoice = false
     /// Whether the client has lost touch with a deployment that the leader may still execute.
     package var isLeftToLeader = false
     /// Set if the daemon went away.

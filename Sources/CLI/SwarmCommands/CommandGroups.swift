@@ -10,7 +10,7 @@ extension CommandGroup {
                 subcommands: [
                     InitCommand.self, JoinCommand.self, LeaveCommand.self, TokenCommand.self, NodeCommand.self,
                     UpdateCommand.self, dashboard, EventsCommand.self, AuthorityCommand.self,
-                    UnlockCommand.self, UnlockKeyCommand.self, BackupCommand.self, RestoreCommand.self,
+                    UnlockCommand.self, UnlockKeyCommand.self, BackupCommand.self, RestoreCommand.self, KitCommand.self,
                     RecoverCommand.self, UpgradeCommand.self, migrate, UserCommand.self, WhoAmICommand.self,
                     AuditCommand.self, StatusCommand.self, NotifyCommand.self,
                 ]),

@@ -75,6 +75,15 @@ private struct ChangeReview {
         let confinement = Confinement(of: try ownStack(of: object), in: tables)
         var found: [PolicyRefusal] = []
         switch (object, former) {
+        // A command is like an exec: its job copies the service, whoever has written that.
+        case (.service(let job), nil) where job.isCommand:
+            guard confinement.mayEnter(job.spec) else {
+                throw refusal(
+                    object,
+                    "its service has rights that the stack's deployers could not give it: `swarmctl service update --force "
+                        + "\(job.spec.labels[CommandLease.label] ?? "")` confines it, or names the exceptions that it lacks"
+                )
+            }
         case (.service(let service), _):
             let stored = tables.services[service.id]
             if stored?.spec.name != service.spec.name {
@@ -99,7 +108,7 @@ private struct ChangeReview {
             break
         case (.stack(let record), _)
         where record.policy == tables.stacks[record.id]?.policy && record.source == tables.stacks[record.id]?.source:
-            break
+            found = confinement.refusals(ofMaintenance: record.maintenance)
         default: throw refusal(object, "only administrators make this change")
         }
         if !found.isEmpty { throw Inadmissible(stack: confinement.stack, refusals: found) }
@@ -120,11 +129,14 @@ private struct ChangeReview {
     func checkLimits(after changes: [Change]) throws(Inadmissible) {
         var written: [ServiceSpec] = []
         var replaced: Set<ServiceID> = []
+        // Commands count against each other, but never hold up a deployment.
+        var countsCommands = false
         for change in changes {
             switch change {
             case .create(.service(let service)), .update(.service(let service), _):
                 written.append(service.spec)
                 replaced.insert(service.id)
+                countsCommands = countsCommands || service.isCommand
             case .delete(.service(let id), _): replaced.insert(id)
             default: break
             }
@@ -132,7 +144,7 @@ private struct ChangeReview {
         for stack in Set(written.compactMap(\.stack)).sorted() {
             var (before, after) = ([ServiceSpec](), written.filter { $0.stack == stack })
             tables.services.forEachUnordered { service in
-                guard service.spec.stack == stack else { return }
+                guard service.spec.stack == stack, countsCommands || !service.isCommand else { return }
                 before.append(service.spec)
                 if !replaced.contains(service.id) { after.append(service.spec) }
             }
@@ -172,7 +184,7 @@ private struct ChangeReview {
             case .service(let id): tables.services[id]?.spec.stack
             case .deployment(let id): tables.deployments[id]?.stack
             }
-        case .cluster, .node, .certificate, .user, .audit, .volume: nil
+        case .cluster, .node, .certificate, .user, .audit, .volume, .history: nil
         }
     }
 
@@ -191,6 +203,7 @@ private struct ChangeReview {
             case .cluster: "cluster"
             case .user: "user"
             case .audit: "audit log"
+            case .history: "history of problems"
             case .volume(let volume): "volume \(volume.name)"
             case .deployment(let deployment): "deployment of stack \(deployment.stack)"
             }

@@ -83,6 +83,21 @@ public struct AddressTest: StructMessage {
     }
 }
 
+/// A manager's new `HOST:PORT`, and its earlier ones.
+public struct ManagerMove: StructMessage {
+    public var address: String
+    public var former: [String]
+
+    public init(address: String, former: [String]) { (self.address, self.former) = (address, former) }
+
+    public static let blank = ManagerMove(address: "", former: [])
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "address", &address)
+        try coder.list(2, "former", &former)
+    }
+}
+
 /// The credentials and settings that an admitted node needs.
 public struct Admission: StructMessage {
     /// PEM.

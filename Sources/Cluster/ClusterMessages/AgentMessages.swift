@@ -60,6 +60,12 @@ public struct AgentHeartbeat: StructMessage {
     public var conditions: [NodeCondition]?
     /// The number of a ``ManagerMessage/reachQuestion(number:)`` whose round trip has succeeded; 0 if there is none.
     public var reachAnswer: UInt64 = 0
+    /// The answer to ``ManagerMessage/paths(_:)``.
+    public var paths: PathInquiry?
+    /// Whether the machine is about to shut down. The leader answers with ``ManagerMessage/handover(awaited:)``.
+    public var asksForHandover = false
+    /// Nil if unchanged since the last report of this session.
+    public var backups: NodeBackups?
 
     public init(
         usage: [TaskUsage] = [], volumes: [NodeVolume]? = nil, removedVolumes: [VolumeIdentity] = [],
@@ -88,6 +94,9 @@ public struct AgentHeartbeat: StructMessage {
         try coder.field(30, "reach_answer", &reachAnswer)
         try coder.list(60, "removed_volumes", &removedVolumes)
         try coder.field(61, "routes", &routes)
+        try coder.field(70, "paths", &paths)
+        try coder.field(75, "asks_for_handover", &asksForHandover)
+        try coder.field(80, "backups", &backups)
     }
 }
 
@@ -194,6 +203,14 @@ private struct ReachQuestion: StructMessage {
     mutating func fields(_ coder: inout MessageCoder) throws(MessageError) { try coder.field(1, "number", &number) }
 }
 
+private struct Handover: StructMessage {
+    var awaited: [String]
+
+    static let blank = Handover(awaited: [])
+
+    mutating func fields(_ coder: inout MessageCoder) throws(MessageError) { try coder.list(1, "awaited", &awaited) }
+}
+
 /// A message from a manager to an agent.
 public indirect enum ManagerMessage: ChoiceMessage {
     case assignments(AssignmentMessage)
@@ -203,6 +220,9 @@ public indirect enum ManagerMessage: ChoiceMessage {
     case heartbeatAnswer(time: Timestamp)
     /// Asks the node for a round trip through the overlay. It answers only if that succeeds.
     case reachQuestion(number: UInt64)
+    case paths(PathInquiry)
+    /// The services whose tasks on the node are still being replaced.
+    case handover(awaited: [String])
 
     public func writeCase(to coder: inout MessageCoder) {
         switch self {
@@ -210,6 +230,8 @@ public indirect enum ManagerMessage: ChoiceMessage {
         case .end(let end): coder.write(2, end)
         case .heartbeatAnswer(let time): coder.write(3, LeaderTime(time: time))
         case .reachQuestion(let number): coder.write(9, ReachQuestion(number: number))
+        case .paths(let inquiry): coder.write(10, inquiry)
+        case .handover(let awaited): coder.write(11, Handover(awaited: awaited))
         }
     }
 
@@ -223,6 +245,10 @@ public indirect enum ManagerMessage: ChoiceMessage {
         case 9:
             let question: ReachQuestion = try coder.next("reach_question")
             return .reachQuestion(number: question.number)
+        case 10: return .paths(try coder.next("paths"))
+        case 11:
+            let handover: Handover = try coder.next("handover")
+            return .handover(awaited: handover.awaited)
         default: return nil
         }
     }

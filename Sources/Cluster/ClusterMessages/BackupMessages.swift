@@ -13,6 +13,8 @@ public struct RestoreOrder: Hashable, Sendable {
     public var labels: [String: String]
     /// The volume's node is lost. If this node has a copy of the volume, it keeps that aside.
     public var replacesCopy = false
+    /// The slot that is to find the volume, as in ``NodeVolume/usedBy``; empty keeps the present one.
+    public var usedBy = ""
 
     public init(
         volume: String, repository: BackupRepository, snapshot: String, bytes: UInt64, labels: [String: String]
@@ -35,6 +37,7 @@ extension RestoreOrder: StructMessage {
         try coder.field(4, "bytes", &bytes)
         try coder.map(5, "labels", &labels)
         try coder.field(6, "replaces_copy", &replacesCopy)
+        try coder.field(7, "used_by", &usedBy)
     }
 }
 

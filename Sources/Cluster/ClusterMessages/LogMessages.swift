@@ -15,6 +15,8 @@ public struct LogsRequest: StructMessage {
     public var grep: String?
     /// Number of last matches of each task; nil: all. Not ``tail``, which an older node would apply to all lines.
     public var lastMatches: UInt64?
+    /// Nodes older than 0.7.0 ignore it.
+    public var kept: KeptLogSelection?
 
     public init(
         tasks: [TaskID], stdout: Bool, stderr: Bool, follow: Bool = false, tail: UInt64? = nil,
@@ -43,6 +45,7 @@ public struct LogsRequest: StructMessage {
         try coder.field(7, "until", &until)
         try coder.field(8, "grep", &grep)
         try coder.field(9, "last_matches", &lastMatches)
+        try coder.field(10, "kept", &kept)
     }
 }
 
@@ -62,6 +65,8 @@ public struct LogFrame: StructMessage {
     public var isNotice = false
     /// The notice is about lines that the log had, so the client's request fails at its end.
     public var isLoss = false
+    /// `SERVICE.SLOT` or an image, for a log that ``LogsRequest/kept`` has added.
+    public var keptName = ""
 
     public init(task: TaskID, stream: LogStreamNumber, timestamp: Timestamp, data: [UInt8]) {
         self.task = task
@@ -79,6 +84,7 @@ public struct LogFrame: StructMessage {
         try coder.field(5, "data", &data)
         try coder.field(6, "is_notice", &isNotice)
         try coder.field(7, "is_loss", &isLoss)
+        try coder.field(8, "kept_name", &keptName)
     }
 }
 

@@ -373,6 +373,8 @@ public struct OverlayPeer: Hashable, Sendable {
     public var hasFixedRoute = false
     /// Empty from a leader older than 0.6.0.
     public var hostname = ""
+    /// The node has not returned since the cluster's restore, so it knows none of the nodes that have joined since.
+    public var isUnheard = false
 
     public init(node: NodeID, key: [UInt8], endpoint: String) {
         self.node = node
@@ -392,5 +394,6 @@ extension OverlayPeer: StructMessage {
         try coder.field(5, "is_relay", &isRelay)
         try coder.field(6, "has_fixed_route", &hasFixedRoute)
         try coder.field(7, "hostname", &hostname)
+        try coder.field(8, "is_unheard", &isUnheard)
     }
 }

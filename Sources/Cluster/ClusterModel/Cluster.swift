@@ -29,12 +29,15 @@ public struct Cluster: Hashable, Sendable {
     public var leases: [WriterLease] = []
     /// Repositories for backups, sorted by name.
     public var repositories: [BackupRepository]
+    public var awaited = AwaitedData()
     public var frontDoor = FrontDoor()
     /// Nil until the first invitation.
     public var userAuthority: UserAuthority?
     public var notifications = Notifications()
     /// The ids of the advice that administrators have dismissed, oldest first.
     public var dismissedAdvice: [String] = []
+    public var kit: RecoveryKit?
+    public var recovery: KitRecovery?
 
     public init(
         id: ClusterID, meta: Meta = Meta(), spec: ClusterSpec = ClusterSpec(), authority: Authority = Authority(),
@@ -91,11 +94,17 @@ extension Cluster: StructMessage {
         try coder.field(114, "front_door", &door)
         frontDoor = door ?? .blank
         try coder.list(130, "leases", &leases)
+        var missing = awaited == .blank ? nil : awaited
+        try coder.field(140, "awaited", &missing)
+        awaited = missing ?? .blank
         try coder.field(150, "user_authority", &userAuthority)
         var notified = notifications == .blank ? nil : notifications
         try coder.field(160, "notifications", &notified)
         notifications = notified ?? .blank
         try coder.list(170, "dismissed_advice", &dismissedAdvice)
+        try coder.field(180, "kit", &kit)
+        try coder.field(181, "recovery", &recovery)
+        coder.uses(.recoveryKit, if: kit != nil || recovery != nil)
         coder.uses(.dismissedAdvice, if: !dismissedAdvice.isEmpty)
         coder.uses(.notification, if: notified != nil)
         coder.uses(.standbyLease, if: !leases.isEmpty)

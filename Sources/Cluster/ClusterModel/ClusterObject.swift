@@ -17,6 +17,7 @@ public enum ClusterObject: Hashable, Sendable {
     indirect case audit(AuditRecord)
     indirect case volume(StoredVolume)
     indirect case deployment(StoredDeployment)
+    indirect case history(HistoryEntry)
 
     public var key: ObjectKey {
         switch self {
@@ -34,6 +35,7 @@ public enum ClusterObject: Hashable, Sendable {
         case .audit(let object): .audit(object.id)
         case .volume(let object): .volume(object.id)
         case .deployment(let object): .deployment(object.id)
+        case .history(let object): .history(object.id)
         }
     }
 
@@ -54,6 +56,7 @@ public enum ClusterObject: Hashable, Sendable {
             case .audit(let object): object.meta
             case .volume(let object): object.meta
             case .deployment(let object): object.meta
+            case .history(let object): object.meta
             }
         }
         set {
@@ -100,6 +103,9 @@ public enum ClusterObject: Hashable, Sendable {
             case .deployment(var object):
                 object.meta = newValue
                 self = .deployment(object)
+            case .history(var object):
+                object.meta = newValue
+                self = .history(object)
             }
         }
     }
@@ -122,6 +128,7 @@ extension ClusterObject: ChoiceMessage {
         case .audit(let object): coder.write(84, object)
         case .volume(let object): coder.write(85, object)
         case .deployment(let object): coder.write(86, object)
+        case .history(let object): coder.write(87, object)
         }
     }
 
@@ -141,6 +148,7 @@ extension ClusterObject: ChoiceMessage {
         case 84: .audit(try coder.next("audit"))
         case 85: .volume(try coder.next("volume"))
         case 86: .deployment(try coder.next("deployment"))
+        case 87: .history(try coder.next("history"))
         default: nil
         }
     }
@@ -162,6 +170,7 @@ public enum ObjectKey: Hashable, Sendable {
     case audit(AuditID)
     case volume(VolumeID)
     case deployment(DeploymentID)
+    case history(HistoryID)
 }
 
 extension ObjectKey: ChoiceMessage {
@@ -181,6 +190,7 @@ extension ObjectKey: ChoiceMessage {
         case .audit(let id): coder.write(84, id)
         case .volume(let id): coder.write(85, id)
         case .deployment(let id): coder.write(86, id)
+        case .history(let id): coder.write(87, id)
         }
     }
 
@@ -200,6 +210,7 @@ extension ObjectKey: ChoiceMessage {
         case 84: .audit(try coder.next("audit"))
         case 85: .volume(try coder.next("volume"))
         case 86: .deployment(try coder.next("deployment"))
+        case 87: .history(try coder.next("history"))
         default: nil
         }
     }

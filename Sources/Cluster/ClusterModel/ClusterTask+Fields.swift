@@ -33,10 +33,13 @@ extension ClusterTask {
         @usableFromInline var genericResources: [GenericResource] = []
         @usableFromInline var logins: [RegistryLogin] = []
         @usableFromInline var volumeBindings: [VolumeBinding] = []
+        @usableFromInline var createdFolders: [String] = []
+        @usableFromInline var protectedTargets: [String] = []
         @usableFromInline var rivals: [ServiceID] = []
         @usableFromInline var predecessorPorts: VersionPorts?
         @usableFromInline var dataTime: Timestamp?
         @usableFromInline var preferredNode: NodeID?
+        @usableFromInline var ownerTask: TaskID?
         @usableFromInline var stopsAfter: Duration?
         @usableFromInline var killsAfter: Duration?
 
@@ -62,6 +65,14 @@ extension ClusterTask.Fields {
         get { rareBox?.value.volumeBindings ?? [] }
         set { if newValue != volumeBindings { rare.volumeBindings = newValue } }
     }
+    @inlinable public var createdFolders: [String] {
+        get { rareBox?.value.createdFolders ?? [] }
+        set { if newValue != createdFolders { rare.createdFolders = newValue } }
+    }
+    @inlinable public var protectedTargets: [String] {
+        get { rareBox?.value.protectedTargets ?? [] }
+        set { if newValue != protectedTargets { rare.protectedTargets = newValue } }
+    }
     @inlinable public var rivals: [ServiceID] {
         get { rareBox?.value.rivals ?? [] }
         set { if newValue != rivals { rare.rivals = newValue } }
@@ -77,6 +88,10 @@ extension ClusterTask.Fields {
     @inlinable public var preferredNode: NodeID? {
         get { rareBox?.value.preferredNode }
         set { if newValue != preferredNode { rare.preferredNode = newValue } }
+    }
+    @inlinable public var ownerTask: TaskID? {
+        get { rareBox?.value.ownerTask }
+        set { if newValue != ownerTask { rare.ownerTask = newValue } }
     }
     @inlinable public var stopsAfter: Duration? {
         get { rareBox?.value.stopsAfter }
@@ -139,6 +154,10 @@ extension ClusterTask.Fields: StructMessage {
         try coder.field(115, "predecessor_ports", &rare.predecessorPorts)
         try coder.list(116, "volume_bindings", &rare.volumeBindings)
         try coder.list(140, "rivals", &rare.rivals)
+        try coder.list(141, "protected_targets", &rare.protectedTargets)
+        try coder.field(150, "owner_task", &rare.ownerTask)
+        try coder.list(160, "created_folders", &rare.createdFolders)
+        coder.uses(.boundFolder, if: !rare.createdFolders.isEmpty)
         coder.uses(.frontDoor, if: isCanary)
         coder.uses(.volumeTransfer, if: rare.dataTime != nil)
         coder.uses(.genericResource, if: !rare.genericResources.isEmpty)

@@ -139,6 +139,11 @@ public struct ClusterTask: Sendable {
         get { box.fields.volumeBindings }
         set { change { $0.volumeBindings = newValue } }
     }
+    /// The sources of binds that the node creates if they are missing.
+    @inlinable public var createdFolders: [String] { box.fields.createdFolders }
+    /// The paths at which a new, empty anonymous volume counts as written, so that the managers record it before the
+    /// task starts. Sent to the agent only, never stored.
+    @inlinable public var protectedTargets: [String] { box.fields.protectedTargets }
     /// The services whose tasks must not write to a volume together with this task. Its own service stands for the former
     /// tasks of its slot. Sent to the agent only, never stored.
     @inlinable public var rivals: [ServiceID] {
@@ -426,7 +431,8 @@ extension ClusterTask {
     public func ownNames(on node: NodeNames) -> [String] {
         let id = status.container.map { String($0.containerID.prefix(12)) } ?? ""
         let name = expanded(spec.container.hostname, on: node)
-        return [id, name].filter { !$0.isEmpty }
+        let usual = OwnHostLines.hostname(ofContainer: status.container?.containerID ?? "")
+        return [id, name.isEmpty && usual != id ? usual : name].filter { !$0.isEmpty }
     }
 
     /// Expands Docker's placeholders in a string of the spec, such as the hostname, a variable or a mount.
@@ -439,7 +445,7 @@ extension ClusterTask {
         }
     }
 
-    private func value(of field: TaskField, on node: NodeNames) -> String {
+    func value(of field: TaskField, on node: NodeNames) -> String {
         switch field {
         case .serviceID: serviceID.description
         case .serviceName: serviceName

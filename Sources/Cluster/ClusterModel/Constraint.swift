@@ -72,6 +72,14 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// Whether the constraint asks for a node with this host name.
+    public func pins(to hostname: String) -> Bool {
+        switch condition {
+        case .equal, .among: key == .hostname && values.contains { $0.lowercased() == hostname.lowercased() }
+        case .notEqual, .notAmong, .exists, .notExists: false
+        }
+    }
+
     public func isSatisfied(by node: Node) -> Bool {
         switch condition {
         case .equal(let value): matches(value, node)
@@ -95,7 +103,7 @@ public struct Constraint: Hashable, Sendable, CustomStringConvertible {
         func same(_ other: String) -> Bool { other.lowercased() == value.lowercased() }
         return switch key {
         case .nodeID: same(node.id.description)
-        case .hostname: same(node.hostname)
+        case .hostname: same(node.hostname) || node.description?.formerHostnames.contains(where: same) == true
         case .address: Constraint.isAddress(node.status.address, value) ?? same(node.status.address)
         case .role: same(node.spec.role == .manager ? "manager" : "worker")
         case .os: same(node.description?.os ?? "")

@@ -69,6 +69,12 @@ extension ContainerSpec {
         for index in mounts.indices { mounts[index].fill(change) }
     }
 
+    /// Escapes the value of `KEY=VALUE`, so that it is not expanded.
+    public static func literal(variable: String) -> String {
+        guard variable.mayBeTemplate, let end = variable.firstIndex(of: "=") else { return variable }
+        return String(variable[...end]) + TemplateAction.saying(String(variable[end...].dropFirst()))
+    }
+
     /// The strings that contain double braces.
     public var templates: [String] {
         var (copy, templates) = (self, [String]())
@@ -128,5 +134,22 @@ extension ServiceSpec {
         let names = task.container.templates.flatMap { TemplateAction.all(in: $0).compactMap(\.serviceLabel) }
         // In the worst case every character is escaped with a backslash.
         return names.reduce(0) { $0 + 2 * (labels[$1]?.utf8.count ?? 0) }
+    }
+}
+
+extension ClusterTask {
+    /// The spec with the placeholders of the service and the slot filled in, for another service to use.
+    public var specWithOwnNames: TaskSpec {
+        let node = NodeNames(nodeID ?? NodeID(value: 0), nil)
+        var result = spec
+        result.container.changeTemplates { text in
+            text.fillingPlaceholders { action in
+                guard let field = action.field, [.serviceID, .serviceName, .taskSlot].contains(field) else {
+                    return nil
+                }
+                return value(of: field, on: node)
+            }
+        }
+        return result
     }
 }

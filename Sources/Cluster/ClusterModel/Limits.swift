@@ -55,6 +55,10 @@ public enum ModelLimits {
     public static let routesPerService = 16
     static let hostsPerRoute = 32
     static let routePathCharacters = 200
+    /// Maximum redirects of a route, and size of each. A request is compared with all of them.
+    static let redirectsPerRoute = 100
+    static let redirectBytes = 1024
+    static let stickyCookieBytes = 200
     /// Maximum addresses and subnets in a route's `allow`.
     static let allowedPerRoute = 256
     /// Maximum size of the path and query in a route's `forward-auth`, and number of headers copied from the answer.

@@ -102,6 +102,8 @@ extension NodeSpec: StructMessage {
 /// The properties of a node's machine, as reported by its agent.
 public struct NodeDescription: Hashable, Sendable {
     public var hostname: String
+    /// Earlier host names to which services are still pinned, and which constraints therefore match. The leader sets them.
+    public var formerHostnames: [String] = []
     /// `linux`.
     public var os: String
     /// The kernel's name of the architecture: `x86_64`, `aarch64`.
@@ -130,6 +132,8 @@ public struct NodeDescription: Hashable, Sendable {
     public var frontDoor = DoorStatus.off
     /// Sorted and unique by kind. Only heartbeats change them, so they outlast a restart of the daemon.
     public var conditions: [NodeCondition] = []
+    /// Nil if there is nothing to report. Only heartbeats change it, too.
+    public var backups: NodeBackups?
 
     public init(
         hostname: String, os: String = "linux", architecture: String = "x86_64", resources: Resources,
@@ -181,6 +185,10 @@ extension NodeDescription: StructMessage {
         coder.uses(.nodeRoutes, if: routes != nil)
         try coder.list(62, "other_addresses", &otherAddresses)
         coder.uses(.otherAddress, if: !otherAddresses.isEmpty)
+        try coder.field(75, "backups", &backups)
+        coder.uses(.recoveryKit, if: backups != nil)
+        try coder.list(110, "former_hostnames", &formerHostnames)
+        coder.uses(.formerHostname, if: !formerHostnames.isEmpty)
         frontDoor = door ?? .off
         coder.uses(.frontDoor, if: door != nil)
         coder.uses(.agentPort, if: agentPort != nil)
@@ -205,6 +213,9 @@ public struct NodeStatus: Hashable, Sendable {
     public var address: String
     /// When `state` last changed.
     public var since: Timestamp
+
+    /// False for a node that has never had a session, such as the one that a failed join leaves.
+    public var wasSeen: Bool { state == .ready || !address.isEmpty }
 
     public init(state: NodeState = .unknown, message: String = "", address: String = "", since: Timestamp = .zero) {
         self.state = state

@@ -23,8 +23,16 @@ public struct NodeCondition: Hashable, Sendable {
         public static let proxy = Kind(name: "proxy")
         /// The node's clock differs from the leader's.
         public static let clock = Kind(name: "clock")
+        /// The machine lacks an address that the node advertises or listens on.
+        public static let address = Kind(name: "address")
+        /// The manager has a new address, and has not reached all workers since.
+        public static let moved = Kind(name: "moved")
+        /// Layers that were copied with the data folder could not be unpacked again.
+        public static let images = Kind(name: "images")
 
-        public static let known: [Kind] = [disk, inodes, readOnly, memory, overlay, networkProcess, proxy, clock]
+        public static let known: [Kind] = [
+            disk, inodes, readOnly, memory, overlay, networkProcess, proxy, clock, address, moved, images,
+        ]
 
         public var description: String { name }
 

@@ -11,6 +11,12 @@ public enum OwnHostLines {
         text.utf8.count <= domainBytes && text.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) }
     }
 
+    /// The host name of a container that was given none: its short id, continued up to the first letter. The C library
+    /// takes a name of digits for an address, and does not look it up.
+    public static func hostname(ofContainer id: String) -> String {
+        String(id.prefix(max(12, id.prefix { $0.isNumber }.count + 1)))
+    }
+
     /// - Parameter domainName: appended to the hostname; empty if none.
     public static func names(hostname: String, domainName: String = "") -> String {
         let whole = domainName.isEmpty ? hostname : "\(hostname).\(domainName)"

@@ -6,6 +6,8 @@ public struct Protections: Hashable, Sendable {
     public var isolatesIngress: Bool
     /// Whether containers that name no AppArmor profile get the default one, where the kernel has AppArmor.
     public var usesAppArmor: Bool
+    /// ``Cluster/isDrill``: containers have no way out. Set only in assignments.
+    public var isDrill = false
 
     /// The settings of a new cluster. One that was created before 0.5.0 has none.
     public static let all = Protections(isolatesIngress: true, usesAppArmor: true)
@@ -22,6 +24,7 @@ extension Protections: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "isolates_ingress", &isolatesIngress)
         try coder.field(2, "uses_app_armor", &usesAppArmor)
+        try coder.field(3, "is_drill", &isDrill)
     }
 }
 

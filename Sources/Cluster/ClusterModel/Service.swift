@@ -172,6 +172,8 @@ extension ServiceSpec: StructMessage {
         try coder.field(7, "endpoint_mode", &endpointMode)
         try coder.list(8, "ports", &ports)
         coder.uses(.access, if: hasRoutes && labels.keys.contains(where: HTTPRoute.isAccessLabel))
+        coder.uses(.routeOption, if: hasRoutes && labels.keys.contains(where: HTTPRoute.isOptionLabel))
+        coder.uses(.jobTimeout, if: mode.isJob && labels[JobSchedule.Label.timeout.rawValue] != nil)
         coder.uses(.scheduleSyntax, if: CronExpression.hasNewerSyntax(labels[JobSchedule.Label.times.rawValue]))
     }
 }
@@ -271,6 +273,11 @@ extension ServiceMode: ChoiceMessage {
 public enum UpdateOrder: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
     case stopFirst = 0
     case startFirst = 1
+
+    /// The service label with which start-first gives way where no node has room for a second task. Managers before
+    /// 0.7.0 accept and ignore it.
+    public static let fallbackLabel = "swarm.stack.order-fallback"
+    public static let fallbackValue = "stop-first"
 }
 
 public enum UpdateFailureAction: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {

@@ -82,10 +82,26 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     /// `Service.slotAddresses` and ``NetworkAttachment/isInherited``.
     case slotAddress
     case unguardedPort
+    case formerHostname
+    case sidecar
     /// `Service.sentForm` and `Service.wasLastUpdateUnchanged`.
     case sentForm
+    /// ``RecoveryKit``, and the marks of a recovery and of a drill.
+    case recoveryKit
     case dismissedAdvice
+    case history
     case sourceEdition
+    case stackVariable
+    case routeFault
+    case commandLease
+    /// A route's `compress`, `sticky` and `redirects`.
+    case routeOption
+    case maintenance
+    case awaitedData
+    /// ``JobSchedule/timeout`` and ``JobSetback``.
+    case jobTimeout
+    /// ``BoundFolder``, ``ClusterTask/createdFolders`` and ``DataLoss/isFolder``.
+    case boundFolder
 
     /// The first version that reads it.
     public var since: EngineVersion {
@@ -101,10 +117,15 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .cause, .listeningPort, .failedRevision, .hookAlias, .volumeIdentity, .standbyLease, .volumeProtection,
             .access, .stackSource:
             EngineVersion(0, 5, 0)
+        case .boundFolder: EngineVersion(0, 7, 0)
+        case .sidecar, .formerHostname: EngineVersion(0, 7, 0)
+        case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
+        case .routeOption: EngineVersion(0, 7, 0)
+        case .history, .recoveryKit, .awaitedData: EngineVersion(0, 7, 0)
         case .commitReview, .quote, .slotAddress, .scheduleSyntax: EngineVersion(0, 6, 0)
         case .nodeCondition, .notification, .refreshCount, .storedVolume, .deployment, .nodeRoutes, .otherAddress:
             EngineVersion(0, 6, 0)
-        case .unguardedPort, .sentForm, .dismissedAdvice, .sourceEdition: EngineVersion(0, 7, 0)
+        case .unguardedPort, .sentForm, .dismissedAdvice, .sourceEdition, .stackVariable: EngineVersion(0, 7, 0)
         }
     }
 
@@ -140,6 +161,11 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .partialMount: "a service that mounts an image or a part of a volume"
         case .bindRecursion: "a bind with an option for the mounts below its folder"
         case .containerHook: "a service with post_start or pre_stop hooks"
+        case .maintenance: "the maintenance of a stack"
+        case .routeOption: "a route with compress, sticky or redirects"
+        case .routeFault: "a route whose requests fail"
+        case .jobTimeout: "the timeout of a scheduled job"
+        case .commandLease: "a command in a new container of a service"
         case .job: "a job"
         case .macvlan: "a macvlan network"
         case .readiness: "a service whose tasks are asked whether they are ready"
@@ -168,14 +194,21 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .commitReview: "the approval of a commit, or a variable or secret for previews"
         case .stackSource: "a stack's repository or key"
         case .storedVolume: "the record of a volume"
+        case .boundFolder: "the record of a bind"
         case .deployment: "the record of a deployment"
+        case .recoveryKit: "a recovery kit"
+        case .history: "the history of problems"
         case .refreshCount: "the count of a copy's refreshes"
+        case .awaitedData: "the wait for a backup"
         case .nodeRoutes: "the routes of a node"
         case .unguardedPort: "the ports that a node's firewall leaves open"
+        case .sidecar: "a service in the network of another"
         case .otherAddress: "a node with a separate address for the overlay"
+        case .formerHostname: "the former host name of a node"
         case .slotAddress: "a replica that keeps its address"
         case .dismissedAdvice: "the dismissal of advice"
         case .sourceEdition: "the edition of a followed stack"
+        case .stackVariable: "a stored variable of a stack"
         case .quote: "an error that quotes a command"
         case .sentForm: "the form in which a spec was sent"
         case .cause: "the cause of a status"

@@ -37,7 +37,7 @@ public struct Transaction: Hashable, Sendable {
     public var countsAsRemoval: Bool {
         changes.contains { change in
             switch change {
-            case .delete(.task, _), .delete(.audit, _), .delete(.deployment, _): false
+            case .delete(.task, _), .delete(.audit, _), .delete(.deployment, _), .delete(.history, _): false
             case .delete: true
             default: false
             }
@@ -108,6 +108,7 @@ extension Change: ChoiceMessage {
             case .user, .stack, .audit: coder.uses(.access, if: true)
             case .volume: coder.uses(.storedVolume, if: true)
             case .deployment: coder.uses(.deployment, if: true)
+            case .history: coder.uses(.history, if: true)
             default: break
             }
         }

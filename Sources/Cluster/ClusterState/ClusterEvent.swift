@@ -65,7 +65,7 @@ public struct ClusterEvent: Hashable, Sendable {
 
         init?(_ object: ClusterObject) {
             switch object {
-            case .cluster, .revision, .certificate, .user, .stack, .audit, .volume, .deployment: return nil
+            case .cluster, .revision, .certificate, .user, .stack, .audit, .volume, .deployment, .history: return nil
             case .node(let node): self.init(.node, node.id.value, node.hostname, node.spec.labels)
             case .service(let it): self.init(.service, it.id.value, it.spec.name, it.spec.labels)
             case .task(let task): self.init(.task, task.id.value, task.name, task.spec.container.labels)

@@ -17,6 +17,7 @@ public struct ClusterTables: Sendable {
     public private(set) var audit = Table<AuditTag, AuditRecord>()
     public private(set) var volumes = Table<VolumeTag, StoredVolume>()
     public private(set) var deployments = Table<DeploymentTag, StoredDeployment>()
+    public private(set) var history = Table<HistoryTag, HistoryEntry>()
     /// The raft index of the last applied transaction, refused ones included.
     public private(set) var index: UInt64 = 0
     /// The raft index at which an object other than a task was last removed.
@@ -36,6 +37,7 @@ public struct ClusterTables: Sendable {
     private var stackNames: TreeDictionary<String, StackID> = [:]
     private var turnHolders: TreeDictionary<String, DeploymentID> = [:]
     private var routedServiceIDs: TreeSet<ServiceID> = []
+    private var sidecarIDs: TreeSet<ServiceID> = []
     private var templates = TaskTemplates()
 
     public init() {}
@@ -59,6 +61,7 @@ public struct ClusterTables: Sendable {
         case .audit(let id): audit[id].map(ClusterObject.audit)
         case .volume(let id): volumes[id].map(ClusterObject.volume)
         case .deployment(let id): deployments[id].map(ClusterObject.deployment)
+        case .history(let id): history[id].map(ClusterObject.history)
         }
     }
 
@@ -112,6 +115,14 @@ public struct ClusterTables: Sendable {
 
     /// The services that have an ``HTTPRoute``, ordered by id. The front door runs while there is any.
     public var routedServices: [Service] { routedServiceIDs.sorted().compactMap { services[$0] } }
+
+    public var hasSidecars: Bool { !sidecarIDs.isEmpty }
+
+    /// The services of its stack that use a service's network, ordered by id.
+    public func sidecars(of owner: ServiceSpec) -> [Service] {
+        sidecarIDs.sorted().compactMap { services[$0] }
+            .filter { $0.spec.task.networkOwner == owner.name && $0.spec.stack == owner.stack }
+    }
 
     /// The stored revisions of a service or stack, oldest first.
     public func revisions(of subject: Revision.Subject) -> [Revision] {
@@ -177,6 +188,7 @@ public struct StateChange: Hashable, Sendable {
         switch (before, after) {
         case (nil, .secret), (nil, .config): true
         case (.user, _), (_, .user), (.stack, _), (_, .stack), (.audit, _), (_, .audit): true
+        case (.history, _), (_, .history): true
         // A client's renewal. The leader looks at unfinished deployments at an interval.
         case (.deployment(let old), .deployment(let new)):
             (old.phase, old.turn, old.client, old.hasPlan) == (new.phase, new.turn, new.client, new.hasPlan)
@@ -189,7 +201,7 @@ public struct StateChange: Hashable, Sendable {
         switch after ?? before {
         case .cluster, .node, nil: true
         case .service, .task, .network, .secret, .config, .revision, .certificate, .user, .stack, .audit, .volume,
-            .deployment:
+            .deployment, .history:
             false
         }
     }
@@ -363,7 +375,7 @@ extension ClusterTables {
         case .user: userNames[name].map(ObjectKey.user)
         case .stack: stackNames[name].map(ObjectKey.stack)
         case .deployment: turnHolders[name].map(ObjectKey.deployment)
-        case .cluster, .node, .task, .revision, .audit, .volume: nil
+        case .cluster, .node, .task, .revision, .audit, .volume, .history: nil
         }
     }
 
@@ -413,6 +425,7 @@ extension ClusterTables {
             services.set(value, for: value.id)
             serviceNames[value.spec.name] = value.id
             if !value.spec.task.httpPorts.isEmpty { routedServiceIDs.insert(value.id) }
+            if value.spec.task.networkOwner != nil { sidecarIDs.insert(value.id) }
         case .task(let value):
             tasks.set(value, for: value.id)
             taskIndexes.add(value)
@@ -438,6 +451,7 @@ extension ClusterTables {
             stacks.set(value, for: value.id)
             stackNames[value.name] = value.id
         case .audit(let value): audit.set(value, for: value.id)
+        case .history(let value): history.set(value, for: value.id)
         case .volume(let value): volumes.set(value, for: value.id)
         case .deployment(let value):
             deployments.set(value, for: value.id)
@@ -453,6 +467,7 @@ extension ClusterTables {
             services.set(nil, for: value.id)
             serviceNames[value.spec.name] = nil
             routedServiceIDs.remove(value.id)
+            sidecarIDs.remove(value.id)
         case .task(let value):
             tasks.set(nil, for: value.id)
             taskIndexes.remove(value)
@@ -479,6 +494,7 @@ extension ClusterTables {
             stacks.set(nil, for: value.id)
             stackNames[value.name] = nil
         case .audit(let value): audit.set(nil, for: value.id)
+        case .history(let value): history.set(nil, for: value.id)
         case .volume(let value): volumes.set(nil, for: value.id)
         case .deployment(let value):
             deployments.set(nil, for: value.id)
@@ -523,16 +539,16 @@ extension ClusterObject {
         case .stack(let object): ("stack", object.name)
         // The turn is the stack's name, so no race gives it to two deployments.
         case .deployment(let object): object.turn == .held ? ("running deployment of stack", object.stack) : nil
-        case .cluster, .node, .task, .revision, .audit, .volume: nil
+        case .cluster, .node, .task, .revision, .audit, .volume, .history: nil
         }
     }
 }
 
 /// A stack is not a stored object: services belong to it by label.
 extension ClusterTables {
-    /// Ordered by name.
+    /// Ordered by name, and without the jobs of commands.
     public func services(ofStack name: String) -> [Service] {
-        services.sorted.filter { $0.spec.stack == name }.sorted { $0.spec.name < $1.spec.name }
+        services.sorted.filter { $0.spec.stack == name && !$0.isCommand }.sorted { $0.spec.name < $1.spec.name }
     }
 }
 

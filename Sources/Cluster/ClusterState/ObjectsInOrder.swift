@@ -42,6 +42,7 @@ public struct ObjectsInOrder: Sequence, Sendable {
                 case 11: current = Iterator.over(tables.audit, ClusterObject.audit)
                 case 12: current = Iterator.over(tables.volumes, ClusterObject.volume)
                 case 13: current = Iterator.over(tables.deployments, ClusterObject.deployment)
+                case 14: current = Iterator.over(tables.history, ClusterObject.history)
                 default: return nil
                 }
             }

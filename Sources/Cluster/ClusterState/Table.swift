@@ -28,6 +28,7 @@ extension StackRecord: TableObject {}
 extension AuditRecord: TableObject {}
 extension StoredVolume: TableObject {}
 extension StoredDeployment: TableObject {}
+extension HistoryEntry: TableObject {}
 
 /// A task is a reference already.
 extension ClusterTask: TableObject {

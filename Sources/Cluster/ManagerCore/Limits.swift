@@ -1,6 +1,10 @@
 public enum LeaderLimits {
     /// Interval of the checks for missed heartbeats and for loops that asked to run again.
     public static let tick = Duration.milliseconds(100)
+    /// The same while nothing changes or is due. Well below ``AssignmentLimits/lateTickSeconds``.
+    public static let idleTick = Duration.milliseconds(500)
+    /// Time without a change after which a leader is idle.
+    public static let idleDelay = Duration.seconds(2)
     /// Maximum changes queued for the control loops, whose pass may take a second with many tasks. Above it the loops
     /// rescan everything, which takes longer.
     static let pendingChanges = 100_000
@@ -29,6 +33,8 @@ public enum LeaderLimits {
 public enum MemberLimits {
     /// Raft's tick; the election timeout is 10 to 20 of them.
     public static let tick = Duration.milliseconds(50)
+    /// The tick of an idle leader that is the only member: it sends no heartbeat and holds no election.
+    public static let idleTick = Duration.seconds(10)
     /// A longer iteration of the Raft thread is treated as a hung disk. Twice the longest election timeout.
     public static let longestTurn = Duration.seconds(2)
     /// How long a read waits for the leader's confirmation before it is retried.

@@ -10,6 +10,7 @@ public import Primitives
 /// | field | loop |
 /// | --- | --- |
 /// | for jobs: the fields of Replicas, Restarts and Updates; `Service.job`; a scheduled run's `taskVersion` | Jobs |
+/// | the deletion of a command's job whose client or service is gone | Jobs |
 /// | `Service.autoscale`; `replicas` in the spec of autoscaled services | Autoscaling |
 /// | `Service.asleepSince` | Sleep |
 /// | a new task in a slot without an active one; `desiredState` of surplus slots; `Service.homes` | Replicas |
@@ -21,9 +22,11 @@ public import Primitives
 /// | the successor of a task that still serves on a drained node | Nodes |
 /// | `desiredState` of a start-first successor whose node is cut off from the overlay | Nodes |
 /// | `Cluster.transfers`; the successor and the shutdown of a task whose volumes move | Volumes |
-/// | `Service.volumeBindings` and `dataLosses`; `StoredVolume`; the bindings of a prepared task; the shutdown of a task on outdated data | Bindings |
+/// | `Service.volumeBindings` and `dataLosses`; `StoredVolume`; the end of `Cluster.awaited`; the bindings of a prepared task; the shutdown of a task on outdated data | Bindings |
 /// | the successor of a task that is moved to a better node; the start of its volumes' move; `Service.rebalance` | Rebalance |
 /// | `nodeID`; `dataTime`; `volumeBindings`; spare host-mode ports; `status` from pending to assigned | Scheduling |
+/// | `createdFolders`; the record of a bind, when a task is assigned | Scheduling |
+/// | `ownerTask`; the shutdown of a task whose sidecars need another node | Scheduling |
 /// | `status` pending of a new task that needs no allocation | the loop that creates it |
 /// | `status` from new to pending; addresses; `Service.ports` and `slotAddresses`; `Network.allocation` | Allocation |
 /// | the deletion of networks that are marked as removed | Allocation |

@@ -5,6 +5,8 @@ public enum OrchestrationLimits {
     static let bindingBytesPerService = 512 << 10
     /// The former histories of a volume that a restore notes. Any further one makes the slot wait for `volume use`.
     static let knownHistories = 16
+    /// The time between SIGTERM and SIGKILL for a command whose client has gone.
+    static let commandGracePeriod = Duration.seconds(5)
     /// How often a rebalance checks whether the move of a replica's volumes has ended.
     static let volumeMoveCheckInterval = Duration.seconds(1)
     /// How many starts without a slot's data a service keeps, and how long users are told of each.
@@ -25,6 +27,8 @@ public enum OrchestrationLimits {
     public static let runsKept: UInt64 = 100
     /// How far a former leader's clock may have been ahead before a schedule restarts from this leader's time.
     public static let scheduleClockTolerance = Duration.seconds(600)
+    /// How late the first run of a schedule may start after the clock has gone back.
+    public static let scheduleWakeTolerance = Duration.seconds(15)
     /// How long a node is down before its tasks are orphaned (SwarmKit's value).
     public static let orphanDelay = Duration.seconds(24 * 3600)
     /// Failures of a service's version on one node within `failureWindow` that make the node the last choice.
@@ -63,6 +67,9 @@ public enum OrchestrationLimits {
     static let shortageInterval = Duration.seconds(30)
     /// How long an update waits for a new task to be placed before that counts as a failure.
     public static let placementTimeout = Duration.seconds(120)
+    /// How long start-first waits for the room of stopping tasks before it gives way, and how often it checks.
+    static let freedRoomTimeout = Duration.seconds(30)
+    static let freedRoomInterval = Duration.seconds(1)
     /// How often a successor that needs its predecessor's address is checked for room. The scheduler does not see it.
     static let addressHandoverInterval = Duration.seconds(5)
     /// Nodes that may reject a slot's new task before an update fails, while no node has accepted the new version.
@@ -81,6 +88,12 @@ public enum OrchestrationLimits {
     /// How long a task on a drained node keeps running without a successor that serves, or that is assigned and ready
     /// to start.
     public static let drainHandoverTimeout = Duration.seconds(120)
+    /// How long a task waits for dependencies that return from a reboot; longer if its restarts are limited.
+    static let dependencyTimeout = Duration.seconds(120)
+    static let dependencyTimeoutWithAttempts = Duration.seconds(600)
+    static let dependencyInterval = Duration.milliseconds(500)
+    /// Interval between the checks of a node that hands its tasks over before a shutdown.
+    static let shutdownInterval = Duration.milliseconds(100)
     /// How often a drain that ``DrainBudget`` delays is checked.
     static let drainBudgetInterval = Duration.seconds(1)
     /// How far beyond the next free address the allocator looks for two adjacent virtual IPs.

@@ -45,6 +45,7 @@ public struct LoopSchedule: Sendable {
     /// Takes its turn before ``VolumesLoop``. It is no ``ControlLoop``, because it needs the monotonic clock.
     public var leases = LeaseKeeper()
     public var reach = ReachChecks()
+    public var paths = PathSurvey()
 
     /// Creates the loops for a term of leadership; each starts with a full scan.
     ///
@@ -86,7 +87,11 @@ public struct LoopSchedule: Sendable {
         }
     }
 
-    private mutating func swapReach(withLoopAt index: Int) {
+    private mutating func swapSurveys(withLoopAt index: Int) {
+        if entries[index].kind == .scheduling, var loop = entries[index].loop as? SchedulingLoop {
+            swap(&loop.paths, &paths)
+            entries[index].loop = loop
+        }
         guard var loop = entries[index].loop as? any HandoverLoop else { return }
         swap(&loop.reach, &reach)
         entries[index].loop = loop
@@ -133,6 +138,11 @@ public struct LoopSchedule: Sendable {
         }
     }
 
+    /// The earliest wall time at which a loop wants to run without a further change.
+    public var nextWake: Timestamp? {
+        entries.compactMap { $0.pending?.isEmpty == true ? $0.wakeAt : Timestamp.zero }.min()
+    }
+
     /// Begins a pass, unless transactions are in flight.
     public mutating func beginPass() {
         if !isUnderWay { next = 0 }
@@ -159,11 +169,12 @@ public struct LoopSchedule: Sendable {
                 let transaction = Transaction([.update(.cluster(cluster), bySpec: false)], time: now)
                 return Work(kind: .volumes, transactions: [transaction], index: index)
             }
+            if paths.hasNews, entries[index].kind == .scheduling { entries[index].wakeAt = now }
             guard entries[index].isDue(now, instant) else { continue }
-            swapReach(withLoopAt: index)
+            swapSurveys(withLoopAt: index)
             let output = entries[index].loop.run(
                 tables, changes: entries[index].pending, now: now, random: &random)
-            swapReach(withLoopAt: index)
+            swapSurveys(withLoopAt: index)
             entries[index].pending = []
             entries[index].wakeAt = output.wakeAt
             if output.transactions.isEmpty { continue }

@@ -86,11 +86,12 @@ extension ClusterTables {
         return node.status.state != .down
     }
 
-    /// Whether the task keeps running only until a successor serves, because its node is drained, it is being
-    /// rebalanced, or its volumes are changing nodes.
+    /// Whether the task keeps running only until a successor serves, because its node is drained or shuts down,
+    /// it is being rebalanced, or its volumes are changing nodes.
     func isLeaving(_ task: ClusterTask) -> Bool {
         guard task.isActive, !task.status.state.isTerminal else { return false }
         return isDrained(task) || task.awaitsSuccessor || transfer(moving: task)?.phase == .switching
+            || task.nodeID.flatMap { nodes[$0] }?.isHandingOver == true
     }
 
     /// Whether the task is still running on a drained node.
@@ -169,8 +170,13 @@ extension TaskSlot {
     var key: SlotKey { node.map(SlotKey.node) ?? .number(number) }
 }
 
+extension ClusterTask {
+    /// Sorts older tasks first. The Raft index of the creation decides, because the leaders' clocks differ and jump.
+    var creationOrder: (UInt64, Timestamp, TaskID) { (meta.specVersion, meta.createdAt, id) }
+}
+
 extension [ClusterTask] {
-    mutating func sortOldestFirst() { sort { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) } }
+    mutating func sortOldestFirst() { sort { $0.creationOrder < $1.creationOrder } }
 }
 
 extension Node {
@@ -181,11 +187,13 @@ extension Node {
             guard var description else { return nil }
             (description.overlayKey, description.overlayEndpoint, description.certificate) = ([], "", nil)
             (description.agentPort, description.volumes) = (nil, nil)
+            description.frontDoor.failingRoutes = []
             return description
         }
         // Constraints may refer to the address.
         return spec == other.spec && status.state == other.status.state && status.since == other.status.since
             && status.address == other.status.address && relevant(description) == relevant(other.description)
+            && isHandingOver == other.isHandingOver
     }
 
     /// Whether the node accepts new tasks.

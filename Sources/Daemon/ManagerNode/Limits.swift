@@ -2,6 +2,9 @@ import Consensus
 import ManagerCore
 
 public enum ManagerLimits {
+    /// How long the shutdown of a manager that the majority needs waits for the successors of its stopped tasks.
+    static let successorTimeout = Duration.seconds(60)
+    static let successorInterval = Duration.milliseconds(250)
     /// Batching delay per proposal in the current batch, and its upper limit.
     static let batchDelayPerProposal = Duration.milliseconds(1)
     static let maximumBatchDelay = Duration.milliseconds(8)

@@ -23,6 +23,14 @@ extension Manager {
         }
     }
 
+    /// Waits for the successors of the node's tasks, if no leader remains without it. Call after the node's farewell.
+    public func awaitSuccessors(of node: NodeID) async {
+        let deadline = Clock.now + ManagerLimits.successorTimeout
+        while Clock.now < deadline, !replica.tables.servicesNeedingLeader(after: node, now: Clock.wallTime).isEmpty {
+            guard (try? await Task.sleep(for: ManagerLimits.successorInterval)) != nil else { return }
+        }
+    }
+
     /// Waits until the leases that depend on this manager last through its reboot. Call after the node's farewell.
     ///
     /// - Returns: a warning for each task that the reboot will stop.

@@ -129,7 +129,7 @@ public final class Manager: Sendable {
         // This task runs until the Raft thread ends, since callers may wait for Raft after ``run()`` has returned.
         Task { [raft, answers] in
             while !raft.hasEnded {
-                try? await Task.sleep(for: ManagerLimits.overdueCheckInterval)
+                try? await PollTimer.wait(ManagerLimits.overdueCheckInterval)
                 answers.failOverdue(at: Clock.now)
                 raft.replica.failOverdue(at: Clock.now)
             }

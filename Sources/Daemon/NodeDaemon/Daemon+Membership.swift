@@ -79,6 +79,10 @@ extension Daemon {
     ///
     /// - Parameter tables: the initial state, if this node is the cluster's first manager.
     func enter(_ admitted: Admitted, beginningWith tables: ClusterTables? = nil) async throws {
+        // Only a member waits for its address.
+        if Relocation.isAbsent(admitted.membership.listenHost) {
+            try NodeRuntime.checkListening(admitted.membership.listenAddress, besides: nil)
+        }
         for kept in try folder.makeRoomForLog() {
             log.notice("a log without its key was here: it is kept in \(kept) until you remove it")
         }
@@ -143,7 +147,7 @@ extension Daemon {
                 rest = try await Leaving(runtime: runtime, isForced: force, log: daemon.log).run()
                 // A clone must not write to the copies of the node itself.
                 if await runtime.transfers.hasStandbys, await !runtime.keeper.isFenced {
-                    await held.worker.end()
+                    await held.worker.end(inOrder: false)
                     let warnings = await runtime.transfers.flush()
                     for warning in warnings { daemon.log.warning("\(warning)") }
                     if !warnings.isEmpty { rest = ([rest].compactMap { $0 } + warnings).joined(separator: "\n") }

@@ -113,20 +113,29 @@ extension Daemon {
             try await daemon.enter(restoring.admitted, beginningWith: restoring.tables)
             daemon.log.notice("this manager begins again from a backup of change \(backup.index)")
             let node = restoring.admitted.credentials.identity.node
-            return RecoveryPlan(
+            var plan = RecoveryPlan(
                 node: node, address: addresses.advertise, lost: SoleManager(backup).lost(besides: node), tables: backup)
+            if let heir = restoring.tables.nodes[node] {
+                plan.warnings = backup.unawaitedBackups(in: restoring.tables, heir: heir)
+            }
+            return plan
         }
     }
 
-    /// Throws if a manager of the backup still responds: its cluster may be healthy, and would keep running alongside
-    /// the restored one.
-    private static func checkGone(_ managers: [Node]) async throws {
+    /// The address of a manager that still responds.
+    static func answering(_ managers: [Node]) async -> String? {
         let addresses = managers.compactMap(\.manager?.address)
         let answering = await withTaskGroup(of: String?.self) { group in
             for address in addresses { group.addTask { await HostPort.answers(address) ? address : nil } }
             return await group.reduce(into: []) { found, address in found += [address].compactMap { $0 } }
         }
-        guard let address = answering.min() else { return }
+        return answering.min()
+    }
+
+    /// Throws if a manager of the backup still responds: its cluster may be healthy, and would keep running alongside
+    /// the restored one.
+    private static func checkGone(_ managers: [Node]) async throws {
+        guard let address = await answering(managers) else { return }
         throw Failure(
             .failedPrecondition,
             "a manager of the backup's swarm is still running at \(address). If that swarm has a leader, join it with this machine instead: "
@@ -157,6 +166,7 @@ extension Daemon {
             // Otherwise the next start would adopt the address of the previously advertised interface.
             membership.interface = survivor.addresses.interface
             membership.dataPathAddress = survivor.addresses.dataPath
+            (membership.replacedHosts, membership.replacedDataPaths, membership.movedFrom) = ([], [], [])
         }
         return before
     }

@@ -29,6 +29,7 @@ public actor Daemon {
     let folder: StateFolder
     let log: Logger
     let machine: Machine
+    lazy var stateSaver = StateSaver(self)
     /// The marks of the node's sessions. They outlive a restart of the runtime, because the managers may not have
     /// noticed yet that the previous session has ended.
     private let marks = SessionMarkBook()
@@ -74,7 +75,7 @@ public actor Daemon {
         let managersSocket = try RunFolder.socket(at: settings.containersSocket, mode: 0o600)
         try await resume()
         // Must come after `resume()`, when the tasks that run here are known.
-        let collector = DiskCollector(images: machine.images, builds: machine.builds, settings: settings, log: log)
+        let collector = DiskCollector(machine: machine, settings: settings, log: log)
         try await machine.images.begin(.init(collector: collector) { [self] in await imageNeeds(of: $0) })
         var api = EngineAPI(
             cluster: ClusterAdapter(daemon: self), images: machine.images, volumes: machine.volumes, node: machine,
@@ -101,8 +102,10 @@ public actor Daemon {
             folder: "\(settings.run)/builder"
         ) { [api] in try await api.push($0, progress: $1) }
         api.buildKit = buildKit
+        api.kitRestore = KitRestoreAdapter(daemon: self)
         api.clusterVolumes = ClusterVolumeAdapter(daemon: self)
         api.backups = BackupAdapter(daemon: self)
+        let saver = stateSaver
         api.notifications = NotificationSender()
         let users = admitUsers(to: &api)
         var server = EngineServer(api: api, socket: socket, secure: settings.secure, logger: log) { [machine] in
@@ -130,6 +133,7 @@ public actor Daemon {
                     group.addTask { [api, log] in try await api.collectPayloads { log.warning("\($0)") } }
                 }
                 group.addTask { [api] in try await api.checkRepositories() }
+                group.addTask { try await saver.run() }
                 group.addTask { [self, api] in try await runManagerDuties(api) }
                 if let webhooks = settings.webhooks { group.addTask { [self, api] in try await serve(webhooks, api) } }
                 if let metrics = settings.metrics {
@@ -180,7 +184,9 @@ public actor Daemon {
     /// Each start records which interface has the advertised address, so that the node can detect a later address
     /// change.
     func pickUp(_ known: NodeMembership, _ identity: PeerIdentity) async throws -> LocalAgent {
-        let membership = try Relocation(told: nil, interfaces: Interfaces.all()).settle(known, in: folder, log: log)
+        var membership = Relocation(told: nil, interfaces: Interfaces.all()).notingInterfaces(of: known)
+        if membership.text != known.text { try folder.write(membership.text, to: "identity/node.conf") }
+        membership.absent = Relocation.absentAddresses(of: membership)
         let tasks = try await machine.tasks(for: membership, identity)
         return try await LocalAgent.pickUp(
             membership, calling: settings.namedManagers, folder: folder, tasks: tasks, log: log)
@@ -343,7 +349,7 @@ enum RunFolder {
 }
 
 extension Daemon {
-    /// Prepares for a machine shutdown: notifies the managers, withdraws tasks from DNS and published ports, stops all
+    /// Prepares for a machine shutdown: waits for replacements, withdraws tasks from DNS and published ports, stops all
     /// containers with their stop settings, and removes their networks. No container starts until the daemon is
     /// restarted.
     ///
@@ -352,18 +358,16 @@ extension Daemon {
     private func endContainers() async throws -> [String] {
         try await changing { daemon in
             daemon.log.notice("this machine shuts down: its containers are stopped")
-            let agent: LocalAgent? =
-                switch daemon.state {
-                case .outside: nil
-                case .locked(_, let agent), .member(_, let agent, _): agent
-                }
+            let agent = daemon.localAgent
             let machine = daemon.machine
+            var warnings = await agent?.worker.handOver() ?? []
             async let plain: Void = machine.endPlainContainers()
-            await agent?.worker.end()
+            await agent?.worker.end(inOrder: true)
             await plain
-            var warnings = await daemon.runtime?.transfers.flush() ?? []
+            warnings += await daemon.runtime?.transfers.flush() ?? []
             if let runtime = daemon.runtime, let manager = runtime.manager {
                 warnings += await manager.awaitRebootLeases(of: runtime.id)
+                await manager.awaitSuccessors(of: runtime.id)
             }
             for warning in warnings { daemon.log.warning("\(warning)") }
             await machine.standAlone()
@@ -384,29 +388,34 @@ extension Daemon {
         var seen: String?
         var lastComplaint: String?
         while !Task.isCancelled {
-            try? await Task.sleep(for: Daemon.addressPollInterval)
-            guard let membership = knownMembership else { continue }
-            let interfaces = Interfaces.all()
+            try? await PollTimer.wait(Daemon.addressPollInterval)
+            guard let agent = localAgent else { continue }
+            let (membership, interfaces) = (agent.record.value, Interfaces.all())
             let isThere = interfaces.contains { $0.address.description == membership.host }
-            let (settled, complaint) =
-                isThere
-                ? (membership, nil)
-                : Relocation(told: settings.advertiseAddress, interfaces: interfaces).look(at: membership)
+            let relocation = Relocation(told: isThere ? nil : settings.advertiseAddress, interfaces: interfaces)
+            let (settled, complaint) = relocation.look(at: membership)
             if let complaint, complaint != lastComplaint { log.warning("\(complaint)") }
             lastComplaint = complaint
-            let address = settled.advertiseAddress == membership.advertiseAddress ? nil : settled.advertiseAddress
+            let absent = isThere && membership.absent.isEmpty ? [] : Relocation.absentAddresses(of: membership)
+            // Sockets outlast the loss of their address. Only the sole manager needs another way to itself then.
+            let isSole = membership.knownManagers == [membership.advertiseAddress]
+            let rebinds = isSole ? absent != membership.absent : membership.absent.contains { !absent.contains($0) }
+            let stays =
+                settled.advertiseAddress == membership.advertiseAddress
+                && settled.dataPathAddress == membership.dataPathAddress
+            let address = stays && !rebinds ? nil : settled.advertiseAddress
             // Addresses change one at a time, so act only on an address seen in two consecutive polls.
-            if let address, address == seen {
+            if let address, address == seen, await !agent.worker.isEnding {
                 do { try await move() } catch { log.warning("this node is not at \(address) yet: \(error)") }
             }
             seen = address
         }
     }
 
-    private var knownMembership: NodeMembership? {
+    private var localAgent: LocalAgent? {
         switch state {
         case .outside: nil
-        case .locked(_, let agent), .member(_, let agent, _): agent.record.value
+        case .locked(_, let agent), .member(_, let agent, _): agent
         }
     }
 

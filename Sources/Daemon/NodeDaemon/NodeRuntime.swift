@@ -120,7 +120,7 @@ final class NodeRuntime: Sendable {
     }
 
     private static func takePort(for agent: LocalAgent) async throws -> OwnedDescriptor {
-        let address = agent.record.value.listenAddress
+        let address = agent.record.value.boundListener
         await agent.worker.leases.reclaimPort { (try? checkListening(address, besides: nil)) != nil }
         let listener = try listen(address)
         try SegmentSize.limit(onListener: listener.number)
@@ -203,6 +203,8 @@ final class NodeRuntime: Sendable {
         guard let listener = listener.withLock({ $0.take() }) else {
             throw Failure(.internal, "the node's services were started before")
         }
+        let announcement = MoveAnnouncement(
+            record: record, slot: slot, worker: worker, connections: connections, log: log)
         let accepted = AcceptedConnections()
         let tunnels = TunnelService(socketPath: containersSocket) { [log] manager in
             log.info("the manager \(manager.node) asks for containers of this node")
@@ -215,11 +217,12 @@ final class NodeRuntime: Sendable {
                 if complaints.isNews(refusal, at: Clock.now) { log.warning("a connection is refused: \(refusal)") }
             },
             services: worker.services(tasks) + [
-                tasks.imageService, transfers.service, backups.service, worker.leases.service,
+                tasks.imageService, transfers.service, backups.service, worker.leases.service, announcement,
             ] + slot.services,
             links: slot.links,
             tunnels: tunnels, carriesCalls: { [worker] in worker.leases.hiddenGrantors.contains($0) },
             connections: accepted)
+        let announcing = Task { await announcement.run(as: self.id) }
         var failure: (any Error)?
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -228,7 +231,7 @@ final class NodeRuntime: Sendable {
                 group.addTask { [backups] in await backups.run() }
                 group.addTask { [self] in await conditions.run(worker, keeper) }
                 group.addTask { [self] in
-                    await worker.leases.run(worker, credentials, connections, address: membership.listenAddress) {
+                    await worker.leases.run(worker, credentials, connections, address: membership.boundListener) {
                         self.manager?.hiddenGrantors ?? []
                     }
                 }
@@ -240,6 +243,7 @@ final class NodeRuntime: Sendable {
                 try await group.next()
             }
         } catch { failure = error }
+        announcing.cancel()
         connections.close()
         // Stop the manager before returning, because the caller may open the log next.
         do throws(Failure) {
@@ -253,7 +257,7 @@ final class NodeRuntime: Sendable {
 
     /// Runs until cancelled.
     private func attendManagers() async {
-        await worker.leases.attend(connections, for: membership.listenAddress) { [keeper, slot] in
+        await worker.leases.attend(connections, for: membership.boundListener) { [keeper, slot] in
             keeper.isBehindNAT.load(ordering: .relaxed) && slot.manager == nil
         }
     }

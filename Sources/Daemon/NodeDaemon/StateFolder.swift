@@ -31,7 +31,7 @@ final class StateFolder: Sendable {
             // If the directory already existed, swarmd may have no access to its parent.
             if isNew { throw error }
         }
-        let file = "\(path)/lock"
+        let file = "\(path)/\(StateFolder.lockName)"
         lock = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard lock >= 0 else { throw StateFolder.problem("open", file) }
         if flock(lock, LOCK_EX | LOCK_NB) != 0 {
@@ -42,6 +42,8 @@ final class StateFolder: Sendable {
     }
 
     deinit { close(lock) }
+
+    static let lockName = "lock"
 
     func read(_ name: String) throws(Failure) -> String? {
         let file = "\(path)/\(name)"

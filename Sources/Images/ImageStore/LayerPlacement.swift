@@ -36,8 +36,9 @@ extension LayerStore {
         }
     }
 
-    private func makeTree(
-        _ tree: ContentDigest, of diffID: ContentDigest, _ implied: ImpliedFolders, above below: LowerLayers
+    func makeTree(
+        _ tree: ContentDigest, of diffID: ContentDigest, _ implied: ImpliedFolders, above below: LowerLayers,
+        replaces: Bool = false
     ) throws {
         let temporary = temporaryPath()
         do {
@@ -50,13 +51,15 @@ extension LayerStore {
             let copy = LayerCopy(root: target, implied: implied, below: below)
             try copy.describe(target, as: source, at: [])
             try copy.fill(from: source, at: [], to: [])
+            try Self.markOrigin(of: temporary)
+            if replaces { return try replace(tree, with: temporary) }
             try target.syncFileSystem(path: temporary)
             try Files.rename(temporary, folder + "/" + tree.hex)
             try Files.syncFolder(folder)
         } catch {
             try? Files.removeTree(temporary)
             // Another image with the same layers may have created the tree first.
-            if !contains(tree) { throw error }
+            if replaces || !contains(tree) { throw error }
         }
     }
 }

@@ -14,6 +14,7 @@ struct LayerStore: Sendable {
     private static let temporaryPrefix = ".unpacking-"
     private static let impliedName = "implied"
     private static let removalPrefix = ".removing-"
+    private static let replacedPrefix = ".replaced-"
 
     /// Creates the directory, and removes incomplete work of an earlier process.
     ///
@@ -22,6 +23,10 @@ struct LayerStore: Sendable {
         self.folder = folder + "/layers"
         try Files.makeFolder(self.folder)
         for name in try Files.names(in: self.folder) where name.hasPrefix(".") {
+            let layer = self.folder + "/" + String(name.dropFirst(Self.replacedPrefix.count))
+            if name.hasPrefix(Self.replacedPrefix), !Files.exists(layer) {
+                try Files.rename(self.folder + "/" + name, layer)
+            }
             try Files.removeTree(self.folder + "/" + name)
         }
         images = try LayerImages(folder: folder + "/layer-images", isWanted: makesImages)
@@ -92,9 +97,11 @@ struct LayerStore: Sendable {
         try unpack(DecompressedBytes(file), expecting: expected)
     }
 
-    /// - Parameter isDurable: syncs the layer before the rename. If false, an ``Arrival`` must record it.
+    /// - Parameters:
+    ///   - isDurable: syncs the layer before the rename. If false, an ``Arrival`` must record it.
+    ///   - replaces: replaces the stored layer, which no container may have mounted.
     func unpack(
-        _ source: DecompressedBytes, expecting expected: ContentDigest?, isDurable: Bool = true
+        _ source: DecompressedBytes, expecting expected: ContentDigest?, isDurable: Bool = true, replaces: Bool = false
     ) throws -> (diffID: ContentDigest, compression: Compression) {
         let temporary = temporaryPath()
         do {
@@ -110,7 +117,10 @@ struct LayerStore: Sendable {
             sizes[result.diffID] = result.totals.bytes
             let implied = result.implied.encoded
             if !implied.isEmpty { try Files.write(implied, to: temporary + "/" + Self.impliedName) }
-            if contains(result.diffID) {
+            try Self.markOrigin(of: temporary)
+            if replaces {
+                try replace(result.diffID, with: temporary)
+            } else if contains(result.diffID) {
                 try Files.removeTree(temporary)
             } else {
                 if isDurable { try diff.syncFileSystem(path: temporary) }
@@ -132,6 +142,16 @@ struct LayerStore: Sendable {
             guard contains(diffID) else { throw error }
             try Files.removeTree(temporary)
         }
+    }
+
+    /// Replaces a layer's directory durably. After a crash in between, the next start puts the old one back.
+    func replace(_ diffID: ContentDigest, with temporary: String) throws(FileError) {
+        let (layer, aside) = (folder + "/" + diffID.hex, folder + "/" + Self.replacedPrefix + diffID.hex)
+        try syncFileSystem()
+        try Files.rename(layer, aside)
+        try Files.rename(temporary, layer)
+        try Files.syncFolder(folder)
+        try Files.removeTree(aside)
     }
 
     /// A unique path, which is removed at the next start if it still exists.

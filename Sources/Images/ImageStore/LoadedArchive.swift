@@ -41,6 +41,21 @@ struct LoadedArchive: Sendable {
         try LayerUnpacker.unpack(archive, into: OpenFile(folder, O_RDONLY | O_DIRECTORY), mode: .files)
     }
 
+    init(layout folder: String) { self.folder = folder }
+
+    /// - Parameter reference: a tag or a digest; empty for `latest`, or else the layout's only image.
+    func descriptor(_ reference: String) throws -> ContentDescriptor {
+        guard let all = try json(LayoutIndex.self, "index.json")?.manifests else {
+            throw Failure(.invalidArgument, "the folder has no index.json with images")
+        }
+        func tag(_ entry: ContentDescriptor) -> String? { entry.annotations?["org.opencontainers.image.ref.name"] }
+        let wanted = reference.isEmpty ? "latest" : reference
+        if let found = all.first(where: { $0.digest.description == wanted || tag($0) == wanted }) { return found }
+        if reference.isEmpty, all.count == 1 { return all[0] }
+        let known = all.map { tag($0) ?? $0.digest.description }.joined(separator: ", ")
+        throw Failure(.notFound, "it has no image \(wanted): name one of \(known)")
+    }
+
     /// The index of an OCI layout. Docker writes `manifests` as null if none of the images has a name.
     private struct LayoutIndex: Decodable { var manifests: [ContentDescriptor]? }
 

@@ -25,6 +25,17 @@ extension LocalImages {
         }
     }
 
+    /// Loads one image of an OCI layout for a build. It gets no name, and the collector may take it afterwards.
+    public func load(layout folder: String, _ reference: String) async throws -> ImageSummary {
+        try await Self.naming("read the OCI layout") {
+            try await storing {
+                let archive = LoadedArchive(layout: folder)
+                let descriptor = try await blocking { try archive.descriptor(reference) }
+                return try await load(archive, descriptor, .host, names: [], source: .deployment)
+            }
+        }
+    }
+
     private func load(_ archive: LoadedArchive, _ platform: ImagePlatform?) async throws -> [ImageSummary] {
         var summaries: [ImageSummary] = []
         var loaded: Set<ImageReference> = []
@@ -77,7 +88,8 @@ extension LocalImages {
     }
 
     private func load(
-        _ archive: LoadedArchive, _ top: ContentDescriptor, _ platform: ImagePlatform?, names: [String]
+        _ archive: LoadedArchive, _ top: ContentDescriptor, _ platform: ImagePlatform?, names: [String],
+        source: ImageSource = .person
     ) async throws -> ImageSummary {
         let references = try names.map { name throws(Failure) in try ImageReference(parsing: name) }
         var descriptor = top
@@ -132,7 +144,7 @@ extension LocalImages {
         var image = StoredImage(
             manifest: descriptor, config: manifest.config, layers: manifest.layers, diffIDs: config.diffIDs,
             storedAtNanoseconds: Clock.wallTime.nanoseconds)
-        image.innerIndexes = innerIndexes
+        (image.innerIndexes, image.source) = (innerIndexes, source)
         return try await record(image, target: top.digest, names: references)
     }
 

@@ -44,6 +44,8 @@ public actor LocalImages {
     nonisolated let folder: String
     nonisolated let blobs: BlobStore
     nonisolated let layers: LayerStore
+    /// The copied layers that could not be unpacked again when the store was opened.
+    nonisolated let copiedLayers: Set<ContentDigest>
     nonisolated let arrivals: ArrivalFolder
     nonisolated let registry: RegistryClient
     nonisolated let pool: NIOThreadPool
@@ -96,21 +98,25 @@ public actor LocalImages {
     /// - Parameter makesLayerImages: stores pulled layers as file system images if the kernel supports it.
     public static func open(
         folder: String, insecureRegistries: [String] = [], proxies: ProxySettings = .none,
-        mirrors: [RegistryMirror] = [], makesLayerImages: Bool = false
+        mirrors: [RegistryMirror] = [], makesLayerImages: Bool = false,
+        warn: @escaping @Sendable (String) -> Void = { _ in }
     ) async throws -> LocalImages {
         try await open(
             folder: folder, insecure: InsecureRegistries(insecureRegistries), proxies: proxies, retry: RetryPolicy(),
-            mirrors: mirrors, makesLayerImages: makesLayerImages)
+            mirrors: mirrors, makesLayerImages: makesLayerImages, warn: warn)
     }
 
     static func open(
         folder: String, insecure: InsecureRegistries, proxies: ProxySettings = .none, retry: RetryPolicy,
-        mirrors: [RegistryMirror] = [], makesLayerImages: Bool = false
+        mirrors: [RegistryMirror] = [], makesLayerImages: Bool = false,
+        warn: @escaping @Sendable (String) -> Void = { _ in }
     ) async throws -> LocalImages {
         let pool = NIOThreadPool(numberOfThreads: ImageStoreLimits.blockingThreads)
         pool.start()
         do {
-            let opened = try await pool.runIfActive { try prepare(folder, makesLayerImages: makesLayerImages) }
+            let opened = try await pool.runIfActive {
+                try prepare(folder, makesLayerImages: makesLayerImages, warn: warn)
+            }
             let registry = RegistryClient(
                 insecure: insecure, proxies: proxies, pool: pool, retry: retry, mirrors: mirrors, blobs: opened.blobs)
             let images = LocalImages(folder, opened, registry, pool)
@@ -133,9 +139,10 @@ public actor LocalImages {
         var arrivals: ArrivalFolder
         var index: ReferenceIndex
         var unsettled: [String: Unsettled]
+        var copiedLayers: Set<ContentDigest>
     }
 
-    private static func prepare(_ folder: String, makesLayerImages: Bool) throws -> Opened {
+    private static func prepare(_ folder: String, makesLayerImages: Bool, warn: (String) -> Void) throws -> Opened {
         try Files.makeFolder(folder)
         let lock = try OpenFile(folder + "/lock", O_RDWR | O_CREAT)
         guard flock(lock.descriptor, LOCK_EX | LOCK_NB) == 0 else {
@@ -168,7 +175,8 @@ public actor LocalImages {
         index.removeManifests(
             index.manifests.filter { !($0.value.parts.union([$0.key])).allSatisfy(blobs.contains) }.keys)
         return Opened(
-            lock: lock, blobs: blobs, layers: layers, arrivals: arrivals, index: index, unsettled: unsettled)
+            lock: lock, blobs: blobs, layers: layers, arrivals: arrivals, index: index, unsettled: unsettled,
+            copiedLayers: try layers.rebuildCopies(of: index.sorted, blobs, warn: warn))
     }
 
     private init(_ folder: String, _ opened: Opened, _ registry: RegistryClient, _ pool: NIOThreadPool) {
@@ -176,6 +184,7 @@ public actor LocalImages {
         lock = opened.lock
         blobs = opened.blobs
         layers = opened.layers
+        copiedLayers = opened.copiedLayers
         arrivals = opened.arrivals
         index = opened.index
         unsettled = opened.unsettled

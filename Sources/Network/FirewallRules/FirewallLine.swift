@@ -18,6 +18,8 @@ struct FirewallLine {
     var rules: [FirewallRule]
     private var logsAll = false
     private var hasComment = false
+    /// Whether nft has printed a part of the rule as `xt`, without translating it from iptables.
+    private var isUntranslated = false
     private var rejects: Bool
 
     /// - Parameter sets: the elements of named sets, as `{ 80, 443 }` by `@web`.
@@ -37,6 +39,7 @@ struct FirewallLine {
                 let known: [String: [String]] = ["comment": [], "REJECT": ["reject"], "LOG": ["log"], "NFLOG": ["log"]]
                 words += known[name] ?? ["xt-" + name]
                 if name == "comment" { author = .hidden }
+                isUntranslated = true
             default: words.append(word)
             }
         }
@@ -49,7 +52,9 @@ struct FirewallLine {
     }
 
     /// Whether this is a catch-all that versions before 0.7.0 overrode too, so that nobody relies on it for containers.
-    var isPlainRefusal: Bool { text.hasPrefix("reject") || (text == "drop" && !hasComment && author == .other) }
+    var isPlainRefusal: Bool {
+        !isUntranslated && (text.hasPrefix("reject") || (text == "drop" && !hasComment && author == .other))
+    }
 
     /// The verdict for all new connections, if the line has one.
     var finalVerdict: FirewallRule.Verdict? { rules.first(where: \.isGeneral)?.verdict }

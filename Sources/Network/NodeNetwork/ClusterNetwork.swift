@@ -49,6 +49,10 @@ public struct ClusterNetwork: Sendable {
     /// setup.
     public func removeAll() async throws { try await machine.leave() }
 
+    /// Takes the way out from all containers, until the node leaves its cluster. Published ports still answer.
+    public func closeExits() async throws { try await machine.closeExits() }
+    public var areExitsClosed: Bool { machine.areExitsClosed }
+
     /// Applies the managers' view of this node's networks, and returns once the kernel and the front door match it.
     public func update(_ view: NetworkView) async throws { try await machine.update(view) }
 
@@ -154,6 +158,10 @@ extension NodeNetwork {
         if wasMember { _ = try? await threads.process.counters() }
         forgetUnclaimed()
         try viewFile.remove()
+        if areExitsClosed {
+            try File.remove(closedExitsMark)
+            readUpstreams()
+        }
         try await reconcile()
         try await removeUnneeded()
     }

@@ -52,7 +52,7 @@ final class KernelSlot: Sendable {
     /// Returns when the next repair is due: after the repair interval, or when the host's forwarding setting changes.
     func waitUntilDue() async {
         for _ in 0..<NetworkLimits.repairSeconds / NetworkLimits.routerPollSeconds {
-            try? await Task.sleep(for: .seconds(NetworkLimits.routerPollSeconds))
+            try? await PollTimer.wait(.seconds(NetworkLimits.routerPollSeconds))
             if Task.isCancelled { return }
             guard let present = kernel.withLock({ $0 }) else { continue }
             if present.hasForwardingChanged { return }

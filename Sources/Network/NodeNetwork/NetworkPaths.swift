@@ -44,7 +44,9 @@ extension NetworkView {
         for peer in peers where !peer.hostname.isEmpty { names[peer.node] = peer.hostname }
         func name(_ node: NodeID) -> String { names[node] ?? node.description }
 
-        let paths = peers.map { peer in
+        // No firewall is to blame for the silence of a node that a restored cluster has not heard from.
+        let expected = peers.filter { !$0.isUnheard || unreachableSince[$0.node] == nil && readings[$0.node] != nil }
+        let paths = expected.map { peer in
             var path = NetworkPath(
                 node: peer.node, hostname: name(peer.node), endpoint: peer.outerEndpoint, state: .untested)
             if let since = unreachableSince[peer.node] {

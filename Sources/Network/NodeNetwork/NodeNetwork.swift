@@ -143,7 +143,12 @@ public actor NodeNetwork {
         let kernel = KernelSlot(folder: runFolder, thread: thread, process: process)
         threads = Threads(
             thread: thread, kernel: kernel, process: process, repair: repairing(kernel),
-            proxyWatch: Task { [proxy] in await proxy.watchForHangs() })
+            proxyWatch: Task { [proxy] in
+                await withDiscardingTaskGroup { group in
+                    group.addTask { await proxy.watchForHangs() }
+                    group.addTask { await proxy.watchRoutes() }
+                }
+            })
         readUpstreams()
     }
 
@@ -172,8 +177,20 @@ public actor NodeNetwork {
         Task { await followFrontDoor(isRepair: true) }
     }
 
-    private func readUpstreams() {
-        if let known = hostResolver.configuration { threads?.process.take(.upstreams(known.nameservers)) }
+    func readUpstreams() {
+        if let known = hostResolver.configuration {
+            threads?.process.take(.upstreams(areExitsClosed ? [] : known.nameservers))
+        }
+    }
+
+    /// A file that exists while all networks count as internal. Like the containers, it outlives swarmd.
+    nonisolated var closedExitsMark: String { runFolder + "/closed" }
+    nonisolated var areExitsClosed: Bool { File.exists(closedExitsMark) }
+
+    func closeExits() async throws {
+        try File.replace(closedExitsMark, with: [], mode: 0o600, isDurable: false)
+        readUpstreams()
+        try await reconcile()
     }
 
     /// Ends the threads. If there are containers, the kernel's state and the network process remain, so that they stay
@@ -236,6 +253,9 @@ public actor NodeNetwork {
         let node = part?.membership.node
         var state = DesiredState(
             view: part?.view, node: node, tasks: tasks, locals: locals, kept: lingering.networks, lans: lans)
+        if areExitsClosed {
+            for index in state.networks.indices { state.networks[index].isInternal = true }
+        }
         state.departing = lingering.links
         state.isolation = IngressIsolation()
         if let node { state.isolation = part?.view.map { IngressIsolation($0, node: node, tasks: tasks) } }

@@ -244,6 +244,7 @@ private enum PeerDetail: UInt8 {
     case isRelay = 2
     case hasFixedRoute = 3
     case hostname = 4
+    case isUnheard = 5
 }
 
 extension OverlayPeer {
@@ -252,6 +253,7 @@ extension OverlayPeer {
         if isRelay { details.append((.isRelay, "")) }
         if hasFixedRoute { details.append((.hasFixedRoute, "")) }
         if !hostname.isEmpty { details.append((.hostname, hostname)) }
+        if isUnheard { details.append((.isUnheard, "")) }
         return [self] + details.map { OverlayPeer(node: node, key: [$0.rawValue], endpoint: $1) }
     }
 }
@@ -264,6 +266,7 @@ extension [OverlayPeer] {
         case .isRelay: self[count - 1].isRelay = true
         case .hasFixedRoute: self[count - 1].hasFixedRoute = true
         case .hostname: self[count - 1].hostname = record.endpoint
+        case .isUnheard: self[count - 1].isUnheard = true
         case nil: break
         }
     }

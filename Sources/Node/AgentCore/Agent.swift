@@ -34,6 +34,7 @@ public struct Agent: Sendable {
     private static let unhealthy = "unhealthy container"
     /// The message of a task whose program does not run yet.
     static let startingMessage = "starting"
+    private static let uncheckedMessage = "waiting for the first healthy check"
 
     var records: [TaskID: TaskRecord] = [:]
     private var secrets: [SecretID: Secret] = [:]
@@ -55,8 +56,15 @@ public struct Agent: Sendable {
     private var incoming: [AssignmentItem]?
     /// The prepared tasks that wait for another writer of their volumes.
     var waitingWriters: Set<TaskID> = []
+    /// The tasks in each task's network namespace.
+    private(set) var sidecarIDs: [TaskID: Set<TaskID>] = [:]
     /// The machine is going down.
     var isEnding = false
+    /// The tasks that run on during a shutdown, each with those that have to end first.
+    var dependents: [TaskID: [TaskID]] = [:]
+    var stopOrderDeadline: Instant?
+    /// The tasks that get this node's clients although the managers have not announced them.
+    var admitted: Set<TaskID> = []
 
     public private(set) var networks: [NetworkID: Network] = [:]
     public private(set) var endpoints: [AssignmentKey: Shared<NetworkEndpoint>] = [:]
@@ -77,7 +85,7 @@ public struct Agent: Sendable {
 
     /// The next time at which ``onTick(now:wallClock:)`` must be called.
     public var nextWakeUp: Instant? {
-        var next: Instant?
+        var next = stopOrderDeadline
         func note(_ time: Instant?) { if let time { next = min(next ?? time, time) } }
         // Records are large, and this runs after every event: they are copied only while managers are missing.
         for index in records.values.indices {
@@ -108,6 +116,7 @@ public struct Agent: Sendable {
         _ record: TaskRecord, _ container: RestoredContainer, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
         aloneSince = aloneSince ?? now
+        if let owner = record.task.ownerTask { sidecarIDs[owner, default: []].insert(record.task.id) }
         var record = record
         switch container {
         case .running(let status, _):
@@ -125,7 +134,7 @@ public struct Agent: Sendable {
             case .starting, .running, .draining, .stopping, .removing: record.loseContainer(at: wallClock)
             }
             records[record.task.id] = record
-            return [.save(record)]
+            return [.save(record)] + reconcileSidecars(of: record.task.id, now: now, wallClock: wallClock)
         }
     }
 
@@ -139,7 +148,7 @@ public struct Agent: Sendable {
             let health = record.status.container?.health ?? .none
             records[id]?.status.container = container
             records[id]?.status.container?.health = health
-            return [stopDirective(record)]
+            return stopSidecars(of: id) + [stopDirective(record)]
         }
         monitorHealth(of: record, now: now)
         var status = record.status
@@ -273,6 +282,7 @@ public struct Agent: Sendable {
         if !isMutant("LOST_TASK_STARTED_AGAIN"), record.phase == .accepted, task.status.state >= .starting {
             record.loseContainer(at: wallClock)
         }
+        if let owner = task.ownerTask { sidecarIDs[owner, default: []].insert(task.id) }
         let isNews = records[task.id]?.status != record.status
         records[task.id] = record
         return [.save(record)] + (isNews ? [.report(task.id, record.status)] : [])
@@ -340,7 +350,8 @@ public struct Agent: Sendable {
                 + reconcile(id, now: now, wallClock: wallClock)
         case .failure(let failure):
             var status = TaskStatus(
-                state: .failed, timestamp: wallClock, message: "starting", container: record.status.container)
+                state: cause == .networkEnded ? .shutdown : .failed, timestamp: wallClock, message: "starting",
+                container: record.status.container)
             status.setError(failure.description.dropping(lastBytes: quote.utf8.count), quoting: quote)
             status.cause = cause
             status.statedCause?.subject = subject
@@ -357,7 +368,7 @@ public struct Agent: Sendable {
         container.health = isUp ? .none : .starting
         let status = TaskStatus(
             state: isUp ? .running : .starting, timestamp: wallClock,
-            message: isUp ? "started" : "waiting for the first healthy check", container: container, isServing: isUp)
+            message: isUp ? "started" : Agent.uncheckedMessage, container: container, isServing: isUp)
         return judged(status, of: id, now: now)
     }
 
@@ -383,6 +394,7 @@ public struct Agent: Sendable {
             status.isServing = true
             status.message = "started"
             return rejudge(status, of: id, now: now, wallClock: wallClock)
+                + reconcileSidecars(of: id, now: now, wallClock: wallClock)
         case .unhealthy:
             status.isServing = false
             let line = output.split(whereSeparator: \.isNewline).last { !$0.allSatisfy(\.isWhitespace) }
@@ -416,6 +428,10 @@ public struct Agent: Sendable {
         } else if record.isWantedRunning, record.phase == .stopping {
             status.setError(record.status.unquotedError, quoting: record.status.quote)
             status.statedCause = record.status.statedCause
+            // An interrupted job is repeated only if its restart policy says so.
+            if record.task.isOfJob, status.cause == .networkEnded, record.status.state > .ready {
+                status.state = .failed
+            }
         } else if record.isWantedRunning, wasFenced(record.task, exit, now: now) {
             status.error = "killed: \(Agent.unrenewed)"
             status.cause = .managersUnreachable
@@ -447,13 +463,17 @@ public struct Agent: Sendable {
 
     public mutating func onRemoved(_ id: TaskID) {
         killed.remove(id)
+        if let owner = records[id]?.task.ownerTask {
+            sidecarIDs[owner]?.remove(id)
+            if sidecarIDs[owner]?.isEmpty == true { sidecarIDs[owner] = nil }
+        }
         records[id] = nil
         health[id] = nil
         failures[id] = nil
     }
 
     public mutating func onTick(now: Instant, wallClock: Timestamp) -> [Directive] {
-        var directives: [Directive] = []
+        var directives = releaseDependencies(now: now, wallClock: wallClock)
         for record in tasks {
             let id = record.task.id
             if case .draining(let until) = record.phase, until <= now {
@@ -484,22 +504,18 @@ public struct Agent: Sendable {
 
 /// Chooses a task's next step from its desired state and its phase.
 extension Agent {
-    // MARK: Machine shutdown
-
-    /// The machine is shutting down: running tasks are withdrawn and stopped as usual, and none is started. Tasks that
-    /// have not run yet start when the node is back.
-    public mutating func onMachineEnd(now: Instant, wallClock: Timestamp) -> [Directive] {
-        isEnding = true
-        return tasks.flatMap { reconcile($0.task.id, now: now, wallClock: wallClock) }
-    }
-
-    // MARK: Reconciliation
-
     /// Takes the next step towards the task's desired state.
     mutating func reconcile(_ id: TaskID, now: Instant, wallClock: Timestamp) -> [Directive] {
+        let own = advance(id, now: now, wallClock: wallClock)
+        return own + reconcileSidecars(of: id, now: now, wallClock: wallClock)
+    }
+
+    private mutating func advance(_ id: TaskID, now: Instant, wallClock: Timestamp) -> [Directive] {
         guard var record = records[id] else { return [] }
+        if let step = followOwner(record) { return step }
         if isEnding {
-            guard record.phase == .running else { return [] }
+            if record.phase == .ended { return releaseDependencies(now: now, wallClock: wallClock) }
+            guard record.phase == .running, dependents[id] == nil || !record.isWantedRunning else { return [] }
             record.status.error = "stopped: its machine was shut down"
             record.status.cause = .machineShutdown
             return withdraw(record, now: now, wallClock: wallClock)
@@ -575,13 +591,13 @@ extension Agent {
         task.networks.contains { endpoints[.endpoint($0.network, task.id)]?.value.isServing == true }
     }
 
-    private func stopDirective(_ record: TaskRecord) -> Directive {
+    func stopDirective(_ record: TaskRecord) -> Directive {
         if killed.contains(record.task.id) { return .stop(record.task.id, signal: "KILL", grace: .zero) }
         let container = record.task.spec.container
         return .stop(record.task.id, signal: container.stopSignal, grace: container.stopGracePeriod)
     }
 
-    private mutating func move(_ id: TaskID, to phase: TaskRecord.Phase, _ status: TaskStatus) -> [Directive] {
+    mutating func move(_ id: TaskID, to phase: TaskRecord.Phase, _ status: TaskStatus) -> [Directive] {
         guard var record = records[id] else { return [] }
         var status = status
         if phase != .running {
@@ -595,7 +611,8 @@ extension Agent {
         record.phase = phase
         record.status = status
         records[id] = record
-        return [.save(record)] + (isNews ? [.report(id, status)] : [])
+        let sidecars = phase == .stopping ? stopSidecars(of: id) : []
+        return [.save(record)] + (isNews ? [.report(id, status)] : []) + sidecars
     }
 
     private mutating func monitorHealth(of record: TaskRecord, now: Instant) {
@@ -603,36 +620,49 @@ extension Agent {
         let known: HealthState? = record.status.state == .running ? .healthy : nil
         health[record.task.id] = HealthMonitor(record.healthcheck, startedAt: now, known: known)
         monitorReadiness(of: record, now: now)
-        ports[record.task.id] = PortMonitor(record, now: now)
+        let owner = record.task.ownerTask.flatMap { records[$0] }
+        ports[record.task.id] = PortMonitor(record, owner: owner, now: now)
     }
 }
 
 /// Decides whether a running task takes clients, from its checks and its ports.
 extension Agent {
-    /// - Parameter open: the TCP ports at which clients reach the task; nil if they could not be read.
-    public mutating func onPorts(_ id: TaskID, _ open: Set<UInt16>?, now: Instant, wallClock: Timestamp) -> [Directive]
-    {
+    /// - Parameters:
+    ///   - open: the TCP ports at which clients reach the task; nil if they could not be read.
+    ///   - local: its other listening ports, each with its address.
+    public mutating func onPorts(
+        _ id: TaskID, _ open: Set<UInt16>?, local: [UInt16: String] = [:], now: Instant, wallClock: Timestamp
+    ) -> [Directive] {
         guard let open, let record = records[id], ports[id] != nil else { return nextScan(of: id, now: now) }
-        ports[id]?.onScan(open, now: now)
-        return rejudge(record.status, of: id, now: now, wallClock: wallClock) + nextScan(of: id, now: now)
+        ports[id]?.onScan(open, local: local, now: now)
+        if sidecarIDs[id] != nil, case let otherServes = serving.hasOther(than: record.task) {
+            ports[id]?.followSidecars(otherServes: otherServes)
+        }
+        var directives = rejudge(record.status, of: id, now: now, wallClock: wallClock)
+        if let probe = ports[id]?.dueProbe(now: now) { directives.append(.ask(id, probe)) }
+        return directives + nextScan(of: id, now: now)
     }
 
     private func nextScan(of id: TaskID, now: Instant) -> [Directive] {
-        ports[id].map { [.scanPorts(id, after: $0.scanDelay(among: ports.count, now: now))] } ?? []
+        guard let delay = ports[id]?.scanDelay(among: ports.count, now: now) else { return [] }
+        return [.scanPorts(id, after: sidecarIDs[id] == nil ? delay : min(delay, AgentLimits.sidecarPortScanInterval))]
     }
 
     /// Whether another task takes the clients of one that stops, so that none of them waits for its end.
     public func isRelieved(_ id: TaskID) -> Bool {
-        records[id].map { !isLed(to: $0.task) && serving.hasOther(than: $0.task) } ?? false
+        records[records[id]?.task.ownerTask ?? id].map { !isLed(to: $0.task) && serving.hasOther(than: $0.task) }
+            ?? false
     }
 
-    /// Handles the result of a running task's readiness probe.
+    /// Handles the result of a running task's readiness probe, or of the request for its first answer.
     ///
     /// - Parameter answer: nil if the task is ready, otherwise a human-readable reason.
     public mutating func onReadinessAnswer(
         _ id: TaskID, _ answer: String?, now: Instant, wallClock: Timestamp
     ) -> [Directive] {
-        guard let record = records[id], record.phase == .running, readiness[id] != nil else { return [] }
+        guard let record = records[id], record.phase == .running, readiness[id] != nil || ports[id]?.firstAnswer != nil
+        else { return [] }
+        ports[id]?.firstAnswer?.onAnswer(answer, now: now)
         readiness[id]?.onAnswer(answer, now: now)
         return rejudge(record.status, of: id, now: now, wallClock: wallClock)
     }
@@ -655,6 +685,10 @@ extension Agent {
             return withReadiness(status, of: id)
         }
         var status = status
+        if status.statedCause == Cause(TaskCause.portUnused) {
+            status.cause = nil
+            status.message = status.container?.health == .starting ? Agent.uncheckedMessage : "started"
+        }
         if !hasPassed, status.container?.health != .starting {
             // Undo the last verdict on the ports.
             (status.state, status.isServing, status.message, status.error) = (.running, true, "started", "")

@@ -1,6 +1,8 @@
 public enum AgentLimits {
     /// How long a reachable task keeps running after its removal from DNS and load balancing, in seconds.
     public static let drainSeconds = 2
+    /// How long tasks run on at a shutdown for those that depend on them.
+    static let stopOrderTimeout = Duration.seconds(120)
     /// Minimum timeout for a heartbeat response, in seconds. Half the heartbeat period applies if that is longer.
     public static let heartbeatAnswerSeconds = 1
     /// Timeout for the response to a registration, in seconds.
@@ -25,11 +27,19 @@ public enum AgentLimits {
     static let listenTimeout = Duration.seconds(10)
     /// How long a task that listens at one entry port is given for those that its predecessor did not have.
     static let furtherPortTimeout = Duration.seconds(1)
+    /// How long an awaited port must have been open on loopback alone before that counts against the task.
+    static let loopbackTimeout = Duration.seconds(10)
+    /// Timeout of one request for a new task's first answer. Frameworks compile and connect during that request.
+    static let firstAnswerTimeout = Duration.seconds(30)
+    /// Ports that a task's status names in one list.
+    static let namedPorts = 8
     /// A shorter wait for a port is not reported to the managers.
     static let unreportedPortWait = Duration.milliseconds(250)
     /// The shortest interval between scans of a task's ports, and on average between all routine scans of a node.
     static let portScanInterval = Duration.milliseconds(10)
     static let maxPortScanInterval = Duration.seconds(30)
+    /// For a task with sidecars, whose ports close when one of those ends.
+    static let sidecarPortScanInterval = Duration.seconds(1)
     /// The interval while clients or an update wait for a port.
     static let awaitedPortScanInterval = Duration.milliseconds(100)
     /// Maximum length of a health check's output in a task's error.

@@ -199,13 +199,7 @@ public final class ContainerFiles: Sendable {
     }
 
     static func numbers(of user: String, in view: TreeView) throws -> (user: UInt32, group: UInt32) {
-        func text(_ path: String) -> String {
-            let bytes = try? view.root.open(path, O_RDONLY | O_NONBLOCK).readAll(
-                maximumBytes: ContainerFileLimits.userDatabaseBytes)
-            return String(decoding: bytes ?? [], as: UTF8.self)
-        }
-        let resolved = try UserDatabase(passwd: text("/etc/passwd"), group: text("/etc/group"))
-            .resolve(user, additionalGroups: [])
+        let resolved = try UserDatabase(below: view.root).resolve(user, additionalGroups: [])
         return (resolved.user, resolved.group)
     }
 

@@ -31,6 +31,4 @@ enum ContainerFileLimits {
     static let folderTimesBytes = 64 << 20
     /// Maximum size of /proc/PID/mountinfo.
     static let mountListBytes = 16 << 20
-    /// Maximum size of /etc/passwd and /etc/group.
-    static let userDatabaseBytes = 4 << 20
 }

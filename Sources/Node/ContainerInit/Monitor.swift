@@ -28,6 +28,7 @@ final class Monitor {
         static let error: UInt64 = 4
         static let stage: UInt64 = 5
         static let input: UInt64 = 6
+        static let networkOwner: UInt64 = 7
         /// The first token for clients and execs.
         static let firstDynamic: UInt64 = 100
     }
@@ -47,6 +48,8 @@ final class Monitor {
     var process: Int32 = 0
     var processDescriptor: SharedDescriptor?
     var stage: MessageSocket?
+    /// The pidfd of the process whose network namespace the container has joined, and that namespace.
+    var networkOwner: (process: SharedDescriptor, namespace: SharedDescriptor)?
     /// With a terminal, `output` is its master side.
     var output: OutputStream?
     var error: OutputStream?
@@ -126,6 +129,7 @@ final class Monitor {
     }
 
     private func launch() throws(LaunchFailure) {
+        try watchNetworkOwner()
         let pair = try during("socketpair") { () throws(Errno) in try MessageSocket.makePair() }
         let first = pair.first
         let second = pair.second
@@ -167,6 +171,7 @@ final class Monitor {
             flushInput()
             watchStreams()
         case Token.stage: readStage()
+        case Token.networkOwner: disconnect()
         default:
             if clients[event.token] != nil {
                 readClient(event.token)

@@ -361,7 +361,7 @@ struct StageMounts {
             let bytes = configuration.files.reduce(16 * page) { $0 + ($1.contents.count / page + 2) * page }
             let memory = try DetachedMount(
                 fileSystem: "tmpfs", options: [("source", "tmpfs"), ("mode", "700"), ("size", "\(bytes)")],
-                attributes: [.noSetUserID, .noDevices, .noExecution])
+                attributes: [.noSetUserID, .noDevices])
             try memory.attach(to: try File.open(place, File.pathOnly | O_DIRECTORY))
             var binds: [PreparedBind] = []
             for (number, file) in configuration.files.enumerated() {

@@ -1,6 +1,6 @@
 import Glibc
 package import LaunchProtocol
-import LinuxSystem
+package import LinuxSystem
 
 /// The user and groups that a container's program runs as.
 package struct ResolvedUser: Equatable {
@@ -54,6 +54,21 @@ package struct UserDatabase {
             (try? File.readText(path, maximumBytes: SupervisorLimits.userDatabaseBytesMax)) ?? ""
         }
         return UserDatabase(passwd: text("/etc/passwd"), group: text("/etc/group"))
+    }
+
+    /// Reads both files of another tree. Anything but a readable regular file counts as empty.
+    package init(below root: borrowing AnchoredFolder) {
+        self.init(
+            passwd: (try? Self.text("/etc/passwd", root)) ?? "", group: (try? Self.text("/etc/group", root)) ?? "")
+    }
+
+    private static func text(_ path: String, _ root: borrowing AnchoredFolder) throws -> String {
+        let found = try root.openPath(path)
+        var status = stat()
+        guard fstat(found.number, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return "" }
+        let bytes = try root.open(path, O_RDONLY | O_NONBLOCK).readAll(
+            maximumBytes: SupervisorLimits.userDatabaseBytesMax)
+        return String(decoding: bytes, as: UTF8.self)
     }
 
     /// Resolves `name`, `uid`, `name:group` or `uid:gid`; empty is root. A number needs no entry, a name does.

@@ -234,10 +234,12 @@ public final class Container: Sendable {
 }
 
 extension Container {
-    /// The TCP ports on which the container accepts connections to one of these addresses.
+    /// The TCP ports on which the container accepts connections to one of these addresses, and its other listening
+    /// ports, each with its address in words.
     ///
     /// - Throws: ``Failure`` or `Errno` if the container has exited.
-    public func listeningPorts(at addresses: [IPv4Address]) async throws -> Set<UInt16> {
+    public func listeningPorts(at addresses: [IPv4Address]) async throws -> (open: Set<UInt16>, local: [UInt16: String])
+    {
         // Netlink visits only listeners, whereas reading /proc walks the connection table of the whole machine.
         let network = SharedDescriptor(try openNetworkNamespace())
         let listeners = try? await OwnThread.run("container ports") { () throws -> [TCPListener] in
@@ -246,15 +248,28 @@ extension Container {
             return try netlink.tcpListeners()
         }
         // In a cluster network at least the resolver listens, so no answer means that the kernel lacks tcp_diag.
-        guard let listeners, !listeners.isEmpty else {
-            return Set(try sockets().filter { $0.isListening && $0.accepts(at: addresses) }.map(\.port))
+        let any = IPv4Address(0, 0, 0, 0)
+        // No address stands for IPv6 alone.
+        var all: [(port: UInt16, address: IPv4Address?)] = []
+        for listener in listeners ?? [] {
+            all.append((listener.port, listener.ipv4.map { IPv4Address($0[0], $0[1], $0[2], $0[3]) }))
+        }
+        for socket in try all.isEmpty ? sockets() : [] where socket.isListening {
+            if case .ipv4(let own) = socket.address {
+                all.append((socket.port, own))
+            } else {
+                all.append((socket.port, socket.accepts(at: addresses) ? any : nil))
+            }
         }
         guard process.isAlive else { throw Errno.noSuchProcess }
-        let reachable = addresses + [IPv4Address(0, 0, 0, 0)]
-        let open = listeners.filter { listener in
-            listener.ipv4.map { reachable.contains(IPv4Address($0[0], $0[1], $0[2], $0[3])) } ?? false
+        let reachable: [IPv4Address?] = addresses + [any]
+        let open = Set(all.filter { reachable.contains($0.address) }.map(\.port))
+        let resolver = IPv4Address(127, 0, 0, 11)
+        var local: [UInt16: String] = [:]
+        for (port, address) in all where !open.contains(port) && address != resolver && local[port] == nil {
+            local[port] = address?.description ?? "an IPv6 address"
         }
-        return Set(open.map(\.port))
+        return (open, local)
     }
 
     /// The container's TCP sockets. Reads /proc instead of connecting, because some programs serve only one client.

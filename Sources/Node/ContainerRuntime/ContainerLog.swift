@@ -16,6 +16,25 @@ public struct ContainerLog: Sendable {
         self.pool = pool
     }
 
+    /// A log that no container writes any more.
+    package init(finishedAt path: String, pool: BlockingPool) { self.init(path: path, exitPath: path, pool: pool) }
+
+    /// The whole records within the last bytes of an ended container's files. Blocks.
+    package func lastRecords(upTo limit: Int) throws -> [UInt8] {
+        var records: [UInt8] = []
+        for number in 0..<RuntimeLimits.logFilesMax {
+            let name = number == 0 ? path : "\(path).\(number)"
+            guard File.exists(name), records.count < limit else { break }
+            let file = try LogFile(name)
+            let end = try file.endOfLastLine()
+            let start = max(0, end - (limit - records.count))
+            let bytes = try file.descriptor.descriptor.read(upTo: end - start, at: start)
+            if start > 0 { return Array(bytes.drop { $0 != UInt8(ascii: "\n") }.dropFirst()) + records }
+            records = bytes + records
+        }
+        return records
+    }
+
     /// Files stored and removed with the log, in which a log forwarder records its position and attributes.
     public var markPath: String { path + ".sent" }
     public var attributesPath: String { path + ".attributes" }

@@ -1,5 +1,6 @@
 import ContainerFiles
 import Dockerfile
+import Glibc
 import ImageStore
 import LinuxSystem
 import Primitives
@@ -55,7 +56,7 @@ final class Build: Sendable {
         plan = prepared.plan
         workspace = prepared.source.workspace
         context = prepared.context
-        upload = prepared.source.upload
+        upload = (prepared.request.upload ?? prepared.source).upload
         self.runner = runner
         self.progress = progress
         self.remote = remote
@@ -245,7 +246,7 @@ extension Build {
         if let number = plan.stage(named: name) { return .stage(number) }
         switch request.context(named: name) {
         case .uploaded, .remote: return .context(name)
-        case .image, nil: return .image(name)
+        case .image, .layout, nil: return .image(name)
         }
     }
 
@@ -277,7 +278,7 @@ extension Build {
             switch request.context(named: name) {
             case .uploaded(let path): folder = try Workspace.folder(path, in: upload)
             case .remote(let address): folder = try await fetched(address, name)
-            case .image, nil: throw Failure(.invalidArgument, "there is no context \(name)")
+            case .image, .layout, nil: throw Failure(.invalidArgument, "there is no context \(name)")
             }
             return SourceFiles(name: "the context \(name)", folders: [folder], isContext: true)
         }
@@ -285,16 +286,19 @@ extension Build {
 
     private func fetched(_ address: String, _ name: String) async throws -> String {
         if let confinement = request.confinement { throw confinement.refusal(ofFetching: address) }
-        guard let git = GitAddress(address, allowsShort: true) else {
-            throw Failure(
-                .invalidArgument, "the context \(name): \"\(address)\" is not a folder, image or Git repository")
-        }
         let step = progress.begin("fetching the context \(name)")
         do {
+            // This argument is for the main context only.
+            var request = request
+            request.options.arguments["BUILDKIT_CONTEXT_KEEP_GIT_DIR"] = nil
+            let source = try await builder.fetch(address, for: request)
+            defer { source.workspace.remove() }
             let place = workspace.newPlace()
-            _ = try await remoteFiles.checkOut(git, to: place, keepsGitFolder: git.keepsGitFolder ?? false)
+            try ImageBuilder.attempt("take the context \(name)") { () throws(Errno) in
+                if rename(source.upload, place) == -1 { throw Errno.current }
+            }
             progress.end(step, isCached: false)
-            return try Workspace.folder(git.folder, in: place)
+            return place
         } catch {
             progress.end(step, error)
             throw error
@@ -316,6 +320,16 @@ extension Build {
         var wanted = name
         switch request.context(named: name) {
         case .image(let other): wanted = other
+        case .layout(let path, let reference):
+            // A layout may claim the layers of any image on this node.
+            if let confinement = request.confinement {
+                throw confinement.refusal("only administrators build from an OCI layout: push its image, and name that")
+            }
+            return try await images.value("layout \(path) \(reference)") { [self] in
+                let image = try await builder.images.load(layout: try Workspace.folder(path, in: upload), reference)
+                return BaseImage(
+                    config: image.config, layers: try await builder.images.layers(of: image.id), isNew: false)
+            }
         case .uploaded, .remote:
             throw Failure(.invalidArgument, "the context \(name) is not an image, so FROM cannot use it")
         case nil: break

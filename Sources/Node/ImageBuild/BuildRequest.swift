@@ -9,6 +9,8 @@ public struct BuildRequest: Sendable {
     public var credentials: any BuildCredentials = GivenCredentials()
     /// The named contexts of `--build-context`, which take precedence over images of the same name.
     public var contexts: [String: NamedContext] = [:]
+    /// The upload with the named contexts, if the main context has been fetched.
+    public var upload: BuildSource?
     /// Removes the Dockerfile and `.dockerignore` from the context if `.dockerignore` lists them. Older Docker clients
     /// always send these two for the builder, and filter all other files themselves.
     public var leavesOutOwnFiles = false
@@ -47,6 +49,8 @@ public enum NamedContext: Hashable, Sendable {
     /// A directory within the upload.
     case uploaded(String)
     case image(String)
+    /// An image in an OCI layout within the upload. `reference` is its tag or digest, or empty.
+    case layout(String, reference: String)
     /// A Git repository, or the URL of an archive.
     case remote(String)
 }

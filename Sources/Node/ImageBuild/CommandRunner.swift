@@ -14,6 +14,7 @@ public struct BuildStepCommand: Sendable {
     public var network: RunInstruction.Network
     /// Nil means the container's default hostname.
     public var hostname: String?
+    public var isPrivileged = false
     public var mounts: [LaunchMount] = []
     /// Secrets and heredoc scripts, which exist only in memory.
     public var files: [MemoryFile] = []

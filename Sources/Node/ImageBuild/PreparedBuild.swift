@@ -29,6 +29,7 @@ public struct PreparedBuild: Sendable {
         }
         defer {
             source.workspace.remove()
+            request.upload?.workspace.remove()
             builder.afterwork.add { [cache = builder.cache] in await cache.trim() }
         }
         // Block removals, because the layers of the steps belong to no image yet.

@@ -97,7 +97,9 @@ struct StageOutlineReader {
     }
 
     private var definition: ContentDigest? {
-        guard let base else { return nil }
+        let options = build.request.options
+        // Cached stages must not find their copies from an uncached one by its definition.
+        guard let base, options.ignoresCache || !options.ignoresCache(of: stage) else { return nil }
         var recipe = StepRecipe("stage")
         recipe.add("base", base.hex)
         for part in outline.parts where part.step.work != nil {
@@ -147,6 +149,18 @@ struct StageOutlineReader {
             throw confinement.refusal("only administrators run commands in the node's network")
         }
         var recipe = StepRecipe("run")
+        if run.isInsecure {
+            if let confinement = build.request.confinement {
+                throw confinement.refusal("only administrators run commands with --security=insecure")
+            }
+            guard build.request.options.allowsInsecure else {
+                throw Failure(
+                    .invalidArgument,
+                    "--security=insecure gives the command all rights on the node: allow it with `swarmctl build "
+                        + "--allow security.insecure`, or with `privileged: true` under build")
+            }
+            recipe.add("security", "insecure")
+        }
         // The platform is part of the key, because machines of different platforms may share a cache.
         recipe.add("platform", ImageBuilder.platform.description)
         recipe.add("arguments", run.arguments)

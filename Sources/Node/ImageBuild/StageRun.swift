@@ -31,6 +31,7 @@ struct StageRun {
 
     var builder: ImageBuilder { build.builder }
     var layers: [StoredLayer] { result.layers }
+    private var usesCache: Bool { !build.request.options.ignoresCache(of: stage) }
 
     // MARK: Cache lookup
 
@@ -85,7 +86,7 @@ struct StageRun {
     }
 
     private func find(_ part: StageOutline.Part, without stages: Set<Int>) async throws -> Outcome? {
-        guard !build.request.options.ignoresCache, let recipe = part.recipe else { return nil }
+        guard usesCache, let recipe = part.recipe else { return nil }
         var taken: [ContentDigest] = []
         var unseen: Set<Int> = []
         for number in part.stages {
@@ -183,7 +184,7 @@ struct StageRun {
             // The more precise key comes first.
             let keys = [recipe, part.definition].compactMap { $0?.key(onto: layers, in: build.scope) }
             var outcome: Outcome
-            if let key = keys.first, recipe != nil, let known = await build.find(key) {
+            if usesCache, let key = keys.first, recipe != nil, let known = await build.find(key) {
                 outcome = Outcome(record: known)
             } else {
                 switch work {
@@ -231,7 +232,7 @@ extension StageRun {
             arguments: run.arguments, environment: run.environment + run.proxies, user: run.user,
             workingDirectory: run.workingDirectory,
             layers: build.workspace.lowerFolders(try await build.folders(of: layers)), network: run.network,
-            hostname: run.hostname)
+            hostname: run.hostname, isPrivileged: run.isInsecure)
         if let script = run.script {
             command.files.append(MemoryFile(target: RunStep.scriptPath, contents: Array(script.utf8), mode: 0o755))
         }

@@ -12,6 +12,8 @@ public struct ContainerNamespaces: Hashable, Sendable, LaunchCodable {
     }
 
     public var network = Source.own
+    /// The supervisor takes the interfaces of a joined network down when the process that has it exits.
+    public var disconnectsWithOwner = false
     /// If it is shared, the supervisor kills the container's other processes when the first one exits.
     public var process = Source.own
     /// Also determines /dev/shm and /dev/mqueue.
@@ -22,6 +24,7 @@ public struct ContainerNamespaces: Hashable, Sendable, LaunchCodable {
 
     public func write(to writer: inout ByteWriter) {
         for source in [network, process, interProcess, hostname] { source.write(to: &writer) }
+        if writer.version >= 7 { writer.write(disconnectsWithOwner) }
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
@@ -29,6 +32,7 @@ public struct ContainerNamespaces: Hashable, Sendable, LaunchCodable {
         process = try Source(from: &reader)
         interProcess = try Source(from: &reader)
         hostname = try Source(from: &reader)
+        if reader.version >= 7 { disconnectsWithOwner = try reader.readBool() }
     }
 }
 

@@ -2,6 +2,7 @@ public import Primitives
 
 extension LaunchConfiguration: LaunchCodable {
     public var version: UInt16 {
+        if namespaces.disconnectsWithOwner { return 7 }
         if !appArmorProfile.isEmpty { return 6 }
         let isAsBefore =
             streams == .pipes(.closed) && namespaces == ContainerNamespaces() && !hasWritableSystem

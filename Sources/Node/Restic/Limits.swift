@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The time limits of restic's runs. restic itself retries a failing server for a quarter of an hour, and waits for a
 /// silent one forever.
 public struct ResticTimeouts: Hashable, Sendable {
@@ -31,6 +33,11 @@ enum ResticLimits {
     static let wholeCheckPacks = 64
     /// Maximum number of ids on one command line. The others are removed after the next backup.
     static let forgottenSnapshots = 1000
+    /// The keep rules of a recovery kit's states, and how many expired ones are removed together.
+    static let keptStates: [(BackupPolicy.KeepRule.Period, UInt32)] = [
+        (.last, 10), (.hourly, 24), (.daily, 7), (.weekly, 4), (.monthly, 6),
+    ]
+    static let expiredStates = 7
     /// The length of an id as restic abbreviates it.
     static let shortIDCharacters = 8
     /// How often a run is checked for cancellation and progress.

@@ -19,6 +19,8 @@ public struct Restic: Sendable {
 
     public let repository: BackupRepository
     public var timeouts = ResticTimeouts()
+    /// A listing fails if a snapshot is unreadable, which restic only skips.
+    public var needsAllSnapshots = false
     private let program: String
     private let cacheFolder: String
     private let runFolder: String
@@ -61,10 +63,16 @@ public struct Restic: Sendable {
         try await listing().snapshots.filter { volume == nil || $0.tags.volume == volume }
     }
 
-    private func listing() async throws -> SnapshotListing {
+    func listing() async throws -> SnapshotListing {
         let outcome = try await run(["snapshots", "--json", "--no-lock"]) { $0.stall = timeouts.open }
         // restic prints an empty list and exits with 0.
         if outcome.errors.contains("could not load snapshots") { throw ResticFault.failure(outcome, of: repository) }
+        if needsAllSnapshots, let damage = ResticDamage(outcome.errors) {
+            throw Failure(
+                .dataLoss,
+                "the repository \(repository.name) is damaged (\(ResticFault.masked(damage.line, of: repository))), so its newest "
+                    + "backup may be missing: --force goes on with the others")
+        }
         return try SnapshotListing(outcome.lines)
     }
 
@@ -106,6 +114,8 @@ public struct Restic: Sendable {
     public struct Pass: Sendable {
         /// The directory that contains `_data`.
         public var folder: String
+        /// A directory that restic sees at `_data` instead.
+        public var mounted: SharedDescriptor?
         public var host: String
         public var tags: SnapshotTags
         /// The snapshot whose unchanged files are not read again.
@@ -132,12 +142,16 @@ public struct Restic: Sendable {
         if let time = pass.copiedAt {
             arguments += ["--time=" + time.rfc3339.prefix(19).replacing("T", with: " ")]
         }
-        if pass.tags.isLive { try await Restic.writeBack("\(pass.folder)/\(Restic.dataFolder)") }
+        let files = pass.mounted.map { "/proc/self/fd/\($0.descriptor.number)" }
+        if pass.tags.isLive { try await Restic.writeBack(files ?? "\(pass.folder)/\(Restic.dataFolder)") }
         let outcome = try await run(arguments + [Restic.dataFolder], accepting: [0, Restic.incompleteCode]) {
             ($0.folder, $0.isBackground, $0.progress) = (pass.folder, !pass.isUrgent, progress)
+            $0.mounted = pass.mounted
         }
         let id = try snapshot(in: outcome)
-        if outcome.exitCode == 0 || pass.tags.isLive && Restic.hasOnlyVanishedFiles(outcome.errors, in: pass.folder) {
+        if outcome.exitCode == 0
+            || pass.tags.isLive && Restic.hasOnlyVanishedFiles(outcome.errors, in: pass.folder, mounted: files)
+        {
             return id
         }
         var reason = ResticFault.quote(outcome.errors, of: repository)
@@ -155,10 +169,10 @@ public struct Restic: Sendable {
     }
 
     /// The exit code for a snapshot that lacks unreadable files.
-    private static let incompleteCode: Int32 = 3
+    static let incompleteCode: Int32 = 3
 
     /// Whether all unreadable files were deleted during the pass. Version 0.14 prints only an error number, or no reason.
-    static func hasOnlyVanishedFiles(_ errors: String, in folder: String) -> Bool {
+    static func hasOnlyVanishedFiles(_ errors: String, in folder: String, mounted: String? = nil) -> Bool {
         struct Line: Decodable { var item, during: String }
         let lines = errors.split(separator: "\n").filter { $0.contains(#""message_type":"error""#) }
         return !lines.isEmpty
@@ -173,7 +187,8 @@ public struct Restic: Sendable {
                 if line.item.unicodeScalars.contains("\u{fffd}") { return false }
                 var status = stat()
                 let path = line.item.hasPrefix("/") ? line.item : "\(folder)/\(line.item)"
-                return lstat(path, &status) != 0 && errno == ENOENT
+                let real = mounted.map { $0 + path.trimmingPrefix("\(folder)/\(dataFolder)") } ?? path
+                return lstat(real, &status) != 0 && errno == ENOENT
             }
     }
 
@@ -211,11 +226,13 @@ public struct Restic: Sendable {
     /// - Parameter created: see ``SnapshotTags/created``. Snapshots with another value, or with none, stay too.
     public func keep(
         _ rules: [BackupPolicy.KeepRule], of volume: String, host: String, created: Timestamp,
-        identity: VolumeIdentity? = nil
+        identity: VolumeIdentity? = nil, node: NodeID? = nil, isOfKit: Bool = false
     ) async throws {
         if rules.isEmpty { return }
         let listing = try await listing()
-        let retention = Retention(rules: rules, volume: volume, host: host, created: created, identity: identity)
+        let retention = Retention(
+            rules: rules, volume: volume, host: host, created: created, identity: identity, node: node, isOfKit: isOfKit
+        )
         let ids = retention.expired(in: listing, now: Clock.wallTime).prefix(ResticLimits.forgottenSnapshots)
         if !ids.isEmpty { try await run(["forget", "--prune", "--cleanup-cache", "--"] + ids) }
     }
@@ -238,7 +255,7 @@ public struct Restic: Sendable {
         }
     }
 
-    private func snapshot(in outcome: ResticProcess.Outcome) throws(Failure) -> String {
+    func snapshot(in outcome: ResticProcess.Outcome) throws(Failure) -> String {
         guard let id = Summary(in: outcome)?.snapshot else { throw ResticFault.failure(outcome, of: repository) }
         return id
     }
@@ -255,6 +272,9 @@ public struct Restic: Sendable {
     func run(
         _ arguments: [String], accepting codes: Set<Int32> = [0], _ adjust: (inout ResticProcess) -> Void = { _ in }
     ) async throws -> ResticProcess.Outcome {
+        if repository.isReadOnly, !arguments.contains("--no-lock"), !arguments.contains("--help") {
+            throw Failure(.failedPrecondition, "this cluster is a drill, which writes nothing to \(repository.name)")
+        }
         let access = try ResticAccess(repository, cacheFolder: cacheFolder, runFolder: runFolder)
         defer { access.remove() }
         func process(_ arguments: [String]) -> ResticProcess {

@@ -3,6 +3,7 @@ struct ResticDamage {
     private static let corruptions = [
         "ciphertext verification failed", "id does not match", "invalid data", "unexpected pack id",
         "unexpected file size", "wrong data returned", "file is too short", "pack size does not match",
+        "nonce is invalid",
     ]
     private static let absences = ["not found in index", "not found in repository", "unknown blob"]
 

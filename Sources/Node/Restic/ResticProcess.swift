@@ -28,6 +28,8 @@ struct ResticProcess: Sendable {
     var environment: [String]
     /// The working directory, below which restic follows no symbolic links.
     var folder: String?
+    /// See ``Restic/Pass/mounted``.
+    var mounted: SharedDescriptor?
     var input: SharedDescriptor?
     var isBackground = true
     var keepsOutput = true
@@ -98,6 +100,13 @@ struct ResticProcess: Sendable {
                 // This changes only the calling thread, which ends with the run.
                 try Namespaces.hostname.unshare()
                 try HostIdentity.setHostname(hostname)
+            }
+            if let mounted, let folder {
+                let mount = try DetachedMount(copyOf: mounted.descriptor, isRecursive: true)
+                try mount.set(DetachedMount.Propagation.slave, isRecursive: true)
+                try Namespaces.mount.unshare()
+                try MountTree.add(nil, at: "/", fileSystem: nil, [.recursive, .slave], data: "")
+                try mount.attach(to: try File.open("\(folder)/\(Restic.dataFolder)", File.pathOnly))
             }
             let output = try Pipe()
             let errors = try Pipe()

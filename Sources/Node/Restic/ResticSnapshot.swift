@@ -6,6 +6,7 @@ public import Primitives
 public struct SnapshotTags: Hashable, Sendable {
     static let scheduled = "scheduled"
     static let live = "live"
+    private static let ofKit = "of-kit"
     static let volumePrefix = "volume="
     private static let labelsPrefix = "labels="
     private static let createdPrefix = "created="
@@ -15,6 +16,7 @@ public struct SnapshotTags: Hashable, Sendable {
     private static let sequencePrefix = "sequence="
     private static let momentPrefix = "moment="
     private static let companionPrefix = "with="
+    private static let incarnationPrefix = "incarnation="
 
     public var volume: String
     /// Keep rules remove only such snapshots.
@@ -37,6 +39,9 @@ public struct SnapshotTags: Hashable, Sendable {
     public var moment: String?
     /// The other volumes that were to be backed up at that moment.
     public var companions: [String] = []
+    /// See `Cluster.incarnation`; missing before version 0.7.0.
+    public var incarnation: String?
+    public var isOfKit = false
 
     public init(
         volume: String, isScheduled: Bool = false, isLive: Bool = false, labels: [String: String] = [:],
@@ -59,7 +64,8 @@ public struct SnapshotTags: Hashable, Sendable {
             try? DockerJSON.decode([String: String].self, answer: $0)
         }
         self.init(
-            volume: volume, isScheduled: tags.contains(Self.scheduled), isLive: tags.contains(Self.live),
+            volume: Self.unescaped(volume), isScheduled: tags.contains(Self.scheduled),
+            isLive: tags.contains(Self.live),
             labels: labels ?? [:], created: value(Self.createdPrefix).flatMap { Timestamp(rfc3339: $0) })
         identity = value(Self.identityPrefix).flatMap(DockerJSON.bytes(base64:)).flatMap {
             try? VolumeIdentity(serialized: $0)
@@ -68,8 +74,10 @@ public struct SnapshotTags: Hashable, Sendable {
         bytes = value(Self.bytesPrefix).flatMap { UInt64($0) }
         sequence = value(Self.sequencePrefix).flatMap { UInt64($0) }
         moment = value(Self.momentPrefix)
+        incarnation = value(Self.incarnationPrefix)
+        isOfKit = tags.contains(Self.ofKit)
         companions = tags.filter { $0.hasPrefix(Self.companionPrefix) }.map {
-            String($0.dropFirst(Self.companionPrefix.count))
+            Self.unescaped(String($0.dropFirst(Self.companionPrefix.count)))
         }
     }
 
@@ -81,16 +89,28 @@ public struct SnapshotTags: Hashable, Sendable {
         return VolumeIdentity(lineage: LineageID(value: value))
     }
 
+    /// The path of a folder may have commas.
+    private static func escaped(_ name: String) -> String {
+        name.replacing("%", with: "%25").replacing(",", with: "%2C")
+    }
+    private static func unescaped(_ tag: String) -> String {
+        tag.replacing("%2C", with: ",").replacing("%25", with: "%")
+    }
+
     /// Labels are in base64, because restic splits tags at commas. Oversized ones must not prevent the data's backup.
     var texts: [String] {
-        var texts = [Self.volumePrefix + volume] + (isScheduled ? [Self.scheduled] : []) + (isLive ? [Self.live] : [])
+        var texts =
+            [Self.volumePrefix + Self.escaped(volume)] + (isScheduled ? [Self.scheduled] : [])
+            + (isLive ? [Self.live] : [])
         if let created { texts.append(Self.createdPrefix + created.rfc3339) }
         if let identity { texts.append(Self.identityPrefix + DockerJSON.base64(identity.serialized())) }
         if let node { texts.append(Self.nodePrefix + node.description) }
         if let bytes { texts.append(Self.bytesPrefix + String(bytes)) }
         if let sequence { texts.append(Self.sequencePrefix + String(sequence)) }
         if let moment { texts.append(Self.momentPrefix + moment) }
-        texts += companions.map { Self.companionPrefix + $0 }
+        texts += companions.map { Self.companionPrefix + Self.escaped($0) }
+        if let incarnation { texts.append(Self.incarnationPrefix + incarnation) }
+        if isOfKit { texts.append(Self.ofKit) }
         if !labels.isEmpty, let bytes = try? DockerJSON.encode(labels), bytes.count <= ResticLimits.labelBytes {
             texts.append(Self.labelsPrefix + DockerJSON.base64(bytes))
         }
@@ -121,6 +141,7 @@ struct SnapshotListing {
     /// The snapshots of volumes, oldest first, without the discarded ones.
     var snapshots: [ResticSnapshot] = []
     var discarded: [ResticSnapshot] = []
+    var states: [StateSnapshot] = []
     /// The ids of the markers whose snapshot is removed.
     var spentMarkers: [String] = []
 
@@ -136,15 +157,19 @@ struct SnapshotListing {
         for entry in try DockerJSON.decode([Entry].self, answer: line) {
             if let tags = SnapshotTags(entry.tags ?? []), let time = Timestamp(rfc3339: entry.time) {
                 snapshots.append(ResticSnapshot(id: entry.id, time: time, host: entry.hostname ?? "", tags: tags))
+            } else if let state = StateSnapshot(id: entry.id, time: entry.time, tags: entry.tags ?? []) {
+                states.append(state)
             } else if let tag = entry.tags?.first(where: { $0.hasPrefix(Self.markerPrefix) }) {
                 let target = tag.dropFirst(Self.markerPrefix.count)
                 if target.count >= ResticLimits.shortIDCharacters { markers.append((entry.id, target)) }
             }
         }
         snapshots.sort { ($0.time, $0.id) < ($1.time, $1.id) }
-        spentMarkers = markers.filter { marker in !snapshots.contains { $0.id.hasPrefix(marker.target) } }.map(\.id)
+        let ids = snapshots.map(\.id) + states.map(\.id)
+        spentMarkers = markers.filter { marker in !ids.contains { $0.hasPrefix(marker.target) } }.map(\.id)
         func isDiscarded(_ snapshot: ResticSnapshot) -> Bool { markers.contains { snapshot.id.hasPrefix($0.target) } }
         discarded = snapshots.filter(isDiscarded)
         snapshots.removeAll(where: isDiscarded)
+        states.removeAll { state in markers.contains { state.id.hasPrefix($0.target) } }
     }
 }

@@ -12,9 +12,13 @@ public struct TreeSurvey: Hashable, Sendable {
     public private(set) var files: UInt64 = 0
     /// The newest ctime. A write through a mapping may be as much later as the kernel delays writeback.
     public private(set) var lastChange = Timestamp.zero
+    /// The allocated bytes of the entries that have changed after `busySince`.
+    public private(set) var busyBytes: UInt64 = 0
+    private let busySince: Timestamp
 
     /// Blocks. The trees may change meanwhile.
-    public init(of roots: [String]) throws(Failure) {
+    public init(of roots: [String], busySince: Timestamp = .zero) throws(Failure) {
+        self.busySince = busySince
         var budget = TreeBudget()
         for root in roots {
             var linked: Set<FileIdentity> = []
@@ -41,6 +45,7 @@ public struct TreeSurvey: Hashable, Sendable {
     private mutating func add(_ status: stat) {
         bytes &+= status.allocatedBytes
         let changed = Duration.seconds(status.st_ctim.tv_sec) + .nanoseconds(status.st_ctim.tv_nsec)
+        if changed.wholeNanoseconds > busySince.nanoseconds { busyBytes &+= status.allocatedBytes }
         lastChange = max(lastChange, Timestamp(nanoseconds: changed.wholeNanoseconds))
     }
 }

@@ -1,4 +1,14 @@
 enum WorkerLimits {
+    /// How long a shutdown waits for tasks to be replaced, and how often it asks the leader.
+    static let handoverTimeout = Duration.seconds(180)
+    static let handoverInterval = Duration.milliseconds(250)
+    static let handoverAnswerPoll = Duration.milliseconds(10)
+    /// Timeout of the leader's first answer, which one before 0.7.0 never sends, and of later ones, as in an election.
+    static let firstHandoverAnswer = Duration.seconds(3)
+    static let nextHandoverAnswer = Duration.seconds(20)
+    /// How long a command's container waits for its client, and how often each checks for the other.
+    static let commandAttachTimeout = Duration.seconds(60)
+    static let commandPollInterval = Duration.milliseconds(10)
     /// Delay between attempts to open a session with a manager.
     static let sessionBackoff = Duration.milliseconds(250)
     /// How long the agent stands still for the write of a task's record.

@@ -8,6 +8,8 @@ import Primitives
 
 /// Serves the logs of this node's tasks to managers: existing lines merged by time, then new lines as they arrive.
 struct LogService: RegistrableRPCService {
+    private typealias OpenLog = (task: TaskID, keptName: String, lines: TaskLog.Iterator)
+
     let runtime: ContainerTasks
 
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
@@ -16,15 +18,21 @@ struct LogService: RegistrableRPCService {
 
     private func logs(_ request: LogsRequest, _ response: RPCWriter<LogFrames>) async throws {
         let query = try LogQuery(request)
-        var logs: [(task: TaskID, lines: TaskLog.Iterator)] = []
+        var logs: [OpenLog] = []
         for task in request.tasks {
-            logs.append((task, try runtime.logs(of: task, query).makeAsyncIterator()))
+            logs.append(try await open(task, query))
+        }
+        var past = query
+        past.follow = false
+        for former in try await runtime.formerLogs(for: request) {
+            logs.append(try await open(former.id, past, keptName: former.name))
         }
         try await writePast(of: &logs, to: response)
+        logs.removeLast(logs.count - request.tasks.count)
         guard query.follow else { return }
         try await response.write(LogFrames(isPastOver: true))
         try await withThrowingTaskGroup(of: Void.self) { group in
-            for (task, log) in logs {
+            for (task, _, log) in logs {
                 group.addTask {
                     var lines = log
                     while let entry = try await lines.next() {
@@ -43,12 +51,17 @@ struct LogService: RegistrableRPCService {
         }
     }
 
+    /// All logs are opened first, for a common cut-off: later lines are sent by the follow phase, in order.
+    private func open(_ task: TaskID, _ query: LogQuery, keptName: String = "") async throws -> OpenLog {
+        var lines = try runtime.logs(of: task, query).makeAsyncIterator()
+        try await lines.open()
+        return (task, keptName, lines)
+    }
+
     /// Sends the existing lines in batches, keeping at most one batch per log in memory.
     private func writePast(
-        of logs: inout [(task: TaskID, lines: TaskLog.Iterator)], to response: RPCWriter<LogFrames>
+        of logs: inout [OpenLog], to response: RPCWriter<LogFrames>
     ) async throws {
-        // Open all logs first, for a common cut-off: later lines are sent by the follow phase, in order.
-        for index in logs.indices { try await logs[index].lines.open() }
         var merge = TimeMerge<LogFrame>()
         var keptBytes = 0
         for index in logs.indices {
@@ -72,10 +85,12 @@ struct LogService: RegistrableRPCService {
     }
 
     private func advance(
-        _ log: inout (task: TaskID, lines: TaskLog.Iterator), as index: Int, in merge: inout TimeMerge<LogFrame>
+        _ log: inout OpenLog, as index: Int, in merge: inout TimeMerge<LogFrame>
     ) async throws {
         guard let entry = try await log.lines.nextOfPast() else { return }
-        merge.add(LogFrame(entry, of: log.task), at: entry.time, from: index)
+        var frame = LogFrame(entry, of: log.task)
+        frame.keptName = log.keptName
+        merge.add(frame, at: entry.time, from: index)
     }
 }
 

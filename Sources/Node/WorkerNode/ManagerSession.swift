@@ -133,7 +133,7 @@ public struct ManagerSession: Sendable {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
                     while true {
-                        try await ManagerSession.rest(worker)
+                        try await worker.waitUntilHeartbeatIsDue()
                         await worker.heartbeat()
                         silence.onHeartbeat()
                     }
@@ -163,20 +163,12 @@ public struct ManagerSession: Sendable {
                         // Not earlier: after an election the managers are busy enough with new connections.
                         connections.dropSessionClients { $0 != address }
                     case .reachQuestion(let number): await worker.answerReach(number)
+                    case .paths(let inquiry): await worker.answerPaths(inquiry)
+                    case .handover(let awaited): await worker.onHandover(awaited: awaited)
                     case nil: continue
                     }
                 }
             }
-        }
-    }
-
-    /// Waits for the next heartbeat. A shortened period applies at once, because a new leader would expect heartbeats
-    /// at the new period.
-    private static func rest(_ worker: Worker) async throws {
-        let jitter = Double.random(in: 1 - WorkerLimits.heartbeatJitter...1 + WorkerLimits.heartbeatJitter)
-        let start = Clock.now
-        while case let left = start + (await worker.heartbeatPeriod) * jitter - Clock.now, left > .zero {
-            try await Task.sleep(for: min(left, WorkerLimits.silenceCheck))
         }
     }
 
@@ -188,7 +180,7 @@ public struct ManagerSession: Sendable {
             group.addTask { try await session() }
             group.addTask { [worker] in
                 while await !silence.isTooLong(heartbeatPeriod: worker.heartbeatPeriod) {
-                    try await Task.sleep(for: silence.safeTime ?? WorkerLimits.silenceCheck)
+                    try await PollTimer.wait(silence.safeTime ?? WorkerLimits.silenceCheck)
                 }
                 throw Failure(.unavailable, "the manager at \(address) does not answer")
             }
@@ -237,9 +229,21 @@ extension AgentMessage {
             var heartbeat = AgentHeartbeat()
             heartbeat.routes = routes
             self = .heartbeat(heartbeat)
+        case .backups(let backups):
+            var heartbeat = AgentHeartbeat()
+            heartbeat.backups = backups
+            self = .heartbeat(heartbeat)
         case .reachAnswer(let number):
             var heartbeat = AgentHeartbeat()
             heartbeat.reachAnswer = number
+            self = .heartbeat(heartbeat)
+        case .paths(let answer):
+            var heartbeat = AgentHeartbeat()
+            heartbeat.paths = answer
+            self = .heartbeat(heartbeat)
+        case .handoverRequest:
+            var heartbeat = AgentHeartbeat()
+            heartbeat.asksForHandover = true
             self = .heartbeat(heartbeat)
         case .farewell: self = .farewell
         case .statuses(let statuses): self = .statuses(statuses.map { TaskReport(task: $0.task, status: $0.status) })

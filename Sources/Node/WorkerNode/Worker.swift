@@ -39,6 +39,7 @@ public actor Worker {
     private var toldDoor = DoorStatus.off
     private var conditions: [NodeCondition]?
     private var toldConditions: [NodeCondition]?
+    private var backups: NodeBackups?
     private nonisolated let clocks = Mutex(ClockComparison())
     private var trafficReports: Task<Void, Never>?
     /// All orders for the node's volumes, at each change from the first complete assignments on.
@@ -49,13 +50,18 @@ public actor Worker {
     private(set) var confirmedVolumeOrders: [VolumeOrder] = []
     private var isStopped = false
     /// The machine is shutting down: no new session is opened.
-    private(set) var isEnding = false
+    public private(set) var isEnding = false
+    private var isFarewellDue = false
+    /// The leader's answer to the latest request for a handover.
+    private var handoverAnswer: [String]?
     private var shutdownWaiters: [CheckedContinuation<Void, Never>] = []
 
     /// The managers' last known addresses, as `HOST:PORT`.
     public private(set) var managers: [String]
-    private(set) var heartbeatPeriod = Duration.seconds(5)
+    public private(set) var heartbeatPeriod = Duration.seconds(5)
+    private var heartbeatTimer: Task<Void, Never>?
     private var isolatesIngress = false
+    private var isDrill = false
     private var toldRoutes: NodeRoutes?
     /// The private subnets that any node has a route to.
     public private(set) var clusterRoutes: [IPv4Network] = []
@@ -70,10 +76,13 @@ public actor Worker {
         case door(DoorStatus)
         case conditions([NodeCondition])
         case traffic(DoorTraffic)
+        case backups(NodeBackups)
         case routes(NodeRoutes)
         case reachAnswer(UInt64)
+        case paths(PathInquiry)
         /// Acknowledges that the node routes traffic according to the assignments with this sequence number.
         case answer(UInt64)
+        case handoverRequest
         /// The machine is shutting down.
         case farewell
     }
@@ -122,11 +131,10 @@ public actor Worker {
     /// Handles machine shutdown: notifies the managers, stops all tasks as their services specify, and starts no more.
     ///
     /// Returns when no task runs, or when the daemon stops.
-    public func end() async {
+    public func end(inOrder: Bool) async {
         if !isEnding {
-            isEnding = true
-            report(.farewell)
-            act { $0.onMachineEnd(now: $1, wallClock: $2) }
+            (isEnding, isFarewellDue) = (true, true)
+            act { $0.onMachineEnd(inOrder: inOrder, now: $1, wallClock: $2) }
         }
         if agent.isAtRest || isStopped { return }
         await withCheckedContinuation { shutdownWaiters.append($0) }
@@ -154,6 +162,7 @@ public actor Worker {
         (unanswered, sessionCount, toldVolumes, toldDoor) = (nil, sessionCount + 1, volumes, door)
         (toldRemovals, toldConditions) = ([], nil)
         perform(agent.onSession())
+        if let backups { report(.backups(backups)) }
         reportConditions()
         return stream
     }
@@ -164,7 +173,9 @@ public actor Worker {
         session?.finish()
         session = nil
         confirmedVolumeOrders = []
+        let hadManager = agent.hasManager
         agent.onSessionEnd(now: Clock.now)
+        if hadManager, !isStopped, !isEnding, !Task.isCancelled { updateNetworks() }
         if !isStopped { setAlarm() }
     }
 
@@ -195,6 +206,10 @@ public actor Worker {
         reportConditions()
     }
 
+    func setBackups(_ present: NodeBackups) {
+        if exchange(&backups, with: present) != present { report(.backups(present)) }
+    }
+
     private func reportConditions() {
         guard let conditions, conditions != toldConditions else { return }
         toldConditions = conditions
@@ -205,6 +220,15 @@ public actor Worker {
     func answerReach(_ number: UInt64) {
         Task { [asker = sessionCount] in
             if await runtime.network.makesRoundTrip(), asker == sessionCount { report(.reachAnswer(number)) }
+        }
+    }
+
+    func answerPaths(_ inquiry: PathInquiry) {
+        Task { [asker = sessionCount] in
+            do {
+                let answer = try await runtime.paths.answer(inquiry)
+                if asker == sessionCount { report(.paths(answer)) }
+            } catch { log.error("cannot tell the managers which sources of binds this node has: \(error)") }
         }
     }
 
@@ -222,12 +246,26 @@ public actor Worker {
         onManagers(managers)
     }
 
+    /// A shortened period applies at once, because a new leader would expect heartbeats at the new period.
+    func waitUntilHeartbeatIsDue() async throws {
+        let jitter = Double.random(in: 1 - WorkerLimits.heartbeatJitter...1 + WorkerLimits.heartbeatJitter)
+        let start = Clock.now
+        while case let left = start + heartbeatPeriod * jitter - Clock.now, left > .zero {
+            try Task.checkCancellation()
+            let timer = Task<Void, Never> { _ = try? await Task.sleep(for: left) }
+            heartbeatTimer = timer
+            await withTaskCancellationHandler(operation: { await timer.value }, onCancel: { timer.cancel() })
+        }
+    }
+
     func take(_ message: AssignmentMessage) {
+        if message.heartbeatPeriod < heartbeatPeriod { heartbeatTimer?.cancel() }
         heartbeatPeriod = message.heartbeatPeriod
         follow(message.managers)
         if message.sequence == 1 || message.routes != nil { clusterRoutes = message.routes?.destinations ?? [] }
         if let protections = message.protections {
             isolatesIngress = protections.isolatesIngress
+            isDrill = protections.isDrill
             runtime.setAppArmorDefault(protections.usesAppArmor)
         }
         act { [identities = runtime.volumes.identities] agent, now, wallClock in
@@ -273,7 +311,7 @@ public actor Worker {
         guard !networkUpdates.isUnderWay, let httpOrders = agent.httpOrders else { return }
         var view = NetworkView(
             networks: agent.networks.values.sorted { $0.id < $1.id },
-            endpoints: agent.endpoints.sorted { $0.key < $1.key }.map(\.value.value),
+            endpoints: agent.routedEndpoints(),
             services: agent.services.sorted { $0.key < $1.key }.map(\.value),
             peers: agent.peers.values.sorted { $0.node < $1.node },
             httpOrders: httpOrders.sorted { $0.key < $1.key }.map(\.value))
@@ -346,6 +384,11 @@ public actor Worker {
 
     private func perform(_ directives: [Agent.Directive]) {
         if isStopped { return }
+        // The managers replace all tasks at the farewell, so it waits until the last ones begin to stop.
+        if isFarewellDue, !agent.isStoppingInOrder {
+            isFarewellDue = false
+            report(.farewell)
+        }
         for directive in directives { perform(directive) }
         reportStatuses()
         setAlarm()
@@ -373,6 +416,7 @@ public actor Worker {
     private func reportStatuses() {
         let found = statuses.take(now: Clock.now)
         if found.isEmpty { return }
+        if agent.admitsOwnTasks, !isEnding { updateNetworks() }
         // Report volumes first, so that the managers know them by the time they see the task's container.
         reportVolumes()
         for start in stride(from: 0, to: found.count, by: WorkerLimits.statusesPerMessage) {
@@ -430,6 +474,8 @@ public actor Worker {
             }
         case .save(let record): save(record)
         case .report(let id, let status):
+            // The next session reports this end. Before the farewell, it would be a case for the restart policy.
+            if isEnding, status.state.isTerminal { return }
             statuses.add(status, of: id, isOfJob: agent[id]?.task.isOfJob == true, now: Clock.now)
         }
     }
@@ -488,6 +534,9 @@ public actor Worker {
             let result: Result<PreparedContainer, TaskFailure>
             do {
                 try await self.awaitRecord(of: task.id)
+                if self.isDrill {
+                    try await runtime.enclose(task, in: task.networks.compactMap { self.agent.networks[$0.network] })
+                }
                 result = .success(try await runtime.prepare(task, secrets: secrets, configs: configs, steps))
             } catch { result = .failure(await runtime.diagnose(error, of: task.id)) }
             self.prepared(task.id, result)
@@ -548,8 +597,9 @@ public actor Worker {
 
     private func scanPorts(of id: TaskID) async {
         guard !isStopped, agent[id]?.phase == .running else { return }
-        let open = await runtime.listeningPorts(of: id)
-        let directives = agent.onPorts(id, open, now: Clock.now, wallClock: Clock.wallTime)
+        let ports = await runtime.listeningPorts(of: id)
+        let directives = agent.onPorts(
+            id, ports?.open, local: ports?.local ?? [:], now: Clock.now, wallClock: Clock.wallTime)
         // Most scans change nothing. They skip resetting the timer, which looks at every task.
         if case .scanPorts? = directives.first { perform(directives[0]) } else { perform(directives) }
     }
@@ -586,6 +636,34 @@ public actor Worker {
         alarm = Alarm()
         act { $0.onTick(now: $1, wallClock: $2) }
     }
+}
+
+/// The first step of a shutdown.
+extension Worker {
+    /// Serves on until the managers have replaced the tasks that can run elsewhere.
+    ///
+    /// - Returns: a warning if that took too long.
+    public func handOver() async -> [String] {
+        guard !isEnding, agent.hasManager, agent.tasks.contains(where: \.status.isServing) else { return [] }
+        let deadline = Clock.now + WorkerLimits.handoverTimeout
+        var (answerDue, requestDue) = (Clock.now + WorkerLimits.firstHandoverAnswer, Clock.now)
+        var awaited: [String] = []
+        repeat {
+            if let answer = handoverAnswer.take() {
+                if answer.isEmpty { return [] }
+                if answer != awaited { log.info("waiting for replacements of \(answer.joined(separator: ", "))") }
+                (awaited, answerDue) = (answer, Clock.now + WorkerLimits.nextHandoverAnswer)
+            }
+            if isStopped || Clock.now >= min(deadline, answerDue) { break }
+            if Clock.now >= requestDue {
+                report(.handoverRequest)
+                requestDue = Clock.now + WorkerLimits.handoverInterval
+            }
+        } while (try? await Task.sleep(for: WorkerLimits.handoverAnswerPoll)) != nil
+        return awaited.map { "\($0) was stopped before its replacement served: see `swarmctl service ps \($0)`" }
+    }
+
+    func onHandover(awaited: [String]) { handoverAnswer = awaited }
 }
 
 extension Failure {

@@ -85,6 +85,9 @@ extension Simulation {
             {
                 dataChecker.note(.copy(folder.content), to: database, at: now, for: mount.service.id)
             }
+            if source.kind == .aside, outcome.volume != mount.binding?.volume {
+                dataChecker.revived.insert(outcome.volume)
+            }
             if let copy = source.volume.copy { facts.requested.insert(copy.transfer) }
         } else {
             dataChecker.note(.empty, to: database, at: now, for: mount.service.id)
@@ -213,6 +216,9 @@ extension Simulation {
         agent.reportVolumes()
         facts.lost[node.id, default: []].append(folder)
         dataChecker.note(.empty, to: database, at: now)
+        // The removal of a namesake, or of an outdated state, leaves the recorded data protected.
+        let records = tables.volumes.sorted.filter { $0.name == name && $0.isProtected }
+        if records.allSatisfy({ identity.continues($0.binding.identity) }) { facts.protected.remove(database) }
         coverage.note(.volumeRemoved)
     }
 

@@ -9,7 +9,7 @@ struct DataFacts {
     /// Translates the nodes' reports.
     var origins: [LineageID: WriteHistory.Write] = [:]
     var databases: [WriteHistory.Write: String] = [:]
-    /// The databases whose volume has had a protected record.
+    /// The databases whose volume has had a protected record since its last `volume rm`.
     var protected: Set<String> = []
     /// The data that the present managers have bound a slot to, without an open choice.
     var confirmed: Set<LineageID> = []
@@ -274,7 +274,7 @@ extension Simulation {
                     return "\(place) is a copy without a transfer"
                 }
             }
-            for writer in agent.writers {
+            for writer in agent.writers where !dataChecker.isApart(writer) {
                 guard let due = dataChecker.content(of: writer.database), due.origin == writer.content.origin else {
                     continue
                 }

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 
 extension Simulation {
@@ -41,9 +42,11 @@ extension ClusterObject {
             lines["record \(record.id)"] =
                 "\(record.binding.summary) of \(record.service)\(record.isProtected ? ", protected" : "")"
         case .task(let task):
-            guard let database = task.spec.database else { break }
-            let state = task.status.state < .running ? "not started" : task.status.state.name
-            lines["task \(task.id) of \(task.serviceName) of \(database)"] =
+            let state =
+                task.status.isServing
+                ? "serving" : task.status.state < .running ? "not started" : task.status.state.name
+            let origin = task.spec.database ?? "version \(task.serviceVersion)"
+            lines["task \(task.id) of \(task.serviceName).\(task.slot) of \(origin)"] =
                 "\(state), to be \(task.desiredState)\(task.nodeID.map { " on \($0)" } ?? "") "
                 + "\(task.volumeBindings.map(\.summary)) \(task.status.error)"
         default: break

@@ -30,11 +30,12 @@ extension Simulation {
     }
 
     private func runDeployers(through process: ManagerProcess) {
+        let time = wallClock(of: process.id)
         deployers.clients = deployers.clients.compactMap { client in
             var client = client
             // A refusal ends the command.
             guard
-                let changes = try? client.step(process.tables, now: wallClock(of: process.id), revision: newRevisionID)
+                let changes = try? client.step(process.tables, now: time, random: &chance.random)
             else { return nil }
             propose(changes, through: process)
             return client.isGone ? nil : client
@@ -50,9 +51,10 @@ extension Simulation {
         let unfinished = tables.deployments.sorted.filter { !$0.isFinished }
         if chance.perMinute(options.deployments, every: Self.interval), unfinished.count < Self.unfinishedDeployments {
             if chance.percent(30), retry(in: tables) { return }
-            // Some clients vanish before they have submitted their plan.
-            let steps = (before: chance.percent(15) ? chance.pick(2...3) : 200, after: chance.pick(0...10))
-            deployers.clients.append(deployer(of: newWish(tables), steps: steps, detaches: chance.percent(50)))
+            // Some clients vanish before they have submitted their plan, and some stay.
+            let stay = chance.percent(40) ? 10 : 120
+            let steps = (before: chance.percent(15) ? chance.pick(2...3) : 200, after: chance.pick(0...stay))
+            deployers.clients.append(deployer(of: newWish(tables), steps: steps, detaches: chance.percent(35)))
         }
         guard chance.perMinute(options.interventions, every: Self.interval) else { return }
         if chance.percent(20), var deployment = chance.pick(unfinished) {
@@ -104,6 +106,7 @@ extension Simulation {
         if !wish.isOfCommit, chance.percent(40) {
             let left = wish.parts.suffix(chance.pick(1...2)).map(\.name)
             wish.parts.removeLast(left.count)
+            wish.prunesLast = wish.rollsBack && chance.percent(50)
             if chance.percent(50) { wish.removals = left.filter { tables.service(named: $0) != nil } }
         }
         guard chance.percent(35) else { return wish }
@@ -119,9 +122,10 @@ extension Simulation {
     /// All services, each depending on some of those before it. Their order is not that of their names.
     private func wholeWish(stack: String) -> StackWish {
         var parts: [StackWish.Part] = []
+        let image = chance.percent(50) ? "good" : "v1"
         for name in Self.serviceNames.shuffled(using: &chance.random) {
             let isJob = name == "migrate"
-            var part = StackWish.Part(name: "\(stack)_\(name)", image: isJob ? Self.jobImage : "good", isJob: isJob)
+            var part = StackWish.Part(name: "\(stack)_\(name)", image: isJob ? Self.jobImage : image, isJob: isJob)
             part.replicas = UInt64(chance.pick(1...2))
             part.dependencies = parts.filter { _ in chance.percent(35) }.map { other in
                 .init(other.name, other.isJob ? .completed : chance.percent(70) ? .healthy : .started)

@@ -158,6 +158,7 @@ extension Simulation {
             agent.cutOff(until: now + chance.pick(45_000_000...90_000_000))
         }
         if isDue(options.shutdowns) { shutDown(agent) }
+        if options.handovers > 0, isDue(options.handovers) { agent.handOver() }
         if isDue(options.dataDiskLosses) { loseDataDisk(of: agent) }
         if isDue(options.agentCutOffs) {
             coverage.note(.agentCutOff)

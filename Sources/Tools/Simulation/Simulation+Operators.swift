@@ -33,12 +33,18 @@ extension Simulation {
             propose([.create(.node(newcomer.joining))], through: process)
         } else if isCalm {
             if deploymentsProblem == nil { propose(restorations(tables), through: process) }
+        } else if options.hasSchedules, !tables.services.sorted.contains(where: \.spec.mode.isJob) {
+            propose([.create(.service(newJob(nextValue(), [])))], through: process)
         } else if chance.perMinute(options.nodeRemovals, every: Self.interval) {
             if let agent = chance.pick(agents) { remove(agent.id, through: process) }
         } else if chance.perMinute(options.volumeOperations, every: Self.interval) {
             propose(volumeOperation(tables), through: process)
         } else if chance.perMinute(options.listenerOperations, every: Self.interval) {
             propose(listenerOperation(tables), through: process)
+        } else if options.kind == .sidecars, chance.perMinute(options.sidecarOperations, every: Self.interval) {
+            propose(sidecarOperation(tables), through: process)
+        } else if options.hasCommands, chance.perMinute(Self.commandOperationsPerMinute, every: Self.interval) {
+            propose(commandOperation(tables), through: process)
         } else if chance.perMinute(options.quorumOperations, every: Self.interval) {
             propose(quorumOperation(tables), through: process)
         } else if chance.perMinute(options.operations, every: Self.interval) {
@@ -101,8 +107,9 @@ extension Simulation {
     /// - Returns: the changes to propose, and the coverage case they count as.
     private func operation(_ tables: ClusterTables) -> ([Change], Interest?) {
         if options.networkPercent > 0, chance.percent(options.networkPercent) { return (networkChange(tables), nil) }
-        let services = tables.services.sorted
+        let services = tables.services.sorted.filter { !$0.isCommand }
         if services.count < options.services, chance.percent(60) {
+            if options.hasFolders, chance.percent(30) { deleteUnusedFolders(tables) }
             return (newStack(room: options.services - services.count, tables).map { .create(.service($0)) }, nil)
         }
         guard let service = chance.pick(services), let node = chance.pick(workers(tables)) else { return ([], nil) }
@@ -199,8 +206,11 @@ extension Simulation {
             spec.update = UpdateConfig(monitor: .seconds(3), order: .startFirst)
             spec.rollback = spec.update
         }
+        if options.listenerOperations > 0, spec.mode == .global { startFirstWhereItFits(&spec) }
         if options.limitsReplicas, spec.mode != .global { spec.task.placement.maxReplicasPerNode = 1 }
         if options.volumePercent > 0, chance.percent(options.volumePercent) { giveVolume(to: &spec, tables) }
+        if options.kind == .sidecars, chance.percent(40) { spec.mode = .replicated(1) }
+        if options.hasFolders { giveFolder(to: &spec) }
         if options.kind == .quorums { makeMember(of: &spec) }
         return Service(id: ServiceID(value: UInt128(1_000 + number)), spec: spec)
     }
@@ -246,11 +256,19 @@ extension Simulation {
 
     /// Reactivates all nodes, and gives every service a working image and an existing network.
     private func restorations(_ tables: ClusterTables) -> [Change] {
+        if case let paired = sidecarRestorations(tables), !paired.isEmpty { return paired }
         var changes = workers(tables).flatMap { set(.active, $0) }
         for service in tables.services.sorted where !service.spec.mode.isJob || options.deployments == 0 {
+            if service.isCommand { continue }
+            if service.spec.schedule != nil {
+                changes += unscheduling(service, tables)
+                continue
+            }
             let isStuck = [.paused, .rollbackPaused].contains(service.update?.state)
             // The network was removed while the service's creation was in flight.
-            let isCutOff = service.spec.task.networks.contains { tables.networks[$0.network]?.isRemoved ?? true }
+            let isCutOff =
+                service.spec.task.hasInterfaces
+                && service.spec.task.networks.contains { tables.networks[$0.network]?.isRemoved ?? true }
             let image = service.spec.mode.isJob ? Self.jobImage : "good"
             // Only a start shows which data a database has.
             let all = ServiceMode.replicated(UInt64(slots(of: service).count))
@@ -292,7 +310,7 @@ extension Simulation {
                 }
             }
         }
-        return conditionsProblem(tables) ?? volumesProblem(tables)
+        return conditionsProblem(tables) ?? sidecarsProblem(tables) ?? volumesProblem(tables)
     }
 
     private func problem(of service: Service, _ tables: ClusterTables) -> String? {

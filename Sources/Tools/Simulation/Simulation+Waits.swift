@@ -147,7 +147,11 @@ extension Simulation {
         }
         // Except for caches, every store has had a database server, which protects its volumes.
         let isProtected = task.spec.container.labels[TaskSpec.databaseLabel] != nil && !task.spec.isCache
-        return !isGivenUp && gone.contains { isProtected || tables.nodes[$0.node] != nil }
+        // Data that has moved to a node which a restored cluster never knew is missing on its former one.
+        return !isGivenUp
+            && gone.contains {
+                isProtected || tables.nodes[$0.node] != nil || dataChecker.limit.unseen.contains($0.node)
+            }
     }
 
     /// Whether a restored cluster has yet to hear from a node, or its backup may know other data than the latest.

@@ -44,6 +44,7 @@ public final class Simulation {
     var badDay = BadDay()
     var deployers = Deployers()
     var deploymentChecker = DeploymentChecker()
+    var hasCrowdedService = false
     /// Registers with a write of unknown outcome that is about to be retried.
     var doubted: Set<Int> = []
     var history: History
@@ -113,6 +114,7 @@ public final class Simulation {
 
     private func play() throws {
         trace("options: \(options)")
+        if options.kind == .managers, options.seed % 4 == 2 { try RepositoryRun(in: self).play() }
         let founders = (1...UInt64(options.managers)).map { $0 }
         for id in founders { _ = try addManager(id, founders: founders) }
         clients = (0..<options.clients).map { SimulatedClient($0 + 1, in: self) }
@@ -421,11 +423,34 @@ extension Simulation {
         spec.task.networks = networks
         spec.task.restart = RestartPolicy(
             condition: .onFailure, delay: .milliseconds(chance.pick([0, 200, 2_000]) ?? 0))
-        return ServiceUpdates.created(ServiceID(value: UInt128(1_000 + number)), spec, now: time)
+        let id = ServiceID(value: UInt128(1_000 + number))
+        guard options.hasSchedules else { return ServiceUpdates.created(id, spec, now: time) }
+        let labels: [JobSchedule.Label: String?] = [
+            .times: "* * * * *", .timeout: "\(chance.pick(2...8))s",
+            .concurrency: chance.pick(JobSchedule.Concurrency.allCases)?.rawValue,
+        ]
+        for (label, text) in labels { spec.labels[label.rawValue] = text }
+        // The containers of other images never exit.
+        if chance.percent(60) { spec.task.container.image = "v1" }
+        return ServiceUpdates.started(ServiceUpdates.created(id, spec, now: time), now: time)
+    }
+
+    /// Turns a scheduled job into one that runs once. It waits until the runs are over, which may take their timeout.
+    func unscheduling(_ job: Service, _ tables: ClusterTables) -> [Change] {
+        let isStopped = tables.tasks(of: job.id).allSatisfy { $0.desiredState > .running || $0.status.state.isTerminal }
+        // A timeout follows the wall clock, like its schedule, so a clock that was set back puts it off.
+        guard isStopped && JobProgress(job, in: tables).areAllOver || options.clockJumps > 0 else { return [] }
+        return update(job) {
+            $0.labels = [:]
+            $0.task.container.image = Self.jobImage
+            $0.task.forceUpdate += 1
+        }
     }
 
     /// Why a job is not done; nil if it is.
     func problem(ofJob service: Service, _ tables: ClusterTables) -> String? {
+        if service.isCommand { return "the command \(service.spec.name) outlasts its client" }
+        if service.spec.schedule != nil { return "a run of \(service.spec.name) outlasts its timeout" }
         let tasks = tables.tasks(of: service.id).filter { task in
             // A global job's slot on a removed node is never completed.
             task.serviceVersion == service.taskVersion

@@ -149,6 +149,10 @@ public struct RandomObjects: Sendable {
                 }
             })
         description.frontDoor = DoorStatus(isServing: flag(), fault: text())
+        description.frontDoor.failingRoutes = list {
+            RouteFault(
+                service: $0.text(), route: $0.number(), since: $0.timestamp(), isSilent: $0.flag(), isCut: $0.flag())
+        }
         description.conditions = list {
             NodeCondition(
                 kind: NodeCondition.Kind(name: $0.text()), since: $0.timestamp(), measured: $0.text(),
@@ -158,6 +162,7 @@ public struct RandomObjects: Sendable {
         description.restoredAt = maybe { $0.timestamp() }
         description.routes = maybe { $0.nodeRoutes() }
         description.otherAddresses = list { $0.text() }
+        description.formerHostnames = description.otherAddresses.reversed()
         return description
     }
 
@@ -198,7 +203,10 @@ public struct RandomObjects: Sendable {
                     message: $0.text())
             }, homes: Dictionary(list { ($0.number(), $0.id()) }, uniquingKeysWith: { first, _ in first }),
             job: maybe {
-                JobStatus(startedAt: $0.maybe { $0.timestamp() }, decidedUntil: $0.timestamp(), obstacle: $0.text())
+                JobStatus(
+                    startedAt: $0.maybe { $0.timestamp() }, decidedUntil: $0.timestamp(), obstacle: $0.text(),
+                    setback: $0.maybe { JobSetback(since: $0.timestamp(), run: $0.number(), hasTimedOut: $0.flag()) },
+                    lease: $0.maybe { CommandLease(service: $0.id(), renewals: $0.number()) })
             },
             autoscale: maybe {
                 AutoscaleStatus(asked: $0.number(), changedAt: $0.timestamp(), message: $0.text())
@@ -241,6 +249,8 @@ public struct RandomObjects: Sendable {
             isOfJob: flag(), handsOnVolumes: flag(), dataTime: maybe { $0.timestamp() }, isCanary: flag(),
             predecessorPorts: maybe { $0.versionPorts() })
         task.volumeBindings = list { $0.volumeBinding() }
+        let owner: TaskID? = maybe { $0.id() }
+        task.change { $0.ownerTask = owner }
         return task
     }
 

@@ -137,7 +137,7 @@ final class SimulatedNode: Sendable {
                 case .end(let end): return .redirected(leader: end.leaderAddress)
                 case .heartbeatAnswer: connections.dropSessionClients { $0 != address }
                 case .reachQuestion(let number): answerReach(number)
-                case nil: continue
+                case .paths, .handover, nil: continue
                 }
             }
             return .lost

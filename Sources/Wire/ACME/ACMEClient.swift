@@ -26,6 +26,7 @@ public final class ACMEClient {
         var newNonce = ""
         var newAccount = ""
         var newOrder = ""
+        var renewalInfo: String?
     }
 
     private struct Account: Decodable {
@@ -49,7 +50,7 @@ public final class ACMEClient {
         self.transport = transport
     }
 
-    /// Runs `body` with a client, which must call ``register()`` first.
+    /// Runs `body` with a client, which must call ``register()`` before it orders.
     public static func using<Value>(
         _ settings: ACMESettings, proxy: HTTPClient.Configuration.Proxy?, _ body: (ACMEClient) async throws -> Value
     ) async throws -> Value {
@@ -66,10 +67,24 @@ public final class ACMEClient {
         }
     }
 
-    /// Finds the key's account or creates it, which agrees to the authority's terms of service.
-    public func register() async throws {
+    public func readDirectory() async throws {
         let listing = try await retrying { try await exchange(settings.directoryURL, nil, "its directory") }
         directory = try decode(listing, "its directory")
+    }
+
+    /// Asks when to renew a certificate. It needs ``readDirectory()``, but no account.
+    ///
+    /// - Returns: nil if the authority does not offer that.
+    public func renewalInformation(of pem: String) async throws -> RenewalInformation? {
+        guard let base = directory.renewalInfo, let name = RenewalInformation.identifier(of: pem) else { return nil }
+        let (url, subject) = (base + (base.hasSuffix("/") ? "" : "/") + name, "the renewal window")
+        let answer = try await retrying { try await exchange(url, nil, subject) }
+        return try RenewalInformation(try decode(answer, subject), retryAfter: answer.retryAfter)
+    }
+
+    /// Finds the key's account or creates it, which agrees to the authority's terms of service.
+    public func register() async throws {
+        try await readDirectory()
         let contact = settings.email.isEmpty ? [] : ["mailto:" + settings.email]
         let answer = try await post(directory.newAccount, ACMENewAccount(contact: contact), "the account")
         let url = try location(in: answer, "the account")
@@ -80,10 +95,17 @@ public final class ACMEClient {
         }
     }
 
+    /// - Parameter pem: the host's present certificate from this authority, which may exempt its renewal from rate limits.
     /// - Returns: the order's URL.
-    public func newOrder(for host: HostName) async throws -> String {
-        let payload = ["identifiers": [["type": "dns", "value": host.description]]]
-        return try location(in: try await post(directory.newOrder, payload, "the order"), "the order")
+    public func newOrder(for host: HostName, replacing pem: String? = nil) async throws -> String {
+        var payload = ACMENewOrder(identifiers: [["type": "dns", "value": host.description]])
+        if let pem, directory.renewalInfo != nil { payload.replaces = RenewalInformation.identifier(of: pem) }
+        do {
+            return try location(in: try await post(directory.newOrder, payload, "the order"), "the order")
+        } catch let refusal as ACMERefusal where payload.replaces != nil && ![429, 503].contains(refusal.status) {
+            // An abandoned order may count as the replacement, or the authority may have forgotten the certificate.
+            return try await newOrder(for: host)
+        }
     }
 
     /// Fetches an order, until it has none of the statuses `passing`.

@@ -10,6 +10,12 @@ struct ACMENewAccount: Encodable {
     var contact: [String]
 }
 
+struct ACMENewOrder: Encodable {
+    var identifiers: [[String: String]]
+    /// RFC 9773, section 5.
+    var replaces: String?
+}
+
 public struct ACMEOrder: Decodable, Sendable {
     public var status: ACMEStatus
     public var authorizations: [String]

@@ -8,6 +8,9 @@ import Primitives
 
 /// Finds out whether a name leads to this cluster, by fetching an HTTP-01 challenge as the authority would.
 public enum ChallengeProbe {
+    /// Cloudflare's status in its mode "Full (strict)".
+    private static let invalidOriginCertificate: UInt = 526
+
     /// - Returns: what is wrong, for users; nil if the name leads here. It never quotes the answer, which may be anybody's.
     public static func fault(of host: HostName, thumbprint: String) async -> String? {
         let token = (0..<32).map { _ in UInt8.random(in: .min ... .max) }.base64URL
@@ -23,6 +26,11 @@ public enum ChallengeProbe {
             }
             if status == 200, body.stripped == "\(token).\(thumbprint)" {
                 return nil
+            }
+            if status == invalidOriginCertificate {
+                return
+                    "\(host) leads to a CDN that wants a valid certificate before it passes the challenge on (HTTP status "
+                    + "\(status)): in Cloudflare, turn off Always Use HTTPS, or choose the mode Full until it is there"
             }
             return "\(host) leads to a server that does not answer this cluster's challenge (HTTP status \(status)): "
                 + advice

@@ -43,9 +43,12 @@ public enum AuthorizationTable {
         "swarm.v1.Images/Read": [.worker, .demoted, .manager],
         "swarm.v1.Images/Resolve": [.worker, .demoted, .manager],
         "swarm.v1.Agent/Logs": [.manager],
+        "swarm.v1.Agent/Moved": [.manager],
         "swarm.v1.Volumes/Copy": [.worker, .demoted, .manager],
         "swarm.v1.Volumes/Renew": [.worker, .demoted, .manager],
         "swarm.v1.Volumes/Survey": [.manager],
+        "swarm.v1.Volumes/Paths": [.manager],
+        "swarm.v1.Volumes/Estimate": [.manager],
         "swarm.v1.Volumes/Backup": [.manager],
         "swarm.v1.Volumes/Restore": [.manager],
     ]

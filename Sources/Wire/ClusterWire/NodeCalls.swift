@@ -57,11 +57,13 @@ public enum NodeCalls {
     public static let resolveImage = NodeCall<ValueMessage<String>, ValueMessage<String>>("Images", "Resolve", .unary)
     public static let readBlob = NodeCall<BlobRequest, ValueMessage<[UInt8]>>("Images", "Read", .serverStreaming)
     public static let logs = NodeCall<LogsRequest, LogFrames>("Agent", "Logs", .serverStreaming)
+    public static let moved = NodeCall<ManagerMove, EmptyMessage>("Agent", "Moved", .unary)
     /// From the source of a ``VolumeTransfer`` to its target.
     public static let copyVolumes = NodeCall<CopyMessage, CopyAnswer>("Volumes", "Copy", .bidirectionalStreaming)
     /// The request says whether the volumes are measured, which reads all their directories.
     public static let surveyVolumes = NodeCall<ValueMessage<Bool>, ListMessage<VolumeUsage>>(
         "Volumes", "Survey", .unary)
+    public static let surveyPaths = NodeCall<PathInquiry, PathInquiry>("Volumes", "Paths", .unary)
     /// From the node of a ``WriterLease`` to its grantor, which answers with the leases that it has renewed.
     public static let renewLeases = NodeCall<EmptyMessage, ListMessage<LeaseID>>("Volumes", "Renew", .unary)
 

@@ -18,6 +18,7 @@ public final class NodeConnections: Sendable {
         var privateAddress = ""
         var windowBytes = WireLimits.windowBytes
         var isForSession = false
+        var isTemporary = false
         /// This node's own listener, if the connection goes only through its ``Switchboard``.
         var switchboard: NodeContact?
     }
@@ -67,6 +68,14 @@ public final class NodeConnections: Sendable {
 
     /// The client for a node, which may be a worker.
     public func client(to contact: NodeContact) throws -> Client { try client(to: End(contact)) }
+
+    /// Runs `body` with a client that is closed afterwards, for a node that may be gone for good.
+    public func withClient(to contact: NodeContact, _ body: @Sendable (Client) async throws -> Void) async throws {
+        var temporary = End(contact)
+        temporary.isTemporary = true
+        defer { end { $0 == temporary } }
+        try await body(try client(to: temporary))
+    }
 
     /// The client for a node behind NAT that attends this one. Its connection depends on no manager.
     ///

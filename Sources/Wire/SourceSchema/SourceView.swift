@@ -68,8 +68,10 @@ public struct SourceView: Codable, Hashable, Sendable {
     public var Cause: String?
     /// The reason for the state, for people; may have several lines.
     public var Why: String?
-    /// The commit that runs.
+    /// The commit that was last deployed. It runs, unless there is a `Restored` one.
     public var Deployed: Deployment?
+    /// The earlier commit to which a user has rolled the stack back. Its `Commit` is empty if it is not known.
+    public var Restored: Deployment?
     /// The commit that is being deployed, waits or has failed.
     public var Attempt: Deployment?
     /// True after a sync or a webhook, until the state is that of the commit that its poll finds.

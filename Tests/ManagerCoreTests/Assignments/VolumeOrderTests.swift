@@ -70,7 +70,9 @@ import Testing
     @Test mutating func onlyANodeWithATaskOfTheServiceGetsItsRepository() throws {
         let labels = ["swarm.backup": "/mnt/backup/"]
         let task = try run("data-{{.Task.Slot}}", labels.merging(["other": "x"]) { $1 })
-        let order = BackupOrder(volume: "data-2", service: task.serviceID, labels: labels, repository: repository)
+        let order = BackupOrder(
+            volume: "data-2", service: task.serviceID, labels: labels, repository: repository,
+            incarnation: try #require(tables.cluster).incarnation)
         #expect(orders(0) == [.backup(order)] && orders(1) == [])
         #expect(try apply(.delete(.service(task.serviceID), version: nil)) == [.some([nodes[0]])])
         #expect(orders(0) == [])

@@ -5,6 +5,7 @@ import LinuxSystem
 import NIOCore
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -4,6 +4,7 @@ import DockerSchema
 import Foundation
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -3,6 +3,7 @@ import Foundation
 import NIOCore
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -2,6 +2,7 @@ import DockerSchema
 import Testing
 
 @testable import Dashboard
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -4,6 +4,7 @@ import SourceSchema
 import Testing
 
 @testable import Dashboard
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct DashboardHistoryTests {
@@ -93,6 +94,11 @@ import Testing
         #expect(route("remove", #"{"name":""}"#) == nil)
         #expect(route("approve", #"{"name":"shop","commit":"abc"}"#) == .stackAction("shop", .approve(commit: "abc")))
         #expect(route("approve", #"{"name":"shop"}"#) == nil && route("cancel", #"{"name":"shop"}"#) == nil)
+        // An empty value is stored, and a missing one removes nothing.
+        let (empty, bare) = (#"{"name":"shop","variable":"A","value":""}"#, #"{"name":"shop","variable":"A"}"#)
+        #expect(route("set", empty) == .setVariable(stack: "shop", name: "A", value: ""))
+        #expect(route("unset", bare) == .setVariable(stack: "shop", name: "A", value: nil))
+        #expect(route("set", bare) == nil)
     }
 
     @Test func `Wrong tickets are throttled, and a dashboard with a link takes none`() throws {

@@ -8,6 +8,7 @@ import Testing
 
 @testable import Dashboard
 @testable import DockerMigration
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

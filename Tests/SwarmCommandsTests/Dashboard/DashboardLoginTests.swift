@@ -5,6 +5,7 @@ import NIOHTTP1
 import Testing
 
 @testable import Dashboard
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -5,6 +5,7 @@ import EngineFakes
 import Testing
 
 @testable import Dashboard
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 
@@ -130,6 +131,22 @@ import Testing
             #expect(container?.arguments == ["serve", "--key=hunter3"])
             let other = await refusal { _ = try await client.preview(StackDraft(name: "other", compose: shown)) }
             #expect(other.contains("ENCRYPTED_web"), "\(other)")
+        }
+    }
+
+    @Test func `The editor names stored variables, and deploys their present values`() async throws {
+        let text = #"services: {web: {image: "web:1", environment: [PW, "URL=db://$$u:${PW}@db"]}}"#
+        try await FakeEngine.serve { engine in
+            let client = try client(engine)
+            _ = try await client.changeVariables(ofStack: "app", setting: ["PW": "hunter2"])
+            _ = try await lines(try await client.deploy(try await previewed(text, client)))
+            _ = try await client.changeVariables(ofStack: "app", setting: ["PW": "hunter3 $x"])
+            let shown = try await client.stackSource("app").compose
+            let preview = try await client.preview(StackDraft(name: "app", compose: shown)).text
+            #expect(!(shown + preview).contains("hunter") && shown.contains("URL=db://$$u:${PW?}@db"), "\(shown)")
+            _ = try await lines(try await client.deploy(try await previewed(shown, client)))
+            let container = try await engine.cluster.tables().service(named: "app_web")?.spec.task.container
+            #expect(container?.environment == ["PW=hunter3 $x", "URL=db://$u:hunter3 $x@db"])
         }
     }
 

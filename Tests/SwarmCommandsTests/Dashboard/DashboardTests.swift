@@ -10,6 +10,7 @@ import Primitives
 import Testing
 
 @testable import Dashboard
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -4,6 +4,7 @@ import DockerSchema
 import Dockerfile
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 @Suite struct CommitPlanTests {
@@ -80,8 +81,8 @@ import Testing
     @Test func aCommitMayAskForMoreTime() throws {
         let name = "SWARM_DEPLOY_TIMEOUT"
         #expect(try CommitFiles.timeout(variables: [:], dotEnv: Array("A=1".utf8)) == nil)
-        #expect(try CommitFiles.timeout(variables: [:], dotEnv: Array("\(name)=20m".utf8)) == "20m")
-        #expect(try CommitFiles.timeout(variables: [name: "1m"], dotEnv: Array("\(name)=20m".utf8)) == "1m")
+        #expect(try CommitFiles.timeout(variables: [:], dotEnv: Array("\(name)=20m".utf8)) == .seconds(1200))
+        #expect(try CommitFiles.timeout(variables: [name: "1m"], dotEnv: Array("\(name)=20m".utf8)) == .seconds(60))
         for text in ["0", "26m", "soon", "ENC[AES256_GCM,data:x]"] {
             #expect(
                 refusal { _ = try CommitFiles.timeout(variables: [:], dotEnv: Array("\(name)=\(text)".utf8)) }.contains(
@@ -90,8 +91,9 @@ import Testing
     }
 
     @Test func aShortTimeoutDoesNotCutTheRollback() {
-        let timeouts: [String?] = [nil, "10s", "20m"]
-        #expect(timeouts.map { CommitFiles.rollbackTimeout(after: $0) } == [nil, nil, "20m"])
+        let timeouts: [Duration?] = [nil, .seconds(10), .seconds(1200)]
+        let limits = timeouts.map { DeploymentPolicy.commit(timeout: $0, returningTo: nil).rollbackWait.limit }
+        #expect(limits == [.seconds(300), .seconds(300), .seconds(1200)])
     }
 
     @Test func aDockerfileIsOneService() throws {

@@ -6,6 +6,7 @@ import NIOCore
 import SourceSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmCommands
 
 /// The decisions before a commit is deployed: whether it is held, whether it changes anything, and what it keeps.

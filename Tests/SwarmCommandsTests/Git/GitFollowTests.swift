@@ -1,6 +1,8 @@
 import EngineFakes
 import Testing
 
+@testable import StackClient
+
 @Suite struct GitFollowTests {
     @Test(arguments: [("http", "token", true), ("https", "token", false), ("http", "", false)])
     func `A token for plain HTTP gets a warning`(scheme: String, token: String, warns: Bool) async throws {

@@ -1,6 +1,7 @@
 import Primitives
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import MachineSetup
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

@@ -1,6 +1,7 @@
 import AccessSchema
 import Testing
 
+@testable import StackClient
 @testable import SwarmClient
 @testable import SwarmCommands
 

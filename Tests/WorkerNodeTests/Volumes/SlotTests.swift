@@ -67,6 +67,22 @@ import Testing
         #expect(owners() == [nil, nil])
     }
 
+    @Test(arguments: [true, false]) func `A protected volume is reported at once unless its image fills it`(
+        isFilled: Bool
+    ) async throws {
+        let fixture = try Fixture()
+        let volumes = try fixture.start()
+        try await start("a", volumes)
+        if isFilled {
+            try fixture.write("image", to: fixture.data("of-a") + "/file")
+            try VolumeWrites.mark(fixture.data("of-a") + ".filled")
+        }
+        try await volumes.countAsWritten(at: ["/other"], of: id("a"))
+        #expect(volumes.reported.isEmpty)
+        try await volumes.countAsWritten(at: ["/data"], of: id("a"))
+        #expect(volumes.reported.map(\.name) == (isFilled ? [] : ["of-a"]))
+    }
+
     @Test func twoTasksNeverWriteToOneVolume() async throws {
         let fixture = try Fixture()
         let volumes = try fixture.start()

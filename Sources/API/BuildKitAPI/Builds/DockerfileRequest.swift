@@ -99,10 +99,8 @@ struct DockerfileRequest {
         case "hostname": options.arguments["BUILDKIT_SANDBOX_HOSTNAME"] = value
         case "image-resolve-mode": options.pulls = value == "pull"
         case "no-cache":
-            guard value.isEmpty else {
-                throw Failure(.unimplemented, "--no-cache-filter is not supported: use --no-cache")
-            }
-            options.ignoresCache = true
+            options.uncachedStages = value.split(separator: ",").map(String.init)
+            options.ignoresCache = value.isEmpty
         case "force-network-mode":
             switch value {
             case "", "sandbox", "default": break

@@ -13,6 +13,7 @@ struct ConfinedBuilds: BuildPort {
 
     func prepare(_ order: BuildOrder, _ body: UploadBody) async throws -> any ReadyBuild {
         for name in order.options.names { try await api.require(imageName: name, "the build") }
+        if let stack = order.stack { try api.require(.whole, of: stack, "the build") }
         let tables = try await api.managerTables()
         let stack = order.options.names.first.flatMap(api.imageOwnership(in: tables).ownStack(of:))
         let refuse: @Sendable (String) -> Failure = { [api] in api.refuse("the build", stack: stack, reason: $0) }

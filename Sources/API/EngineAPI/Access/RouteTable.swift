@@ -64,6 +64,8 @@ extension ServiceRoute {
         case .revisions(let name): .view(.service(name))
         case .create, .placement: .deploy(.filtered)
         case .logs(let name), .rebalance(let name), .promote(let name): .deploy(.service(name))
+        // Admission checks that the caller may enter the container.
+        case .run(let name), .renew(let name): .deploy(.service(name))
         }
     }
 }
@@ -106,6 +108,15 @@ extension SourceRoute {
         case .follow, .unfollow: .admin
         case .pause(let name), .resume(let name), .sync(let name), .push(let name), .approve(let name):
             .deploy(.stack(name))
+        }
+    }
+}
+
+extension StackVariableRoute {
+    var access: RouteAccess {
+        switch self {
+        case .list(let name): .view(.stack(name))
+        case .change(let name), .values(let name): .deploy(.stack(name))
         }
     }
 }
@@ -159,6 +170,7 @@ extension SwarmRoute {
         case .inspect: .view(.filtered)
         case .logs: .deploy(.filtered)
         case .initialize, .join, .leave, .update, .unlockKey, .unlock, .recover, .backup, .restore, .networkCheck,
+            .restoreKit, .kitProgress,
             .tokens:
             .admin
         }
@@ -169,6 +181,7 @@ extension ClusterVolumeRoute {
     var access: RouteAccess {
         switch self {
         case .list, .slots: .view(.filtered)
+        case .folders: .deploy(.filtered)
         case .drain, .move, .cancel, .use: .admin
         }
     }
@@ -179,6 +192,8 @@ extension BackupRoute {
         switch self {
         case .repositories: .deploy(.filtered)
         case .addRepository, .removeRepository, .checkRepository, .list, .backUp, .restore, .storeCluster: .admin
+        case .draftKit, .beginKit, .endKit, .saveState: .admin
+        case .coverage, .checkCoverage, .backUpCovered: .admin
         }
     }
 }
@@ -188,6 +203,15 @@ extension FrontDoorRoute {
         switch self {
         case .inspect: .view(.filtered)
         case .update, .renew: .admin
+        }
+    }
+}
+
+extension MaintenanceRoute {
+    var access: RouteAccess {
+        switch self {
+        case .inspect(let name): .view(.stack(name))
+        case .begin(let name), .end(let name): .deploy(.stack(name))
         }
     }
 }
@@ -240,6 +264,14 @@ extension OwnNodeRoute {
 
 extension MetricsRoute {
     var access: RouteAccess { .view(.filtered) }
+}
+
+extension RebootRoute {
+    var access: RouteAccess {
+        switch self {
+        case .outlook: .admin
+        }
+    }
 }
 
 extension MachineEndRoute {

@@ -3,6 +3,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Primitives
+import Problems
 
 /// Answers for the many objects of a list how much the caller sees, and matches each stack's name only once.
 struct Sights {
@@ -119,8 +120,6 @@ extension EngineAPI {
 }
 
 extension Service {
-    var decryptedSettings: DecryptedSettings { DecryptedSettings(spec.labels, previousSpec?.labels ?? [:]) }
-
     func outline(in tables: ClusterTables) -> Service {
         var service = self
         service.spec = spec.outline(naming: tables.outline(ofPayload:kind:))
@@ -135,13 +134,6 @@ extension Service {
 }
 
 extension ClusterTask {
-    /// A task that 0.5.0 has deployed has no list of its own, so its service's counts too.
-    func decryptedSettings(in tables: ClusterTables?) -> DecryptedSettings {
-        let service = tables?.services[serviceID]
-        return DecryptedSettings(
-            spec.container.labels, service?.spec.labels ?? [:], service?.previousSpec?.labels ?? [:])
-    }
-
     /// - Parameter tables: nil on a worker.
     func outline(in tables: ClusterTables?) -> ClusterTask {
         var task = self

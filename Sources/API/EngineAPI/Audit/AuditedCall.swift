@@ -24,8 +24,9 @@ struct AuditedCall: Hashable {
         "POST volumes/prune": "volume prune", "POST images/load": "image load", "POST images/prune": "image prune",
         "POST build/prune": "builder prune", "POST session": "build", "POST system/stop": "system stop",
         "GET swarm/unlockkey": "unlock-key", "GET swarm/tokens": "join-token", "POST swarm/backup": "cluster backup",
-        "POST swarm/leave": "leave", "POST swarm/backups": "volume backup",
+        "POST swarm/leave": "leave", "POST swarm/backups": "volume backup", "POST swarm/coverage/backup": "kit backup",
         "POST swarm/backups/restore": "volume restore", "POST swarm/backups/cluster": "cluster backup",
+        "POST swarm/kit/draft": "kit create", "DELETE swarm/kit": "kit disable", "POST swarm/kit/state": "kit backup",
     ]
 
     /// Nil for other requests, and for the creation of an exec, whose record needs its body.
@@ -58,6 +59,7 @@ struct AuditedCall: Hashable {
         case (.post, "networks", 3, "connect"), (.post, "networks", 3, "disconnect"):
             self.init("network \(last)", on: path[1])
         case (.post, "stacks", 4, "unwrap"): self.init("decrypt", on: path[1], stack: path[1])
+        case (.post, "stacks", 4, "values"): self.init("stack env read", on: path[1], stack: path[1])
         default: return nil
         }
     }

@@ -6,6 +6,7 @@ import HTTPTypes
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Problems
 
 extension BackupRequests {
     func repositories() throws -> Response {
@@ -14,6 +15,7 @@ extension BackupRequests {
                 var entry = Docker.Repository(
                     Name: $0.name, AddedAt: $0.addedAt.rfc3339, Services: Self.users(of: $0.name, in: tables))
                 (entry.CheckedAt, entry.Problem) = ($0.check?.time.rfc3339, $0.problem?.text)
+                if $0.name == tables.cluster?.kitRepository?.name { entry.IsOfKit = true }
                 if !api.caller.isAdministrator {
                     entry.Services = entry.Services.filter { api.mayView(service: $0, in: tables) }
                     entry.Problem = nil
@@ -46,15 +48,17 @@ extension BackupRequests {
 
     /// Stores a repository once its credentials have opened it. The client chooses a new repository's password, so that
     /// a lost answer cannot lose it.
-    func add(_ request: Docker.RepositoryCreate) async throws -> Response {
+    func add(_ request: Docker.RepositoryCreate, isOfKit: Bool = false) async throws -> Response {
         let known = tables.cluster?.repository(at: request.Location)
         let password = request.Password.flatMap { $0.isEmpty ? nil : $0 } ?? known?.password
         // Without a password, a random one tells whether the location has a repository.
-        let repository = BackupRepository(
-            location: request.Location, password: password ?? String(api.cluster.freshID(), radix: 36),
-            environment: request.Env ?? [:], sshKey: request.SSHKey ?? "", knownHosts: request.KnownHosts ?? "",
-            authorities: request.CACert ?? "", addedAt: known?.addedAt ?? api.cluster.now())
+        var repository = BackupRepository(request, addedAt: known?.addedAt ?? api.cluster.now())
+        repository.password = password ?? String(api.cluster.freshID(), radix: 36)
+        repository.isReadOnly = tables.cluster?.isDrill == true
         let name = repository.name
+        guard tables.cluster?.kit?.stateRepository?.name != name else {
+            throw Failure(.conflict, "\(name) keeps the cluster's state away from workers: use another repository")
+        }
         _ = try Self.cluster(of: tables, with: repository)
         var outcome = Docker.RepositoryAdded.Outcome.opened
         do {
@@ -72,11 +76,27 @@ extension BackupRequests {
             try await port.create(repository)
             outcome = .created
         }
+        var added = Docker.RepositoryAdded(Name: name, Status: outcome)
+        if try await port.sharesDisk(repository) {
+            added.Hint =
+                "\(name) is on the same disk as this node's volumes, so its backups would be lost with them: mount "
+                + "another disk or a share there, or use a repository on another machine"
+        }
+        if !isOfKit, let old = tables.cluster?.kitRepository, old.name == name,
+            Docker.RepositoryCreate(old) != Docker.RepositoryCreate(repository)
+        {
+            added.Hint =
+                "the recovery kit has the earlier credentials: renew it with `swarmctl kit create FILE --to \(name)`"
+        }
         try await api.write { [.update(.cluster(try Self.cluster(of: $0, with: repository)), bySpec: false)] }
-        return try Reply.json(Docker.RepositoryAdded(Name: name, Status: outcome))
+        if known == nil, outcome == .opened {
+            let hints = [added.Hint].compactMap { $0 } + (try await FormerBackups.awaitKitData(in: repository, self))
+            if !hints.isEmpty { added.Hint = hints.joined(separator: "; ") }
+        }
+        return try Reply.json(added)
     }
 
-    private static func cluster(of tables: ClusterTables, with repository: BackupRepository) throws -> Cluster {
+    static func cluster(of tables: ClusterTables, with repository: BackupRepository) throws -> Cluster {
         if let refusal = StoredFeature.refusal(of: [.backupRepository], in: tables) { throw refusal }
         guard var stored = tables.cluster else { throw DockerTexts.notInSwarm }
         guard repository.serialized().count <= ModelLimits.repositoryBytes else {
@@ -102,12 +122,17 @@ extension BackupRequests {
             guard var stored = tables.cluster, stored.repository(at: name) != nil else {
                 throw Failure(.notFound, "the cluster has no repository \(name)")
             }
+            guard stored.kit?.repository != name else {
+                throw Failure(
+                    .conflict, "the repository \(name) is in use by the recovery kit: run `swarmctl kit disable` first")
+            }
             let users = Self.users(of: name, in: tables).joined(separator: ", ")
             guard users.isEmpty else {
                 throw Failure(
                     .conflict, "the repository \(name) is in use by \(users): remove x-backup from their volumes first")
             }
             stored.repositories.removeAll { $0.name == name }
+            if stored.repositories.isEmpty { stored.awaited = AwaitedData() }
             return [.update(.cluster(stored), bySpec: false)]
         }
         return Reply.empty(.noContent)

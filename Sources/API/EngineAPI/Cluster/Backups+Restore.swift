@@ -4,13 +4,14 @@ import DockerSchema
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Problems
 
 extension BackupRequests {
     /// Restores a volume. With `dry-run`, only describes the restore.
     func restore() async throws -> Response {
-        let volume = try VolumeReference(query.required("volume"), in: tables)
+        let volume = try reference(query.required("volume"))
         let name = query["as"] ?? volume.name
-        try VolumeName.check(name)
+        if !name.hasPrefix("/") || !volume.name.hasPrefix("/") { try VolumeName.check(name) }
         let all = try await readBackups(for: volume)
         let (choice, earlier) = try chooseBackup(of: volume, among: all)
         let backup = choice.backup
@@ -23,7 +24,7 @@ extension BackupRequests {
         try checkUnused(name, on: node)
         let restore = VolumeRestore(
             backup: backup, repository: repository, bytes: bytes,
-            node: node, name: name, labels: name == volume.name ? labels(of: backup) : [:],
+            node: node, name: name, labels: name == volume.name || name.hasPrefix("/") ? labels(of: backup) : [:],
             replacesCopy: lost != nil || tables.holders(ofVolume: name).isEmpty)
         if query.flag("dry-run") {
             warnings += liveNotes(backup, earlier) + momentNotes(backup, earlier, all)
@@ -49,6 +50,30 @@ extension BackupRequests {
             }
             return result
         }
+    }
+
+    /// A restored cluster may have a host name twice. Only a ready node can take a volume.
+    private func reference(_ text: String) throws -> VolumeReference {
+        let host = text.prefix { $0 != "/" }
+        let ready = tables.nodes.sorted.filter { $0.hostname == host && $0.status.state == .ready }
+        guard ready.count == 1, host != text, !host.isEmpty else { return try VolumeReference(text, in: tables) }
+        return try VolumeReference("\(ready[0].id)\(text.dropFirst(host.count))", in: tables)
+    }
+
+    /// Whether the named node is to get data of its own, beside that of other nodes under the same name.
+    private func isForFurtherNode(_ volume: VolumeReference) -> Bool {
+        volume.node != nil && volume.holder == nil && tables.awaitsBackup(of: volume.name)
+            && volume.presentHolder?.status.state ?? .ready == .ready
+    }
+
+    /// The last use of the present volume; nil if there is none, or a task runs on it.
+    private func idleTime(of volume: VolumeReference) -> Timestamp? {
+        guard let node = volume.presentHolder,
+            !tables.tasks(on: node.id).contains(where: {
+                $0.status.state == .running && tables.volumeNames(of: $0, on: node).contains(volume.name)
+            })
+        else { return nil }
+        return tables.ownVolumes(of: node).named(volume.name)?.usedAt
     }
 
     /// The backups of all volumes in the repositories that the request allows.
@@ -92,6 +117,10 @@ extension BackupRequests {
             guard Set(found.map(\.id)).count <= 1 else {
                 throw Failure(.invalidArgument, "several backups have an id that begins with \(id): write more of it")
             }
+        } else if let node = volume.node,
+            volume.name.hasPrefix("/") || isForFurtherNode(volume) && tables.cluster?.awaited[volume.name]?.nodes != 1
+        {
+            found = tables.backups(among: found, toReturnTo: node)
         } else if volume.holders.count > 1, let holder = volume.holder {
             // Volumes of one name on several nodes have different data.
             found = found.filter {
@@ -103,7 +132,8 @@ extension BackupRequests {
             found = found.filter { $0.time <= until }
             wanted += " from before \(until.rfc3339)"
         }
-        guard var choice = try BackupChoice(among: found, replacing: present) else {
+        let (own, idle) = (tables.cluster?.incarnation, idleTime(of: volume))
+        guard var choice = try BackupChoice(among: found, replacing: present, own: own, idleSince: idle) else {
             throw Failure(
                 .notFound, "the volume \(volume.name) has no backup\(wanted): see `swarmctl volume ls --backups`")
         }
@@ -218,6 +248,10 @@ extension BackupRequests {
                 let time = copy.dataTime
             else { return nil }
             let age = time > restore.backup.time ? ", which is newer than this backup" : ""
+            guard node.status.state == .ready, node.description?.restoredAt == nil else {
+                return age.isEmpty
+                    ? nil : "\(node.hostname) is out of reach, and had a standby copy from \(time.rfc3339)\(age)"
+            }
             let move = "; `swarmctl volume move --force \(restore.name) \(node.hostname)` continues with it instead"
             return "\(node.hostname) has a standby copy from \(time.rfc3339)\(age): it is kept under another name"
                 + (tables.holders(ofVolume: restore.name).isEmpty ? "" : move)
@@ -226,7 +260,7 @@ extension BackupRequests {
 
     /// The node that is down and whose volume the restored one replaces.
     private func lostHolder(of volume: VolumeReference) throws -> Node? {
-        guard let holder = volume.presentHolder else { return nil }
+        guard let holder = volume.presentHolder, !isForFurtherNode(volume) else { return nil }
         if holder.status.state == .down {
             if let refusal = StoredFeature.refusal(of: [.volumeTransfer], in: tables) { throw refusal }
             return holder
@@ -258,7 +292,12 @@ extension BackupRequests {
         guard let first = free.first else {
             throw Failure(.unavailable, "no ready, active node is without a volume \(name): write NODE/\(volume.name)")
         }
-        let fit = free.filter { tables.services(naming: name, barredFrom: $0).isEmpty }
+        let folders = tables.storedVolumes { $0.folder != nil && $0.name == name }
+        let homes = free.filter { node in folders.contains { $0.binding.node == node.id } }
+        guard homes.count <= 1 else {
+            throw Failure(.invalidArgument, "several nodes have a folder \(name): write NODE/\(name)")
+        }
+        let fit = homes.isEmpty ? free.filter { tables.services(naming: name, barredFrom: $0).isEmpty } : homes
         // A task needs all its volumes on one node. A standby copy stays untouched if another node will do.
         func rank(_ node: Node) -> (Int, Int, Handicap, Int) {
             let own = tables.ownVolumes(of: node)
@@ -335,7 +374,7 @@ extension BackupRequests {
             if case .unreachable(let grantor) = fence, let obstacle = fence.obstacle(in: tables) {
                 notes.append(
                     "\(obstacle): the tasks start only when one of them is back, or after "
-                        + "`swarmctl node rm --force \(tables.nodes[grantor]?.hostname ?? grantor.description)`")
+                        + "`swarmctl node rm --force \(grantor)`")
             }
         }
         return notes

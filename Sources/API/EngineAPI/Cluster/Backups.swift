@@ -6,11 +6,14 @@ import HummingbirdCore
 import NIOCore
 import Orchestration
 import Primitives
+import Problems
 
 /// Repositories, and the backups of volumes in them. An extension of Docker's API.
 enum BackupRoute: SubjectRoute {
     case repositories, addRepository, removeRepository, checkRepository
     case list, backUp, restore, storeCluster
+    case draftKit, beginKit, endKit, saveState
+    case coverage, checkCoverage, backUpCovered
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, Array(path.dropFirst())) {
@@ -22,6 +25,13 @@ enum BackupRoute: SubjectRoute {
         case (.post, ["backups"]): self = .backUp
         case (.post, ["backups", "restore"]): self = .restore
         case (.post, ["backups", "cluster"]): self = .storeCluster
+        case (.post, ["kit", "draft"]): self = .draftKit
+        case (.post, ["kit"]): self = .beginKit
+        case (.delete, ["kit"]): self = .endKit
+        case (.post, ["kit", "state"]): self = .saveState
+        case (.get, ["coverage"]): self = .coverage
+        case (.post, ["coverage", "check"]): self = .checkCoverage
+        case (.post, ["coverage", "backup"]): self = .backUpCovered
         default: return nil
         }
     }
@@ -35,10 +45,19 @@ enum BackupRoute: SubjectRoute {
         case .addRepository: return try await requests.add(try await exchange.body(Docker.RepositoryCreate.self).value)
         case .removeRepository: return try await requests.removeRepository()
         case .checkRepository: return try requests.check()
+        case .coverage: return try Reply.json(await requests.refreshed().coverage())
+        case .checkCoverage:
+            let file = exchange.query.flag("kit") ? try await exchange.body(KitFile.self).value : nil
+            return try Reply.json(await requests.refreshed().checkCoverage(with: file))
+        case .backUpCovered: return try requests.backUpCovered()
         case .list: return try await requests.list()
         case .backUp: return try requests.backUp()
         case .restore: return try await requests.restore()
         case .storeCluster: return try await requests.store(clusterBackup: exchange.request.body)
+        case .draftKit: return try await requests.draftKit(try await exchange.body(Docker.KitDraft.self).value)
+        case .beginKit: return try await requests.beginKit(try await exchange.body(KitFile.self).value)
+        case .endKit: return try await requests.endKit()
+        case .saveState: return try requests.saveState()
         }
     }
 }
@@ -46,12 +65,8 @@ enum BackupRoute: SubjectRoute {
 enum BackupRequestLimits {
     /// Progress lines that wait for a slow client; older ones are dropped.
     static let progressLines = 16
-    /// The length of a snapshot's id as restic abbreviates it.
-    static let shortIDCharacters = 8
     /// A backup that is this many times smaller than an earlier one is restored only if the user chooses it.
     static let suspiciousShrinkFactor: UInt64 = 2
-    /// A new volume whose backups are all this many times smaller than its predecessor's counts as empty.
-    static let emptyShrinkFactor: UInt64 = 1_000
     /// How many backups before the chosen one show whether two nodes take turns. On one schedule, either may be first.
     static let overlapBackups = 2
     /// How many earlier volumes of a name a restore compares its backup with.
@@ -63,9 +78,12 @@ enum BackupRequestLimits {
     static let checkRetry = Duration.seconds(3600)
     static let checkPollInterval = Duration.seconds(60)
     static let findingBytes = 400
-    /// How long a new service waits for the list of a repository's backups, and how many of its slots are looked up.
+    static let estimateTimeout = Duration.seconds(45)
+    /// How long a request waits for the nodes' reports of first writes, and how often it looks.
+    static let reportTimeout = Duration.seconds(3)
+    static let reportInterval = Duration.milliseconds(50)
+    /// How long a new service waits for the list of a repository's backups.
     static let searchTimeout = Duration.seconds(20)
-    static let searchedSlots: UInt64 = 1000
 }
 
 /// The handlers of ``BackupRoute``, for one request.
@@ -101,6 +119,7 @@ struct BackupRequests: Sendable {
     }
 
     func backUp() throws -> Response {
+        try tables.refuseInDrill("makes no backups")
         let volume = try VolumeReference(query.required("volume"), in: tables)
         guard let node = volume.holder else { throw volume.absence }
         guard node.status.state == .ready else {
@@ -112,7 +131,8 @@ struct BackupRequests: Sendable {
         let repository = try (query["repository"] ?? policy?.labels[label]).map(repository(at:)) ?? onlyRepository()
         let order = BackupOrder(
             volume: volume.name, service: policy?.service ?? ServiceID(value: 0),
-            labels: policy?.labels ?? [label: repository.name], repository: repository)
+            labels: policy?.labels ?? [label: repository.name], repository: repository,
+            incarnation: tables.cluster?.incarnation ?? "")
         return stream(of: repository) { progress in
             var result = try await port.backUp(order, on: node, progress: progress)
             var warning = repository.problem?.text
@@ -120,7 +140,9 @@ struct BackupRequests: Sendable {
                 try? await api.record(.damaged(damage), of: repository)
                 warning = "this backup cannot be restored, as " + repository.text(ofDamage: damage)
             }
-            if let warning { result.Warning = (result.Warning.map { "\($0); " } ?? "") + warning }
+            let gap = tables.ownVolumes(of: node).named(volume.name).flatMap { tables.backupGap(of: $0, on: node) }
+            let all = [result.Warning, warning, gap?.text].compactMap { $0 }
+            if !all.isEmpty { result.Warning = all.joined(separator: "; ") }
             return result
         }
     }
@@ -154,30 +176,6 @@ struct BackupRequests: Sendable {
             try await writer.finish(nil)
         }
         return Response(status: .ok, headers: [.contentType: "application/json"], body: body)
-    }
-}
-
-extension ClusterTables {
-    /// The node of this cluster that made the backup. One that has joined since shares only the host name with it.
-    func maker(of backup: StoredBackup) -> NodeID? {
-        if let id = backup.node { return nodes[id]?.id }
-        return nodes.sorted.first { $0.hostname == backup.host && $0.meta.createdAt <= backup.time }?.id
-    }
-
-    /// The backup labels that a service gives the volume. Those with a command are preferred, as in the node's schedule.
-    func backupPolicy(of name: String, on node: Node) -> (service: ServiceID, labels: [String: String])? {
-        guard let volume = ownVolumes(of: node).named(name) else { return nil }
-        func fits(_ template: String) -> Bool {
-            guard let start = template.firstIndex(of: "{"), let end = template.lastIndex(of: "}") else { return false }
-            return name.hasPrefix(template[..<start]) && name.hasSuffix(template[end...].dropFirst())
-        }
-        let found: [(service: ServiceID, labels: [String: String])] = services(naming: volume, on: node).compactMap {
-            let all = $0.spec.orderedBackupLabels
-            guard let labels = all[name] ?? all.keys.filter(fits).max().flatMap({ all[$0] }) else { return nil }
-            return ($0.id, labels)
-        }
-        let commands = found.filter { $0.labels[BackupPolicy.Label.before.rawValue] != nil }
-        return commands.first { $0.labels[ClusterTask.stackLabel] == nil } ?? commands.first ?? found.first
     }
 }
 

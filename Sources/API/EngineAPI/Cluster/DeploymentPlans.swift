@@ -158,6 +158,7 @@ private struct PlanDraft {
         let (step, now) = (plan.services[index], api.cluster.now())
         var query = step.portGivers.filter { tables.service(named: $0) != nil }.map { ("portsFrom", $0) }
         query += step.volumeGivers.map { ("volumesFrom", $0) } + [("writersReviewed", "true")]
+        if step.hook != nil { query.append(("hasHook", "true")) }
         let (body, exchange) = try self.exchange.standIn(for: request, query: query)
         let write: ServiceWrite
         var (texts, effects) = ([String](), [DaemonWarning]())

@@ -4,6 +4,7 @@ import ClusterState
 import DockerSchema
 import Orchestration
 import Primitives
+import Problems
 import Synchronization
 
 /// Caches the JSON of the cluster's objects, so that a list request encodes only those that have changed.

@@ -47,18 +47,4 @@ enum Jobs {
         }
         return warnings
     }
-
-    /// Counts the running and completed tasks of the newest run. The desired count is a replicated job's concurrency,
-    /// or the number of a global job's tasks in progress.
-    static func status(of service: Service, _ tables: ClusterTables) -> Docker.ServiceStatus {
-        let progress = JobProgress(service, in: tables)
-        let running = tables.tasks(of: service.id).count { task in
-            task.serviceVersion == service.taskVersion && task.status.state == .running
-                && task.nodeID.flatMap { tables.nodes[$0] }?.status.state != .down
-        }
-        var wanted = UInt64(progress.underWay)
-        if case .replicatedJob(_, let concurrent) = service.spec.mode { wanted = concurrent }
-        return Docker.ServiceStatus(
-            RunningTasks: UInt64(running), DesiredTasks: wanted, CompletedTasks: UInt64(progress.complete))
-    }
 }

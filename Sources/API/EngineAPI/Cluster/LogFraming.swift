@@ -27,6 +27,9 @@ struct LogFraming {
         var attributes = ["com.docker.swarm.node.id=\(line.node?.description ?? "")"]
         if let service { attributes.append("com.docker.swarm.service.id=\(service)") }
         attributes.append("com.docker.swarm.task.id=\(line.task)")
+        // The name comes from a node, and must not add attributes.
+        let name = line.keptName.utf8.filter { $0.isLetterOrDigit || "-_./:".utf8.contains($0) }
+        if !name.isEmpty { attributes.append("swarm.name=" + String(decoding: name, as: UTF8.self)) }
         if line.stream == .notice { attributes.append("swarm.notice=1") }
         return attributes.joined(separator: ",")
     }

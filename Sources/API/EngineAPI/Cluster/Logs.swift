@@ -13,7 +13,8 @@ extension EngineAPI {
         let service = try Lookup.service(name, in: tables)
         let scope = LogScope.service(service.id)
         return try logs(
-            of: scope.tasks(in: tables), in: scope, isTerminal: service.spec.task.container.terminal, exchange)
+            of: scope.tasks(in: tables), in: scope, kept: try keptLogs(of: scope, in: tables, exchange.query),
+            isTerminal: service.spec.task.container.terminal, exchange)
     }
 
     /// The logs of all services, or of a stack or a node. The lines always have frame headers, also those of terminals.
@@ -21,13 +22,36 @@ extension EngineAPI {
         let tables = try await managerTables()
         let stack = exchange.query["stack"]
         if let stack { try require(.whole, of: stack, "GET /swarm/logs") }
-        if let stack, LogScope.services(of: stack, in: tables).isEmpty {
-            throw Failure(.notFound, "stack \(stack) not found")
-        }
         let scope = LogScope.cluster(
             stack: stack, node: try exchange.query["node"].map { try Lookup.node($0, in: tables).id },
             rights: caller.rights)
-        return try logs(of: scope.tasks(in: tables), in: scope, isTerminal: false, exchange)
+        let kept = try keptLogs(of: scope, in: tables, exchange.query)
+        if let service = exchange.query["service"] {
+            guard var kept, !kept.selection.isOfBuilds, let id = ServiceID(service) else {
+                throw Failure(.invalidArgument, "service: it is a whole ID, and needs a stack and kept=tasks")
+            }
+            let tasks = kept.narrow(to: id, in: tables)
+            return try logs(of: tasks, kept: kept, isTerminal: false, exchange)
+        }
+        if let stack, LogScope.services(of: stack, in: tables).isEmpty {
+            var isKnown = KeptLogQuery.beginning(ofStack: stack, in: tables) != nil
+            if exchange.query.hasPeriod || kept?.selection.isOfBuilds == true {
+                isKnown = !tables.deployments(ofStack: stack).isEmpty
+                tables.history.forEachUnordered { if $0.stack == stack { isKnown = true } }
+            }
+            guard kept != nil, isKnown else { throw Failure(.notFound, "stack \(stack) not found") }
+        }
+        if kept?.selection.isOfBuilds == true { return try logs(of: [], kept: kept, isTerminal: false, exchange) }
+        return try logs(of: scope.tasks(in: tables), in: scope, kept: kept, isTerminal: false, exchange)
+    }
+
+    /// Clients have to ask for kept logs, because Docker's fails at a line of a task that it cannot inspect.
+    private func keptLogs(of scope: LogScope, in tables: ClusterTables, _ query: Query) throws -> KeptLogQuery? {
+        guard let kind = query["kept"] else { return nil }
+        guard let kept = KeptLogQuery(scope, isOfBuilds: kind == "builds", hasPeriod: query.hasPeriod, in: tables),
+            kind == "tasks" || kind == "builds" && !kept.selection.stack.isEmpty
+        else { throw Failure(.invalidArgument, "kept: it is tasks for a service or a stack, or builds for a stack") }
+        return kept
     }
 
     func taskLogs(_ name: String, _ exchange: Exchange) async throws -> Response {
@@ -37,10 +61,12 @@ extension EngineAPI {
 
     /// - Parameter scope: also include the tasks that start later in this scope; nil for the given tasks only.
     private func logs(
-        of tasks: [ClusterTask], in scope: LogScope? = nil, isTerminal: Bool, _ exchange: Exchange
+        of tasks: [ClusterTask], in scope: LogScope? = nil, kept: KeptLogQuery? = nil, isTerminal: Bool,
+        _ exchange: Exchange
     ) throws -> Response {
         let query = exchange.query
-        let options = try LogOptions(ofTasks: query)
+        var options = try LogOptions(ofTasks: query)
+        options.kept = kept
         let service: ServiceID? =
             switch scope {
             case .service(let id)?: id
@@ -76,4 +102,8 @@ extension EngineAPI {
             if framing.isRaw { throw failure }
         }
     }
+}
+
+extension Query {
+    fileprivate var hasPeriod: Bool { self["since"] != nil || self["until"] != nil }
 }

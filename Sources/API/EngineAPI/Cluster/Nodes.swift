@@ -4,6 +4,7 @@ import DockerSchema
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Problems
 
 extension ClusterModel.Node: UpdatableKind {
     static func list(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {

@@ -136,7 +136,7 @@ extension StoredPayload {
     static func remove(_ name: String, _ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         try await api.write { tables in
             let payload = try find(name, in: tables)
-            let users = tables.services.sorted.filter { payload.isUsed(by: $0.spec) }.map(\.spec.name)
+            let users = tables.services.sorted.filter { !$0.isCommand && payload.isUsed(by: $0.spec) }.map(\.spec.name)
             guard users.isEmpty else {
                 throw Failure(
                     .failedPrecondition,

@@ -65,5 +65,6 @@ extension Docker.RecoveryPlan {
             Workers: workers.count, Services: plan.tables.services.count, Tasks: plan.tables.tasks.count,
             Networks: plan.tables.networks.sorted.count { !$0.isRemoved }, Secrets: plan.tables.secrets.count,
             Configs: plan.tables.configs.count, Locked: plan.tables.cluster?.unlockKey != nil)
+        Warnings = plan.warnings.isEmpty ? nil : plan.warnings
     }
 }

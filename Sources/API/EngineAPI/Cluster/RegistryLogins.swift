@@ -82,7 +82,7 @@ extension EngineAPI {
 
     /// The credentials for an image: those in the request, otherwise the cluster's login, which only managers know.
     func credentials(for image: String, _ exchange: Exchange) async throws -> APICredentials? {
-        let given = try exchange.credentials(for: image)
+        let given = try exchange.sentCredentials()
         if let given, !given.isAnonymous { return given }
         let member = await cluster.membership()
         guard member.state == .active, member.isManager, let tables = try? await tablesWithTimeout() else {

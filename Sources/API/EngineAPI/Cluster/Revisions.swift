@@ -8,6 +8,7 @@ import HummingbirdCore
 import NIOCore
 import Orchestration
 import Primitives
+import Problems
 
 /// Routes for a stack's revisions and rollback. Docker's API has no stacks, only labels on services.
 enum StackRoute: SubjectRoute {
@@ -184,6 +185,13 @@ extension EngineAPI {
         if !forgets {
             try await cancelUnattendedDeployments(ofStack: name)
             try await pauseFollowing(name, afterRollbackTo: plan?.target.number ?? 0)
+            if StoredFeature.refusal(of: [.history], in: before) == nil {
+                let entry = HistoryEntry(
+                    HistoryID(value: cluster.freshID()), rollbackOf: name, to: plan?.target.number ?? 0,
+                    by: before.storedAuthor(caller, ofStack: name, now: now), at: now)
+                // An error would make the caller repeat a rollback that has happened, and so undo it.
+                _ = try? await cluster.propose(Transaction([.create(.history(entry))], time: cluster.now()))
+            }
         }
         return try Reply.json(Docker.RevisionNumber(Number: plan?.target.number ?? 0))
     }

@@ -15,10 +15,18 @@ extension Exchange {
     {
         let image = spec.task.container.image
         let registry = RegistryLogin.registry(ofImage: image)
-        if let given = try credentials(for: image) { return given.stored }
-        if let other = try sentCredentials() {
+        if let given = try sentCredentials() {
+            let named = given.serverAddress
+            // Clients also fill in a default, so the address counts only where the service has had an account.
+            let isLeftOver = service.map(tables.containers(everOf:))?.contains {
+                $0.registryAuth != nil && RegistryLogin.isServer(named, ofImage: $0.image)
+            }
+            if isLeftOver != true || given.isAnonymous || named.isEmpty || RegistryLogin.isServer(named, ofImage: image)
+            {
+                return given.stored
+            }
             warnings.append(
-                "the request's account is for \(RegistryLogin.registry(ofServer: other.serverAddress)), so it is not sent "
+                "the request's account is for \(RegistryLogin.registry(ofServer: named)), so it is not sent "
                     + "to \(registry): if it is valid there, name that registry as its serveraddress")
         }
         guard let service else { return nil }

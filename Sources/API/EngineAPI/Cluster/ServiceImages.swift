@@ -83,7 +83,7 @@ extension EngineAPI {
     /// Answers `GET /distribution/{name}/json`. A request without an account may name a `service`, to use its accounts.
     func distribution(of image: String, _ exchange: Exchange) async throws -> ResolvedImage {
         let isOfCluster = exchange.query["registry"] == "cluster"
-        guard let name = exchange.query["service"], try exchange.credentials(for: image)?.isAnonymous ?? true,
+        guard let name = exchange.query["service"], try exchange.sentCredentials()?.isAnonymous ?? true,
             await cluster.membership().isManager, let tables = try? await tablesWithTimeout(),
             let service = try? Lookup.service(name, in: tables), caller.rights.mayDeploy(service.spec.stack)
         else {

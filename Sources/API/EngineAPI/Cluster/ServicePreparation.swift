@@ -4,6 +4,7 @@ import ClusterState
 import DockerSchema
 import Orchestration
 import Primitives
+import Problems
 
 /// Turns the request for a service into a ``ServiceWrite``: reads and validates its spec, resolves its image, and collects
 /// the warnings. It changes no service, so the plan of a deployment is prepared in the same way.
@@ -39,8 +40,8 @@ extension EngineAPI {
             service.volumeBindings += VolumeUse.proposals(of: text.split(separator: ",").map(String.init), in: tables)
         }
         warnings += await shareImages(of: spec)
-        let former = await FormerBackups(of: spec, replacing: nil, in: tables, api: self)
-        former.bind(&service)
+        let former = try await FormerBackups(of: spec, replacing: nil, exchange.query, in: tables, api: self)
+        service.bind(former.bindings)
         warnings += await openPortWarnings(for: spec, in: tables)
         write.bindings = service.volumeBindings
         return (write, warnings + former.warnings + volumeWarnings(for: service, exchange, in: tables))
@@ -98,11 +99,9 @@ extension EngineAPI {
         var wanted = current
         wanted.spec = spec
         warnings += volumeWarnings(for: wanted, exchange, in: tables)
-        let former = await FormerBackups(of: spec, replacing: current, in: tables, api: self)
+        let former = try await FormerBackups(of: spec, replacing: current, exchange.query, in: tables, api: self)
         warnings += await openPortWarnings(for: spec, in: tables)
-        wanted.volumeBindings = []
-        former.bind(&wanted)
-        (write.bindings, write.keepsReplicas) = (wanted.volumeBindings, keepsReplicas)
+        (write.bindings, write.keepsReplicas) = (former.bindings, keepsReplicas)
         return (write, warnings + former.warnings)
     }
 

@@ -6,13 +6,14 @@ import HTTPTypes
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Problems
 
 /// Service routes besides those of ``ObjectKind``.
 enum ServiceRoute: SubjectRoute {
     case create, placement
     case logs(String), revisions(String)
     /// Extensions of Docker's API.
-    case rebalance(String), promote(String)
+    case rebalance(String), promote(String), run(String), renew(String)
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.count, path.last) {
@@ -22,6 +23,8 @@ enum ServiceRoute: SubjectRoute {
         case (.get, 3, "logs"): self = .logs(path[1])
         case (.post, 3, "rebalance"): self = .rebalance(path[1])
         case (.post, 3, "promote"): self = .promote(path[1])
+        case (.post, 3, "run"): self = .run(path[1])
+        case (.post, 3, "renew"): self = .renew(path[1])
         default: return nil
         }
     }
@@ -34,6 +37,8 @@ enum ServiceRoute: SubjectRoute {
         case .logs(let name): try await api.serviceLogs(name, exchange)
         case .rebalance(let name): try await api.serviceRebalance(name, exchange)
         case .promote(let name): try await api.servicePromote(name)
+        case .run(let name): try await api.serviceRun(name, exchange)
+        case .renew(let name): try await api.serviceRenew(name)
         }
     }
 }
@@ -44,7 +49,10 @@ extension Service: UpdatableKind {
         let filters = try Filters(exchange.query, allowed: ["id", "label", "mode", "name", "runtime"])
         try filters.check("mode", among: Set(ServiceMode.Kind.allCases.map(\.rawValue)))
         var sights = Sights(api.caller)
+        // Clients would prune the job of a command, or wait for it.
+        let showsCommands = filters["label"].contains { $0.hasPrefix(CommandLease.label) }
         let services = tables.services.sorted.filter { service in
+            if service.isCommand, !showsCommands { return false }
             return sights.of(service) != .nothing && filters.allowsID(service.id.description)
                 && filters.allowsPrefix("name", of: service.spec.name)
                 && filters.allowsLabels("label", api.caller.rights.shown(service.spec.labels))
@@ -120,9 +128,10 @@ extension Service: UpdatableKind {
         var removedStack: String?
         try await api.write { tables in
             let service = try Lookup.service(name, in: tables)
-            let history = keepsHistory ? [] : tables.revisions(goingWith: service)
+            let history = keepsHistory || service.isCommand ? [] : tables.revisions(goingWith: service)
             removedStack = history.isEmpty ? nil : service.spec.stack
-            return [.delete(.service(service.id), version: nil)] + history
+            return ([service] + tables.commands(of: service.id)).map { Change.delete(.service($0.id), version: nil) }
+                + history
         }
         // Docker's client removes a stack service by service.
         if let removedStack, api.deploymentID == nil {

@@ -85,17 +85,11 @@ extension EngineAPI {
     }
 
     fileprivate func clearPolicy(of stack: String) async throws -> Response {
-        try await write { tables in
-            guard var record = tables.stack(named: stack), record.policy != nil else {
+        try await changeRecord(ofStack: stack) { record, _ in
+            guard record.policy != nil else {
                 throw Failure(.notFound, "stack \(stack) has no exceptions or limits to take back")
             }
             record.policy = nil
-            var blank = StackRecord(id: record.id, name: stack)
-            blank.meta = record.meta
-            return [
-                record == blank
-                    ? .delete(.stack(record.id), version: record.meta.version) : .update(.stack(record), bySpec: true)
-            ]
         }
         return try await policyAnswer(of: stack, added: [])
     }

@@ -10,7 +10,7 @@ import Primitives
 enum SwarmRoute: SubjectRoute {
     case inspect, initialize, join, leave, update, unlockKey, unlock
     /// Extensions of Docker's API.
-    case recover, backup, restore, networkCheck, logs, tokens
+    case recover, backup, restore, networkCheck, logs, tokens, restoreKit, kitProgress
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, path.dropFirst()) {
@@ -24,6 +24,8 @@ enum SwarmRoute: SubjectRoute {
         case (.post, ["recover"]): self = .recover
         case (.post, ["backup"]): self = .backup
         case (.post, ["restore"]): self = .restore
+        case (.post, ["restore", "kit"]): self = .restoreKit
+        case (.get, ["restore", "kit"]): self = .kitProgress
         case (.get, ["network", "check"]): self = .networkCheck
         case (.get, ["logs"]): self = .logs
         case (.get, ["tokens"]): self = .tokens
@@ -43,6 +45,8 @@ enum SwarmRoute: SubjectRoute {
         case .recover: try await api.swarmRecover(exchange)
         case .backup: try await api.swarmBackup(exchange)
         case .restore: try await api.swarmRestore(exchange)
+        case .restoreKit: try await api.restoreFromKit(exchange)
+        case .kitProgress: try Reply.json(try Docker.KitProgress(try await api.managerTables()))
         case .networkCheck: try await api.networkCheck()
         case .logs: try await api.clusterLogs(exchange)
         case .tokens: try await api.expiringTokens(exchange)

@@ -109,6 +109,8 @@ struct TaskSelection {
     private func labelledServices(in tables: ClusterTables) -> Set<ServiceID>? {
         if filters["label"].isEmpty { return nil }
         return Set(
-            tables.services.sorted.filter { filters.allowsLabels("label", rights.shown($0.spec.labels)) }.map(\.id))
+            tables.services.sorted.filter {
+                !$0.isCommand && filters.allowsLabels("label", rights.shown($0.spec.labels))
+            }.map(\.id))
     }
 }

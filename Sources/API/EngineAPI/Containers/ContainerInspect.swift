@@ -65,7 +65,7 @@ extension Docker.Container {
         HostConfig.Links = HostConfig.shownLinks(of: container.name)
         Mounts = container.mounts.map { Docker.MountPoint($0) }
         Config = container.definition.config
-        if Config.Hostname?.isEmpty ?? true { Config.Hostname = String(container.id.prefix(12)) }
+        if Config.Hostname?.isEmpty ?? true { Config.Hostname = OwnHostLines.hostname(ofContainer: container.id) }
         NetworkSettings.Ports = container.allPorts
         NetworkSettings.Networks = container.networks
         if let main = container.networks["bridge"] {

@@ -42,6 +42,7 @@ extension LogOptions {
         // Watching for the client's disconnect consumes the connection's input, so it cannot serve another request.
         if follow { headers[.connection] = "close" }
         if grep != nil, let name = HTTPField.Name(LogPattern.header) { headers[name] = "1" }
+        if kept != nil, let name = HTTPField.Name(KeptLogSelection.header) { headers[name] = "1" }
         return headers
     }
 

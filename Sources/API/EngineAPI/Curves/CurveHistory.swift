@@ -75,12 +75,15 @@ struct CurveHistory: Sendable {
         var points: [Key: [Float]] = [:]
         for route in routes {
             var counts = [route.responses, route.errors]
+            let before = earlier[[route.host, route.path, route.service]]
             // A reload sets the counters to zero.
-            if let before = earlier[[route.host, route.path, route.service]], before.responses <= route.responses,
+            if let before, before.responses <= route.responses,
                 before.errors <= route.errors
             {
                 counts = [route.responses - before.responses, route.errors - before.errors]
             }
+            counts[1] += route.abandoned - min(route.abandoned, before?.abandoned ?? 0)
+            counts[0] = max(counts[0], counts[1])
             points.add(counts.map { Float(Double($0) / seconds) }, to: Key(name: route.host, owner: route.service))
         }
         return points

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import DockerSchema
 import Primitives
+import Problems
 import Telemetry
 
 extension Exposition {
@@ -25,7 +26,8 @@ extension Exposition {
             }
         }
         add(nodes: omitted.first(TelemetryLimits.nodes, "node", of: nodes) { $0.id < $1.id })
-        let services = omitted.first(TelemetryLimits.services, "service", of: tables.services.sorted) { $0.id < $1.id }
+        let lasting = tables.services.sorted.filter { !$0.isCommand }
+        let services = omitted.first(TelemetryLimits.services, "service", of: lasting) { $0.id < $1.id }
         add(services: services, reading)
     }
 
@@ -112,8 +114,9 @@ extension Exposition {
         }
         var all = problems.map { (problem: Docker.ClusterProblem($0, isWhole: false), cause: "") }
         for root in problems {
+            let kind = Docker.ClusterProblem(root, isWhole: false).Kind
             all += root.consequences.map {
-                (problem: Docker.ClusterProblem($0, isWhole: false), cause: root.id.kind.name)
+                (problem: Docker.ClusterProblem($0, isWhole: false), cause: kind)
             }
         }
         let listed = omitted.first(TelemetryLimits.problems, "problem", of: all) {

@@ -3,6 +3,7 @@ import ClusterModel
 import HTTPTypes
 import HummingbirdCore
 import NIOCore
+import Problems
 import Telemetry
 
 /// `GET /metrics`, for Prometheus.

@@ -116,13 +116,14 @@ final class RequestFigures: Sendable {
     /// which is harmless.
     private static let words: Set<String> = [
         "archive", "attach", "backup", "backups", "cancel", "changes", "check", "connect", "create", "curves", "df",
-        "deployments", "disconnect", "dismissals", "drain", "exec", "export",
+        "deployments", "disconnect", "dismissals", "coverage", "drain", "exec", "export",
         "forward", "get", "history", "init", "join", "json", "kill", "leave", "load", "logs", "move", "pause",
-        "placement", "problems", "promote",
+        "maintenance", "placement", "problems", "promote", "run",
         "prune", "push", "rebalance", "recover", "remove", "rename", "renew", "http", "repositories", "resize",
-        "restart", "restore",
-        "resume", "revisions", "slots", "source", "sync", "ticket", "tokens", "use",
+        "reboot", "restart", "restore", "variables", "values",
+        "resume", "revisions", "slots", "folders", "source", "sync", "ticket", "tokens", "use",
         "rollback", "start", "stats", "stop", "tag", "top", "unlock", "unlockkey", "unpause", "update", "volumes",
-        "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry",
+        "wait", "ws", "key", "unwrap", "admission", "policy", "approve", "plan", "events", "retry", "kit", "draft",
+        "state",
     ]
 }

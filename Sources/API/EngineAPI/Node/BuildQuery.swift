@@ -20,7 +20,9 @@ extension BuildOrder {
         options.names = query.all("t").filter { !$0.isEmpty }
         options.target = query["target"] ?? ""
         options.platform = query["platform"] ?? ""
-        options.ignoresCache = query.flag("nocache")
+        options.uncachedStages = query.all("nocachefilter")
+        options.ignoresCache = query.flag("nocache") && options.uncachedStages.isEmpty
+        options.allowsInsecure = query.flag("insecure")
         options.pulls = query.flag("pull")
         var ownNetwork: String?
         switch query["networkmode"] ?? "default" {
@@ -36,6 +38,8 @@ extension BuildOrder {
         var order = BuildOrder(options: options)
         order.remote = query["remote"]
         order.isForDeployment = query.flag("deployment")
+        order.stack = query["stack"]
+        order.hiddenArguments = (query["hiddenargs"] ?? "").split(separator: ",").map(String.init)
         order.host = try limits(query)
         order.host.NetworkMode = ownNetwork
         order.accounts = try accounts(exchange)

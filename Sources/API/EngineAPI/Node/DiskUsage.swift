@@ -24,13 +24,36 @@ extension EngineAPI {
                 return summary
             }
             usage.LayersSize = layers.totalBytes
+            if exchange.query.flag("prunable") {
+                let kept = try await Self.askingBriefly { [self] in try await images.survivorsOfPrune() }
+                usage.PrunableImagesSize =
+                    layers.totalBytes - LayerUse(stored.filter { kept.contains($0.id) }).totalBytes
+            }
         }
         if wants("volume") { usage.Volumes = try await volumeUsage() }
+        if let listed = usage.Volumes, exchange.query.flag("prunable") {
+            let free = try await prunableVolumes()
+            let sizes: [Int64] = listed.filter { free.contains($0.Name) }.map { max(0, $0.UsageData?.Size ?? 0) }
+            usage.PrunableVolumesSize = sizes.reduce(0, +)
+        }
         if wants("build-cache") {
             usage.BuildCache = try await builds.cacheRecords().map { Docker.BuildCacheRecord($0) }
         }
         if exchange.target.isOlder(thanMinor: 52) { return try Reply.json(usage) }
         return try Reply.json(usage, defaults: try usage.summaries(withItems: exchange.query.flag("verbose")))
+    }
+
+    /// Timeout for the managers to say what they need. A full disk, for which people ask, may have cost them their leader.
+    private static let needsTimeout = Duration.seconds(3)
+
+    static func askingBriefly(_ ask: @escaping @Sendable () async throws -> Set<String>) async throws -> Set<String> {
+        let question = Task { try await ask() }
+        let timer = Task {
+            try await Task.sleep(for: needsTimeout)
+            question.cancel()
+        }
+        defer { timer.cancel() }
+        return try await question.value
     }
 
     private func containerUsage(of all: [ContainerDetails], for client: RequestTarget) async -> [Docker

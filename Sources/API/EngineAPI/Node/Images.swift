@@ -5,6 +5,7 @@ import HTTPTypes
 import HummingbirdCore
 import NIOCore
 import Primitives
+import Problems
 
 enum ImageRoute: SubjectRoute {
     case list, create, load, prune
@@ -57,7 +58,7 @@ extension EngineAPI {
         case .push(let name):
             var transfer = try await transfer(Self.nameAsTyped(name, exchange), exchange)
             // Deployers pull with the cluster's logins, but push only with their own.
-            if !caller.isAdministrator { transfer.credentials = try exchange.credentials(for: name) }
+            if !caller.isAdministrator { transfer.credentials = try exchange.sentCredentials() }
             let isForCluster = exchange.query["registry"] == "cluster"
             return streamProgress { [transfer] in try await push(transfer, isForCluster: isForCluster, progress: $0) }
         case .tag(let name):

@@ -6,6 +6,7 @@ import HTTPTypes
 import HummingbirdCore
 import NIOCore
 import Primitives
+import Problems
 
 enum SystemRoute: SubjectRoute {
     case version, info, events, diskUsage

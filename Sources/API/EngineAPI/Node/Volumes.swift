@@ -154,6 +154,16 @@ extension EngineAPI {
         return (free, warnings)
     }
 
+    /// The names of the volumes that a prune of all would remove.
+    func prunableVolumes() async throws -> Set<String> {
+        let all = try await volumes.list().volumes
+        let unused = all.filter { $0.definition.isFolder && $0.users == 0 }
+        return try await Self.askingBriefly { [self] in
+            let (free, _) = await unclaimed(unused, among: Set(all.map(\.name)))
+            return Set(free.map(\.name))
+        }
+    }
+
     /// The volumes for `GET /system/df`. As in Docker, only directory volumes, since mounted ones take no space here.
     func volumeUsage() async throws -> [Docker.Volume] {
         var result: [Docker.Volume] = []

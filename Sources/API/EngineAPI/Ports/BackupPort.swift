@@ -1,6 +1,6 @@
 public import ClusterModel
 public import DockerSchema
-public import Primitives
+import Primitives
 
 /// Repositories as a manager reaches them, and the nodes that back up and restore volumes. Every method throws
 /// ``Failure``.
@@ -10,6 +10,8 @@ public protocol BackupPort: Sendable {
     /// - Throws: `notFound` if the location has no repository, `unauthenticated` for a wrong password.
     func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws
     func create(_ repository: BackupRepository) async throws
+    /// Whether the repository is a folder in the file system of this node's volumes.
+    func sharesDisk(_ repository: BackupRepository) async throws -> Bool
 
     /// The backups of volumes, oldest first.
     func backups(in repository: BackupRepository) async throws -> [StoredBackup]
@@ -28,47 +30,15 @@ public protocol BackupPort: Sendable {
         _ restore: VolumeRestore, progress: @escaping @Sendable (Docker.BackupLine) -> Void
     ) async throws -> Docker.BackupLine
 
+    /// Saves the cluster's state and images for its recovery kit.
+    func saveState() async throws -> (snapshot: String, manifest: KitManifest)
+    /// Opens a kit's repositories and its newest state.
+    func verify(_ kit: KitFile) async throws -> KitManifest
+
     /// Stores a backup of the cluster, once all of it has arrived.
     ///
     /// - Returns: the snapshot's id.
     func store(clusterBackup: UploadBody, in repository: BackupRepository) async throws -> String
-}
-
-/// A backup of a volume in a repository.
-public struct StoredBackup: Hashable, Sendable {
-    public var id: String
-    public var repository: String
-    public var volume: String
-    public var host: String
-    public var time: Timestamp
-    public var isScheduled = false
-    /// Files may have changed while they were read.
-    public var isLive = false
-    /// The volume's labels.
-    public var labels: [String: String] = [:]
-    /// The volume's creation time, which tells volumes without an identity apart.
-    public var created: Timestamp?
-    /// The lineage of a volume that is restored from it.
-    public var restoredLineage: LineageID?
-    /// This and the following are unknown for backups of earlier versions.
-    public var identity: VolumeIdentity?
-    public var node: NodeID?
-    /// The size of its files.
-    public var bytes: UInt64?
-    /// Orders the backups of one name in one repository without a clock.
-    public var sequence: UInt64?
-    /// Shared by the backups that were made together.
-    public var moment: String?
-    /// The other volumes that were to be backed up at that moment.
-    public var companions: [String] = []
-
-    public init(id: String, repository: String, volume: String, host: String, time: Timestamp) {
-        self.id = id
-        self.repository = repository
-        self.volume = volume
-        self.host = host
-        self.time = time
-    }
 }
 
 /// A restore that a node is to perform.
@@ -82,4 +52,6 @@ public struct VolumeRestore: Sendable {
     public var labels: [String: String]
     /// The volume's node is lost, so a copy on the chosen node is kept aside.
     public var replacesCopy: Bool
+    /// The slot that is to find the volume; empty keeps the present one.
+    public var usedBy = ""
 }

@@ -107,6 +107,10 @@ public struct BuildOrder: Sendable {
     public var hasPreface = false
     /// `stack deploy` builds the image, so the collector may take it once no revision needs it.
     public var isForDeployment = false
+    /// The stack for whose deployers the node keeps the log.
+    public var stack: String?
+    /// The names of the arguments whose values that log must not contain.
+    public var hiddenArguments: [String] = []
     /// If set, supplies the credentials instead of `accounts` and the preface.
     public var client: (any BuildClient)?
     /// Set for a deployer.

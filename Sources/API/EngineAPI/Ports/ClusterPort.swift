@@ -2,11 +2,12 @@ public import ClusterModel
 public import ClusterState
 public import DockerSchema
 public import Primitives
+public import Problems
 
 /// The cluster as this node sees and changes it; the daemon implements it.
 ///
 /// Every method throws ``Failure``. On a follower, the port forwards writes to the leader; callers need not.
-public protocol ClusterPort: Sendable {
+public protocol ClusterPort: StatePort {
     /// This node's membership, without a network round trip. Must be cheap: it is called before every change.
     func membership() async -> SwarmMembership
 
@@ -203,6 +204,7 @@ public struct RecoveryPlan: Sendable {
     /// The nodes that are no longer managers.
     public var lost: [Node]
     public var tables: ClusterTables
+    public var warnings: [String] = []
 
     public init(node: NodeID, address: String, lost: [Node], tables: ClusterTables) {
         self.node = node
@@ -251,20 +253,6 @@ public struct TokenPair: Hashable, Sendable {
     }
 }
 
-public struct ManagerHealth: Hashable, Sendable {
-    public var isLeader: Bool
-    /// nil if unknown on this node, or for a manager that does not vote yet.
-    public var isReachable: Bool?
-    /// `HOST:PORT`.
-    public var address: String
-
-    public init(isLeader: Bool, isReachable: Bool?, address: String) {
-        self.isLeader = isLeader
-        self.isReachable = isReachable
-        self.address = address
-    }
-}
-
 public struct LogOptions: Hashable, Sendable {
     public var stdout: Bool
     public var stderr: Bool
@@ -277,6 +265,7 @@ public struct LogOptions: Hashable, Sendable {
     public var newest: Int?
     /// Return only the lines that contain this text. ``tail`` and ``newest`` then count matches.
     public var grep: LogPattern?
+    public var kept: KeptLogQuery?
 
     public init(
         stdout: Bool = true, stderr: Bool = true, follow: Bool = false, since: Timestamp? = nil,
@@ -305,6 +294,8 @@ public struct LogLine: Hashable, Sendable {
     public var time: Timestamp
     /// Includes the newline if the task wrote one.
     public var text: [UInt8]
+    /// `SERVICE.SLOT` or an image, if the managers do not know the task.
+    public var keptName = ""
 
     public init(task: TaskID, node: NodeID?, stream: Stream, time: Timestamp, text: [UInt8]) {
         self.task = task

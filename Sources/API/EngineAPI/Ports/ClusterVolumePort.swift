@@ -7,6 +7,13 @@ public protocol ClusterVolumePort: Sendable {
     /// - Throws: if the node does not answer within `timeout`.
     func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading]
 
+    /// Asks a node whether it has the paths. The answer omits those that its file systems are too slow for.
+    func states(of paths: [String], on node: Node, timeout: Duration) async throws -> [PathState]
+
+    /// Asks a node what backups of its volumes and folders would take. Without names, it reports its volumes to the leader, and
+    /// names the written ones.
+    func estimates(of names: [String], on node: Node, timeout: Duration) async throws -> [BackupEstimate]
+
     /// Asks a manager which volumes of this node the services name.
     func namedVolumes() async -> NamedVolumes
 }

@@ -44,6 +44,8 @@ public protocol ImagePort: Sendable {
     ///
     /// - Parameter all: also those that have a name, here or in the cluster's registry.
     func prune(_ candidates: [ImageRecord], all: Bool) async throws -> [APIImageRemoval]
+    /// The ids of the images that a prune of all would leave. If the task is cancelled, the cluster counts as silent.
+    func survivorsOfPrune() async throws -> Set<String>
     /// Emits the event for a prune of unused images.
     func notePrune(reclaimedBytes: Int64) async
     func tag(_ name: String, as reference: String) async throws

@@ -32,6 +32,6 @@ public enum LogScope: Hashable, Sendable {
     }
 
     static func services(of stack: String?, in tables: ClusterTables) -> [ServiceID] {
-        tables.services.sorted.filter { stack == nil || $0.spec.labels[ClusterTask.stackLabel] == stack }.map(\.id)
+        tables.services.sorted.filter { !$0.isCommand && (stack == nil || $0.spec.stack == stack) }.map(\.id)
     }
 }

@@ -36,8 +36,13 @@ public struct RouteResponses: Sendable {
     public var responses: UInt64
     /// Responses with a status of 500 or above.
     public var errors: UInt64
+    /// The requests whose client gave up before an answer. This count outlasts the proxy's reloads.
+    public var abandoned: UInt64
 
-    public init(host: String, path: String = "", service: String, responses: UInt64, errors: UInt64) {
+    public init(
+        host: String, path: String = "", service: String, responses: UInt64, errors: UInt64, abandoned: UInt64 = 0
+    ) {
+        self.abandoned = abandoned
         self.host = host
         self.path = path
         self.service = service

@@ -32,8 +32,14 @@ enum Route: Sendable {
         "secrets": [ObjectRoute<Secret>.self, UpdateRoute<Secret>.self],
         "services": [ObjectRoute<Service>.self, UpdateRoute<Service>.self, ServiceRoute.self],
         "sources": [SourceRoute.self],
-        "stacks": [StackRoute.self, SourceRoute.self, StackKeyRoute.self, StackPolicyRoute.self, DeploymentRoute.self],
-        "swarm": [SwarmRoute.self, ClusterVolumeRoute.self, BackupRoute.self, FrontDoorRoute.self, ProblemRoute.self],
+        "stacks": [
+            StackRoute.self, SourceRoute.self, StackKeyRoute.self, StackPolicyRoute.self, DeploymentRoute.self,
+            MaintenanceRoute.self, StackVariableRoute.self,
+        ],
+        "swarm": [
+            SwarmRoute.self, ClusterVolumeRoute.self, RebootRoute.self, BackupRoute.self, FrontDoorRoute.self,
+            ProblemRoute.self,
+        ],
         "system": [SystemRoute.self, MachineEndRoute.self],
         "tasks": [TaskRoute.self],
         "users": [UserRoute.self],

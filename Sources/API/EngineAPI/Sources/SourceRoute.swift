@@ -37,6 +37,10 @@ enum SourceRoute: SubjectRoute {
     func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
         let knowsHeld = exchange.query.flag("held")
         switch self {
+        case .follow, .resume, .sync, .approve: try await api.cluster.appliedTables()?.refuseInDrill("follows no git")
+        case .list, .inspect, .unfollow, .pause, .push: break
+        }
+        switch self {
         case .list: return try await api.sourceList(knowsHeld: knowsHeld)
         case .inspect(let name): return try await api.sourceInspect(name, knowsHeld: knowsHeld)
         case .follow(let name):
@@ -106,6 +110,7 @@ extension EngineAPI {
     {
         guard let source = record.source?.settled(in: tables, now: cluster.now()) else { return nil }
         var drift: [String] = []
+        var restored: SourceDeployment?
         if let number = source.deployed?.revision {
             let entries = RevisionHistory(of: .stack(record.name), in: tables).entries
             // The revision is gone after ten changes by hand, or with the stack's last service.
@@ -113,11 +118,14 @@ extension EngineAPI {
             let same = deployed.filter { spec in services.contains { $0.isSameRevision(as: spec) } }
             drift = Set((deployed + services).filter { !$0.isHook }.map(\.name)).subtracting(same.map(\.name)).sorted()
             if services.isEmpty, number > 0 { drift = ["all services"] }
+            if !drift.isEmpty { restored = source.restoredRun(among: entries) }
         }
         let production = source.previewOf.isEmpty ? nil : tables.stack(named: source.previewOf)?.source
         let isOutline = !caller.rights.mayDeploy(record.name)
         var view = SourceView(
             stack: record.name, source, production: production, drift: drift, isOutline: isOutline, now: cluster.now())
+        view.Restored = restored.map(SourceView.Deployment.init)
+        view.Restored?.Warnings = nil
         if view.State == .held, !knowsHeld { view.State = .failed }
         if isOutline {
             view.Deployed?.Warnings = nil
@@ -132,18 +140,21 @@ extension EngineAPI {
 
     // MARK: Writing
 
-    /// Changes a stack's source, and nothing else of its record. The route's access is the whole check, so the write
-    /// needs no admission.
     private func changeSource(_ name: String, _ change: (inout StackSource?, ClusterTables) throws -> Void) async throws
     {
-        var keeper = caller
-        keeper.rights = .administrator
-        try await acting(as: keeper).write(picksName: true) { tables in
+        try await changeRecord(ofStack: name) { record, tables in try change(&record.source, tables) }
+    }
+
+    /// Changes a stack's record, which exists only while it holds something. The route's access is the whole check, so
+    /// the write needs no admission.
+    func changeRecord(ofStack name: String, _ change: (inout StackRecord, ClusterTables) throws -> Void) async throws {
+        try await keepingRecord(of: caller).write(picksName: true) { tables in
             let stored = tables.stack(named: name)
             var record = stored ?? StackRecord(id: StackID(value: cluster.freshID()), name: name)
-            try change(&record.source, tables)
+            let former = record
+            try change(&record, tables)
             record.source?.dropUnreadable(in: tables)
-            if record.source == stored?.source { return [] }
+            if record == former { return [] }
             guard stored != nil else {
                 try EngineAPI.checkName(ofStack: name)
                 return [.create(.stack(record))]

@@ -3,6 +3,7 @@ import AccessSchema
 import ClusterModel
 public import ClusterState
 import Glibc
+import LinuxSystem
 public import Logging
 import NIOCore
 import NIOSSL
@@ -60,12 +61,12 @@ public actor UserListeners {
     public func run() async throws {
         let confirming = Task { [api] in
             while true {
-                try await Task.sleep(for: UserLimits.confirmationInterval)
+                try await PollTimer.wait(UserLimits.confirmationInterval)
                 await api.users.confirm { _ = try await api.cluster.tables() }
             }
         }
         defer { confirming.cancel() }
-        repeat { await follow() } while (try? await Task.sleep(for: UserLimits.listenerInterval)) != nil
+        repeat { await follow() } while (try? await PollTimer.wait(UserLimits.listenerInterval)) != nil
         hasEnded = true
         await follow()
         throw CancellationError()

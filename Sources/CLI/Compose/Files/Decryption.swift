@@ -32,8 +32,8 @@ public enum Decryption: Hashable, Sendable {
     case opened(DecryptedFile)
 }
 
-/// Records what a loader has decrypted, so that no message shows it. A class, because errors end the loading, and
-/// they must be masked too.
+/// Records a loader's decrypted and stored values, so that no message shows them. A class, because errors end the
+/// loading, and they must be masked too.
 public final class ClearText: Sendable {
     private struct State {
         /// Decrypted env files, by the names that messages show.
@@ -42,6 +42,7 @@ public final class ClearText: Sendable {
         var values: [String: [UInt8]] = [:]
         /// The values of each variable's name.
         var variables: [String: Set<String>] = [:]
+        var stored: [String: String] = [:]
     }
 
     public static let mask = "***"
@@ -54,6 +55,11 @@ public final class ClearText: Sendable {
 
     /// The decrypted values of each variable.
     public var variables: [String: Set<String>] { state.withLock { $0.variables } }
+
+    /// See ``StackPlan/storedSecrets``.
+    var stored: [String: String] { state.withLock { $0.stored } }
+
+    func note(stored: [String: String]) { state.withLock { $0.stored = stored } }
 
     /// Replaces each of the values in a text, the longest first.
     public static func masking(_ values: [String], in text: String) -> String {
@@ -76,8 +82,23 @@ public final class ClearText: Sendable {
                 "this line of the decrypted file is not KEY=VALUE, or uses a variable that is not set; single quotes "
                 + "keep a $ as it is"
         }
-        let hidden = values.map { $0.utf8.count < ComposeLimits.maskedBytes ? "\"\($0)\"" : $0 }
-        return Self.masking(hidden.map { $0.replacing("\n", with: "\\n") }, in: message)
+        let stored = Array(self.stored.values)
+        let hidden = (values + stored).map { $0.utf8.count < ComposeLimits.maskedBytes ? "\"\($0)\"" : $0 }
+        let text = Self.masking(hidden.map { $0.replacing("\n", with: "\\n") }, in: message)
+        if stored.isEmpty { return text }
+        // A message may quote only a part of a stored value, or cut or escape it.
+        func bare(_ text: String) -> String {
+            text.replacing("\\n", with: "").lowercased().filter { $0.isLetter || $0.isNumber }
+        }
+        let sought = stored.map(bare)
+        let pieces = text.split(separator: "\"", omittingEmptySubsequences: false).map { piece -> String in
+            let parts = piece.split(separator: "…").map { bare(String($0)) }
+            let isQuote = parts.contains { part in
+                part.utf8.count >= ComposeLimits.maskedBytes && sought.contains { $0.contains(part) }
+            }
+            return isQuote ? Self.mask : String(piece)
+        }
+        return pieces.joined(separator: "\"")
     }
 
     fileprivate func note(_ file: DecryptedFile, named name: String, isVariables: Bool) {

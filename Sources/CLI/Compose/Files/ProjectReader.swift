@@ -74,6 +74,7 @@ struct ProjectReader {
         var reader = YAMLReader(file: file.name, variables: scope.environment, budget: diagnostics.budget)
         reader.keepsVariables = loader.keepsVariables
         var root = try reader.read(file.bytes)
+        try root.checkUses(ofUntrusted: diagnostics.untrustedVariables)
         diagnostics.budget = reader.budget
         try RelativePaths.resolve(in: &root, from: folder, project: loader.folder)
         try ComposeSpelling.translate(in: &root)

@@ -51,16 +51,24 @@ enum RelativePaths {
     private static func isRelative(_ path: String) -> Bool { !["/", "~", KeptVariables.start].contains(path.first) }
 
     private static func resolve(context: inout Element, from folder: String) {
-        if let text = context.text, isFolder(text) { resolve(&context, from: folder) }
+        guard case .scalar(var scalar) = context.content else { return }
+        if isFolder(scalar.text) { return resolve(&context, from: folder) }
+        scalar.text = absolute(context: scalar.text, in: folder)
+        context.content = .scalar(scalar)
+    }
+
+    /// Leaves a context that is neither a folder nor an OCI layout as it is.
+    private static func absolute(context: String, in folder: String) -> String {
+        let path = String(context.trimmingPrefix("oci-layout://"))
+        guard isFolder(path), isRelative(path) else { return context }
+        return context.dropLast(path.count) + ProjectFolder.absolute(path, in: folder)
     }
 
     /// Resolves the path in an item such as `resources=../resources`.
     private static func resolve(namedContext item: inout Element, from folder: String) {
         guard case .scalar(var scalar) = item.content, let sign = scalar.text.firstIndex(of: "=") else { return }
         let start = scalar.text.index(after: sign)
-        let context = String(scalar.text[start...])
-        guard isFolder(context), isRelative(context) else { return }
-        scalar.text = scalar.text[..<start] + ProjectFolder.absolute(context, in: folder)
+        scalar.text = scalar.text[..<start] + absolute(context: String(scalar.text[start...]), in: folder)
         item.content = .scalar(scalar)
     }
 

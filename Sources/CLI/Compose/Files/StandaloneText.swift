@@ -2,32 +2,41 @@ extension ComposeLoader {
     /// Loads a compose text that has no folder and no environment, such as one from a browser.
     ///
     /// - Throws: ``ComposeError`` also for a setting that needs a file, a folder or another variable than those given.
-    public static func load(standalone file: ComposeFile, stack: String, variables: [String: String] = [:])
+    public static func load(
+        standalone file: ComposeFile, stack: String, variables: [String: String] = [:],
+        stored: StoredVariables = StoredVariables()
+    )
         throws(ComposeError) -> StackPlan
     {
-        var reader = YAMLReader(file: file.name, variables: variables.merging(["COMPOSE_PROJECT_NAME": stack]) { $1 })
-        reader.budget.startClock()
-        try StandaloneText.check(Field(root: try reader.read(file.bytes)))
-        let loader = ComposeLoader(stack: stack, environment: variables, folder: "/") { _ in
+        var loader = ComposeLoader(stack: stack, environment: variables, folder: "/") { _ in
             throw UnreadableFile.other("this text cannot use files")
         }
-        return try loader.load([file])
+        try loader.addEnvironment(stored: stored, for: [file])
+        let known = loader.environment.merging(["COMPOSE_PROJECT_NAME": stack]) { $1 }
+        var reader = YAMLReader(file: file.name, variables: known)
+        reader.budget.startClock()
+        do throws(ComposeError) {
+            try StandaloneText.check(Field(root: try reader.read(file.bytes)), stored: Set(stored.values.keys))
+            var plan = try loader.load([file])
+            plan.warnings = plan.warnings.map { loader.clearText.masked($0) }
+            return plan
+        } catch { throw loader.clearText.masked(error) }
     }
 }
 
 /// Finds the settings that depend on the machine that reads the text. The loader would resolve some of them against a
 /// wrong folder, or omit them. Values of a wrong type are left to the loader.
 private enum StandaloneText {
-    static func check(_ root: Field) throws(ComposeError) {
+    static func check(_ root: Field, stored: Set<String>) throws(ComposeError) {
         try checkVariables(root)
         try refuse(root.written("include"), "copy the included services into this text")
-        for service in children(root["services"]) { try check(service: service) }
+        for service in children(root["services"]) { try check(service: service, stored: stored) }
         for section in ["secrets", "configs"] {
             for object in children(root[section]) {
                 let advice = "create the \(section.dropLast()) first and write external: true, or write content:"
                 try refuse(object.written("file"), advice)
-                if let field = object.written("environment") {
-                    throw field.error("needs a variable, but this text has none: \(advice)")
+                if let field = object.written("environment"), !stored.contains(field.element.text ?? "") {
+                    throw field.error("needs a variable that the stack does not store: store it, \(advice)")
                 }
             }
         }
@@ -37,7 +46,7 @@ private enum StandaloneText {
         }
     }
 
-    private static func check(service: Field) throws(ComposeError) {
+    private static func check(service: Field, stored: Set<String>) throws(ComposeError) {
         try refuse(service.written("env_file"), "write the variables under environment")
         try refuse(service.written("label_file"), "write the labels under labels")
         try refuse(service["extends"]?.written("file"), "copy the extended service into this text")
@@ -54,8 +63,9 @@ private enum StandaloneText {
         }
         let hooks = children(service["post_start"]) + children(service["pre_stop"])
         for hook in hooks + [service["x-pre-deploy"]].compactMap({ $0 }) {
-            for pair in (try? hook["environment"]?.pairs()) ?? [] where pair.value == nil {
-                throw pair.field.error("takes its value from a variable, but this text has none: write the value")
+            for pair in (try? hook["environment"]?.pairs()) ?? [] where pair.value == nil && !stored.contains(pair.key)
+            {
+                throw pair.field.error("takes its value from a variable that is not stored: store or write the value")
             }
         }
     }
@@ -63,8 +73,8 @@ private enum StandaloneText {
     private static func checkVariables(_ field: Field) throws(ComposeError) {
         if case .scalar(let scalar) = field.element.content, let name = scalar.unset.first {
             throw ComposeError(
-                "\(field.path) uses the variable \(name), but this text has no variables: write the value, or $$ for a "
-                    + "dollar sign", at: field.place)
+                "\(field.path) uses the variable \(name), which the stack does not store: store it, write the value, "
+                    + "or write $$ for a dollar sign", at: field.place)
         }
         for child in children(field) { try checkVariables(child) }
     }

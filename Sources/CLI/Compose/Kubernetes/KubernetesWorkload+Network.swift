@@ -22,7 +22,8 @@ extension KubernetesWorkload {
             }
             if left != NetworkAttachmentSpec(network: use.network) { rest.task.networks.append(left) }
             if let predefined = PredefinedNetwork(use.network) {
-                if predefined != .host { note("no equivalent for network_mode \(predefined.rawValue)") }
+                let mode = spec.task.networkOwner.map { "service:\($0): put both into one pod" } ?? predefined.rawValue
+                if predefined != .host { note("no equivalent for network_mode \(mode)") }
             } else {
                 let network = objects.surroundings.networks.first { $0.Id == use.network.description }
                 objects.note(

@@ -54,7 +54,9 @@ struct KubernetesWorkload {
     mutating func write() {
         if name != objects.short(spec.name) { note("its name becomes \(name), also for its clients") }
         let derived = [
-            StackLabels.namespace, StackLabels.image, StackLabels.folder, SharingGroup.label, ServiceSpec.spellingLabel,
+            StackLabels.namespace, StackLabels.image, StackLabels.folder, StackLabels.templates, SharingGroup.label,
+            ServiceSpec.spellingLabel,
+            ServiceSpec.createdBindsLabel,
         ]
         for label in derived + [StableNames.label] { rest.labels[label] = nil }
         container.labels[StackLabels.namespace] = nil
@@ -132,14 +134,15 @@ struct KubernetesWorkload {
         rest.task.restart.condition = RestartPolicy().condition
         // Kubernetes counts the failures of all pods together.
         if completions <= 1 { rest.task.restart.maxAttempts = RestartPolicy().maxAttempts }
+        let deadline = spec.schedule?.timeout.map { ManifestValue.count(UInt64($0.components.seconds)) }
         return [
             "completions": .count(completions), "parallelism": .count(concurrent), "backoffLimit": .count(retries),
-            "template": template,
+            "activeDeadlineSeconds": deadline, "template": template,
         ]
     }
 
     private mutating func take(_ schedule: JobSchedule, job: ManifestValue) -> ManifestValue {
-        for label in [JobSchedule.Label.times, .timeZone, .concurrency, .history] { rest.labels[label.rawValue] = nil }
+        for label in JobSchedule.Label.allCases { rest.labels[label.rawValue] = nil }
         let policy: ManifestValue =
             switch schedule.concurrency {
             case .allow: "Allow"

@@ -19,8 +19,11 @@ struct StackReader {
     private var volumeMoves: [VolumeMove] = []
     private var externalVolumes: [String: Place] = [:]
     private var policies: [VolumePolicy] = []
+    /// The names of the volumes with `x-backup: false`.
+    private(set) var unsavedVolumes: Set<String> = []
     /// The links of the services read so far.
     var links: [ServiceLink] = []
+    private(set) var webDefaults = WebDefaults()
 
     init(loader: ComposeLoader, project: Project, stack: String, isPartial: Bool) {
         self.loader = loader
@@ -68,19 +71,32 @@ struct StackReader {
             // The reader has the only references meanwhile, so that appending does not copy.
             (diagnostics, links) = (Diagnostics(), [])
             services.append(try reader.read())
+            services[services.count - 1].storedValues = reader.storedValues
             diagnostics = reader.stack.diagnostics
             links = reader.stack.links
             try checkDecryptedVariables(in: service)
             try diagnostics.budget.checkTime(at: service.keyPlace)
         }
         try edition?.check(misspeltKeys: diagnostics.misspeltKeys)
-        for login in translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
+        if edition?.rules.contains(.compressesResponses) == true, loader.addsRouteOptions,
+            let section = root["services"]
+        {
+            webDefaults.compress(&services, writtenIn: section)
+        }
+        for login in try translateProxySettings(of: &services, in: root) { secrets[login.name] = login }
         resolveForwardAuth(of: &services, in: root)
         try checkTrafficRules(of: services, in: root)
+        if edition?.rules.contains(.guardsWebServices) == true, let section = root["services"] {
+            webDefaults.fill(&services, writtenIn: section)
+        }
+        if edition?.rules.contains(.awaitsBackups) == true { webDefaults.awaitBackups(&services) }
         services.sort { $0.key < $1.key }
+        try resolveSidecars(in: &services, root)
         dropImpossibleDependencies(of: &services)
+        hintAtEarlyWorkers(among: services)
         applyLinks(to: &services)
         applyContainerNames(to: &services)
+        settleCreatedBinds(of: &services)
         for policy in policies {
             do throws(ComposeError) { try policy.check(services, &diagnostics) } catch { try miss(error) }
         }
@@ -103,9 +119,11 @@ struct StackReader {
             secrets: secrets.values.sorted { $0.name < $1.name }, configs: configs.values.sorted { $0.name < $1.name },
             warnings: diagnostics.warnings, logFaults: diagnostics.logFaults,
             volumeMoves: moves.sorted { $0.volume < $1.volume }, hasNoServicesOnPurpose: isEmptied,
+            rollsBack: edition?.rules.contains(.rollsBackFailures) == true,
             interpretedLines: diagnostics.interpretedLines, missingValues: diagnostics.missingValues,
             optionalFiles: diagnostics.optionalFiles,
-            clearVariables: diagnostics.fileVariables.subtracting(loader.clearText.variables.keys),
+            clearVariables: diagnostics.fileVariables.subtracting(loader.clearText.variables.keys).subtracting(
+                loader.stored.keys),
             unsetInLines: diagnostics.unsetInLines, externalVolumes: externalVolumes,
             checkout: loader.checkout, shipsFiles: shipsFiles || loader.shipsFiles || loader.checkout != nil)
     }
@@ -230,6 +248,7 @@ extension StackReader {
 
     private mutating func readPolicy(of volume: Field, named name: String) throws(ComposeError) {
         try diagnostics.misspeltPolicies(of: volume)
+        if volume.declinesBackups { unsavedVolumes.insert(name) }
         guard let policy = try VolumePolicy(volume, named: name, stack: stack) else { return }
         volumes[volume.key]?.definition.labels.merge(policy.labels) { $1 }
         policies.append(policy)

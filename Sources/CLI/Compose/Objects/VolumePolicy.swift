@@ -16,7 +16,7 @@ struct VolumePolicy {
     init?(_ volume: Field, named name: String, stack: String) throws(ComposeError) {
         self.volume = volume
         self.name = name
-        if let backup = volume.written("x-backup") { try readBackup(backup, stack: stack) }
+        if let backup = volume.written("x-backup"), !volume.declinesBackups { try readBackup(backup, stack: stack) }
         if let standby = volume.written("x-standby"), Scalars.bool(try standby.nonEmptyText()) != false {
             // Managers before 0.5.0 know no days.
             labels[Standby.label] = try standby.nonEmptyText() == "1d" ? "24h" : standby.nonEmptyText()
@@ -102,6 +102,11 @@ struct VolumePolicy {
     }
 }
 
+extension Field {
+    /// Whether a volume, mount or service has `x-backup: false`, which keeps it out of a recovery kit.
+    var declinesBackups: Bool { written("x-backup")?.element.text.flatMap { Scalars.bool($0) } == false }
+}
+
 extension BackupPolicy.Label {
     /// The label's key below `x-backup`.
     public var composeKey: String {
@@ -126,7 +131,8 @@ extension Diagnostics {
 
     /// Warns about a volume's keys at a service or one of its mounts.
     mutating func misplacedPolicies(in place: Field) {
-        for field in VolumePolicy.keys.compactMap(place.written) {
+        for field in VolumePolicy.keys.compactMap(place.written) where field.key != "x-backup" || !place.declinesBackups
+        {
             misspelt(field, advice: ": it belongs to a volume in the top-level section volumes")
         }
     }

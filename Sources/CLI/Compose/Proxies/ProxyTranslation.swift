@@ -63,13 +63,28 @@ struct ProxyTranslation {
         if !routes[index].hosts.contains(host) { routes[index].hosts.append(host) }
     }
 
-    /// The labels of ``HTTPRoute``.
+    /// Leaves out `compress` and `sticky`, which never keep a service from being published.
+    mutating func dropOptions(because reason: String) {
+        let (former, options) = (routes, [HTTPRoute.Key.compress, .sticky])
+        for key in options where former.contains(where: { $0.route.settings[key] != nil }) {
+            notes.append("\(key.rawValue) is ignored: \(reason)")
+        }
+        routes = []
+        for (hosts, route) in former {
+            let plain = Route(settings: route.settings.filter { !options.contains($0.key) }, users: route.users)
+            for host in hosts { add(plain, host: host) }
+        }
+    }
+
+    /// The labels of ``HTTPRoute``, added to the existing ones.
     ///
     /// - Parameter secret: gives the name of the secret with a password file.
     /// - Throws: ``Failure`` if the managers would refuse them.
-    func labels(secret: ([UInt8]) -> String) throws(Failure) -> [String: String] {
-        var labels: [String: String] = [:]
-        for (number, (hosts, route)) in zip(1..., routes) {
+    func labels(after existing: [String: String] = [:], secret: ([UInt8]) -> String) throws(Failure) -> [String: String]
+    {
+        var labels = existing
+        let last = (1...ModelLimits.routesPerService).last { existing[HTTPRoute.label(nil, ofRoute: $0)] != nil } ?? 0
+        for (number, (hosts, route)) in zip((last + 1)..., routes) {
             labels[HTTPRoute.label(nil, ofRoute: number)] = hosts.joined(separator: ",")
             for (key, text) in route.settings { labels[HTTPRoute.label(key, ofRoute: number)] = text }
             labels[HTTPRoute.label(.auth, ofRoute: number)] = route.users.map(secret)

@@ -9,7 +9,7 @@ import Primitives
 /// ``HostlessRouter`` keeps all services at its entrypoints from being published.
 extension StackReader {
     private struct Candidate {
-        /// The position among the stack's services.
+        /// The position of the service that gets the routes. A sidecar's go to its owner.
         var index: Int
         var field: Field
         /// The hosts that its settings name, even if they are refused.
@@ -19,12 +19,13 @@ extension StackReader {
         /// The cause of the warning if the service is not published.
         var cause: ComposeWarning.Cause
         var translation = ProxyTranslation()
-        var labels: [String: String] = [:]
         var refusal: String?
     }
 
     /// - Returns: the secrets that the routes' logins need.
-    mutating func translateProxySettings(of services: inout [ServicePlan], in root: Field) -> [PayloadPlan] {
+    mutating func translateProxySettings(of services: inout [ServicePlan], in root: Field) throws(ComposeError)
+        -> [PayloadPlan]
+    {
         guard let proxy = ReplacedProxy(rawValue: root["x-http"]?.element.text ?? ""), let section = root["services"]
         else { return [] }
         let candidates = candidates(proxy, services, section)
@@ -34,8 +35,10 @@ extension StackReader {
             let (path, place) = (candidate.field.path, candidate.field.keyPlace)
             let ofHosts = candidate.hosts.sorted().lazy.compactMap { Self.refusal(of: $0, byHost[$0]?.map(\.1) ?? []) }
             if let refusal = candidate.refusal ?? ofHosts.first {
+                let subject = candidate.field.sidecarMode == nil ? "it" : services[candidate.index].key
                 diagnostics.warn(
-                    "\(path) is not published: \(refusal); write x-http for it", at: place, cause: candidate.cause)
+                    "\(path) is not published: \(refusal); write x-http for \(subject)", at: place,
+                    cause: candidate.cause)
                 continue
             }
             if let refusal = Self.refusal(of: candidate, byRoutersOf: candidates) {
@@ -47,7 +50,14 @@ extension StackReader {
                 let source = PayloadPlan.Source.created(labels: labels(), data: users, isVersioned: true)
                 logins[secretName(users)] = PayloadPlan(name: secretName(users), source: source, place: place)
             }
-            services[candidate.index].spec.labels.merge(candidate.labels) { $1 }
+            do throws(Failure) {
+                let existing = services[candidate.index].spec.labels
+                services[candidate.index].spec.labels = try candidate.translation.labels(
+                    after: existing, secret: secretName)
+            } catch {
+                throw candidate.field.error(
+                    "shares its routes with the other services of its network: \(error.message)")
+            }
             services[candidate.index].spec.deriveHTTPPorts()
         }
         return logins.values.filter { login in !secrets.values.contains { $0.name == login.name } }
@@ -70,16 +80,32 @@ extension StackReader {
                     NginxProxySettings(service.spec.task.container.environment, labels, ruleFile: ruleFile)
                 }
             guard let settings else { continue }
+            // `resolveSidecars` reports an owner that is missing.
+            let target = field.sidecarMode.flatMap { try? owner(namedBy: $0, services, section) } ?? index
+            var routes: [String: String] = [:]
             var candidate = Candidate(
-                index: index, field: field, hosts: Set(settings.hosts), hostlessRouters: settings.hostlessRouters,
+                index: target, field: field, hosts: Set(settings.hosts), hostlessRouters: settings.hostlessRouters,
                 entrypoints: settings.entrypoints,
-                cause: settings.isEnabled ? .refusedRoutes(service: service.spec.name) : .setting)
+                cause: settings.isEnabled ? .refusedRoutes(service: services[target].spec.name) : .setting)
             do throws(Failure) {
                 candidate.translation = try settings.translate()
-                candidate.labels = try candidate.translation.labels(secret: secretName)
+                if !loader.addsRouteOptions {
+                    candidate.translation.dropOptions(
+                        because: "it needs version \(StoredFeature.routeOption.since) on all nodes")
+                }
+                do throws(Failure) { _ = try candidate.translation.labels(secret: secretName) } catch {
+                    candidate.translation.dropOptions(because: error.message)
+                }
+                routes = try candidate.translation.labels(secret: secretName)
             } catch { candidate.refusal = error.message }
-            if !loader.translatesGuards, candidate.labels.keys.contains(where: HTTPRoute.isAccessLabel) {
+            if !loader.translatesGuards, routes.keys.contains(where: HTTPRoute.isAccessLabel) {
                 candidate.refusal = "its middlewares need version \(StoredFeature.access.since) on all nodes"
+            }
+            if !loader.addsRouteOptions, routes.keys.contains(where: HTTPRoute.isOptionLabel) {
+                candidate.refusal = "its redirects need version \(StoredFeature.routeOption.since) on all nodes"
+            }
+            if target != index, candidate.translation.routes.contains(where: { $0.route.settings[.port] == nil }) {
+                candidate.refusal = "it uses the network of \(services[target].key), and its settings name no port"
             }
             candidates.append(candidate)
         }

@@ -28,7 +28,6 @@ struct TraefikLabels: ProxySettings {
     /// The options of `loadbalancer` that are dropped, each with the consequence.
     private static let droppedBalancing = [
         "healthcheck": "write x-readiness to keep requests from tasks that are not ready",
-        "sticky": "a client's requests go to any task",
         "responseforwarding": "responses are passed on at once",
     ]
 
@@ -107,6 +106,7 @@ struct TraefikLabels: ProxySettings {
             }
             for match in try matches(of: router, named: name) {
                 var route = try chain.route(at: match.path == "/" ? nil : match.path)
+                route.settings[.redirects] = try chain.redirects(host: match.host ?? "", path: match.path ?? "/")
                 route.settings.merge(target) { $1 }
                 translation.add(route, host: match.host ?? "")
             }
@@ -170,7 +170,7 @@ struct TraefikLabels: ProxySettings {
         }
     }
 
-    /// The port and protocol of the tasks.
+    /// The port and protocol of the tasks, and the cookie that chooses among them.
     private func target(
         of router: [String: String], named name: String, _ notes: inout [String]
     ) throws(Failure) -> [HTTPRoute.Key: String] {
@@ -180,7 +180,8 @@ struct TraefikLabels: ProxySettings {
             let service = (router["service"].map { Self.localName($0.lowercased()) } ?? only).flatMap({ services[$0] })
         else { throw Self.refusal("the router \(name) does not lead to one port of this service") }
         var target: [HTTPRoute.Key: String] = [:]
-        for (key, value) in service.sorted(by: { $0.key < $1.key }) {
+        target[.sticky] = Self.cookie(of: service, &notes)
+        for (key, value) in service.sorted(by: { $0.key < $1.key }) where !key.hasPrefix(Self.stickyKey) {
             switch (key, value.lowercased()) {
             case ("loadbalancer.server.port", _): target[.port] = value
             case ("loadbalancer.server.scheme", "h2c"): target[.protocol] = "h2c"
@@ -194,6 +195,29 @@ struct TraefikLabels: ProxySettings {
             }
         }
         return target
+    }
+
+    private static let stickyKey = "loadbalancer.sticky"
+
+    /// The value of a route's `sticky`. Any option of the cookie turns it on.
+    private static func cookie(of service: [String: String], _ notes: inout [String]) -> String? {
+        let options = service.filter { $0.key.hasPrefix(stickyKey) }.sorted { $0.key < $1.key }
+        var parts = ["true"]
+        for (key, value) in options {
+            let isOn = Scalars.bool(value) != false
+            switch String(key.dropFirst(stickyKey.count)) {
+            case "", ".cookie": if !isOn { return nil }
+            case ".cookie.name": if !value.isEmpty { parts[0] = value }
+            case ".cookie.secure": if isOn { parts.append("Secure") }
+            case ".cookie.httponly": if isOn { parts.append("HttpOnly") }
+            case ".cookie.samesite": if !value.isEmpty { parts.append("SameSite=" + value) }
+            case ".cookie.maxage": if value != "0" { parts.append("Max-Age=" + value) }
+            case ".cookie.domain": parts.append("Domain=" + value)
+            case ".cookie.path" where value == "/": break
+            default: notes.append("\(key) is ignored: the front door's cookie has no such option")
+            }
+        }
+        return options.isEmpty ? nil : parts.joined(separator: "; ")
     }
 
     /// Parses a rule. Its methods return nil for what they do not understand.

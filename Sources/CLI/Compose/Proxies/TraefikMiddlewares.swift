@@ -5,6 +5,8 @@ import Primitives
 struct TraefikMiddlewares {
     private var prefixes: [String]?
     private var users: [UInt8]?
+    private var compresses = false
+    private var patterns: [(middleware: String, redirect: TraefikRedirect)] = []
     /// The settings `allow`, `forwardAuth` and `forwardAuthHeaders`.
     private var guards: [HTTPRoute.Key: String] = [:]
     /// Values by the header's name in lower case, for `headers` and `requestHeaders`.
@@ -23,9 +25,7 @@ struct TraefikMiddlewares {
         "contenttypenosniff": ("x-content-type-options", "nosniff"),
     ]
     /// The middlewares that are dropped, each with the consequence.
-    private static let dropped = [
-        "compress": "responses are not compressed", "retry": "the front door retries by its own rules",
-    ]
+    private static let dropped = ["retry": "the front door retries by its own rules"]
 
     /// - Parameter settings: the labels of one middleware, with keys such as `stripprefix.prefixes`.
     mutating func append(_ settings: [String: String], named name: String, _ notes: inout [String]) throws(Failure) {
@@ -50,6 +50,14 @@ struct TraefikMiddlewares {
             if !copied.isEmpty { guards[.forwardAuthHeaders] = copied.joined(separator: ",") }
             // The cluster's trusted proxies decide whose headers are believed.
             _ = try options.isOn("trustforwardheader")
+        case "compress": readCompression(&options, &notes)
+        case "redirectregex" where prefixes == nil:
+            guard let pattern = options.take("regex"), let replacement = options.take("replacement") else {
+                throw options.refusal("redirectregex without regex or replacement")
+            }
+            let isPermanent = try options.isOn("permanent")
+            patterns.append(
+                (name, TraefikRedirect(pattern: pattern, replacement: replacement, isPermanent: isPermanent)))
         case "headers": try readHeaders(&options)
         default:
             guard let effect = Self.dropped[kind] else { throw options.refusal(kind) }
@@ -63,6 +71,7 @@ struct TraefikMiddlewares {
     func route(at path: String?) throws(Failure) -> ProxyTranslation.Route {
         var route = ProxyTranslation.Route(settings: guards, users: users)
         route.settings[.path] = path
+        if compresses { route.settings[.compress] = "true" }
         for (key, values) in headers {
             route.settings[key] = TextList.text(of: values.map { "\($0.key): \($0.value)" }.sorted())
         }
@@ -74,6 +83,40 @@ struct TraefikMiddlewares {
         }
         route.settings[.stripPath] = "true"
         return route
+    }
+
+    /// The value of `redirects` for one host and `PathPrefix`; nil if no pattern applies there.
+    func redirects(host: String, path: String) throws(Failure) -> String? {
+        func covers(_ line: String, _ other: String) -> Bool {
+            let source = String(line.prefix { $0 != " " })
+            return other.hasPrefix(source.hasSuffix("*") ? String(source.dropLast()) : source + " ")
+        }
+        var kept: [String] = []
+        for (name, redirect) in patterns {
+            guard let lines = redirect.lines(host: host), !lines.contains(where: { $0.contains("$") }) else {
+                throw ProxyTranslation.refusal(
+                    "redirectregex of the middleware \(name) is not understood: only fixed paths and prefixes are")
+            }
+            // In Traefik the first match wins.
+            for line in lines where line.hasPrefix(path) || covers(line, path) {
+                if !kept.contains(where: { covers($0, line) }) { kept.append(line) }
+            }
+        }
+        return kept.isEmpty ? nil : TextList.text(of: kept)
+    }
+
+    private mutating func readCompression(_ options: inout Options, _ notes: inout [String]) {
+        if Scalars.bool(options.unread.removeValue(forKey: "compress") ?? "true") != false { compresses = true }
+        let excluded = ProxyTranslation.list(options.take("excludedcontenttypes")).filter { $0 != "text/event-stream" }
+        let textual = ["text/", "json", "xml", "script"]
+        if let type = excluded.first(where: { type in textual.contains { type.contains($0) } }) {
+            compresses = false
+            notes.append("the middleware \(options.middleware) is ignored: compress cannot leave out \(type)")
+        }
+        for key in options.unread.keys.sorted() where key.hasPrefix("compress.") {
+            options.unread[key] = nil
+            notes.append("\(key) of the middleware \(options.middleware) is ignored: text is compressed with gzip")
+        }
     }
 
     private mutating func readLogin(_ options: inout Options) throws(Failure) {

@@ -11,7 +11,10 @@ public struct ContainerAlias: Hashable, Sendable {
 extension ServiceReader {
     /// Nil if the service has none, or answers to that name anyway.
     mutating func containerName() throws(ComposeError) -> ContainerAlias? {
-        guard let field = service["container_name"], !field.isNullOrEmpty else { return nil }
+        // A sidecar has no name in a network with Docker either.
+        guard let field = service["container_name"], !field.isNullOrEmpty, service.sidecarMode == nil else {
+            return nil
+        }
         guard case .scalar = field.element.content else {
             ignore(field, because: "it is not a name")
             return nil

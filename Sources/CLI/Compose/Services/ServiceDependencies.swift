@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// An entry of `depends_on`: another service of the stack to wait for.
 public struct ServiceDependency: Hashable, Sendable {
     /// The state that the other service must reach.
@@ -116,6 +118,39 @@ extension StackReader {
         dropCycles(in: &services, positions)
     }
 
+    /// Names the services that run a release's code without waiting for its migration, if that is a service whose
+    /// completion others await. Compose starts them at once too, and the migration may need them.
+    mutating func hintAtEarlyWorkers(among services: [ServicePlan]) {
+        let awaited = services.flatMap(\.dependencies).filter { $0.condition == .completed }
+        let edges: [(from: String, to: String)] = services.flatMap { own in
+            own.dependencies.map { (own.key, $0.service) }
+        }
+        let needs: [String: [String]] = Dictionary(grouping: edges) { $0.from }.mapValues { $0.map { $0.to } }
+        let users: [String: [String]] = Dictionary(grouping: edges) { $0.to }.mapValues { $0.map { $0.from } }
+        func reached(from key: String, along next: [String: [String]]) -> Set<String> {
+            var (found, open) = (Set<String>(), [key])
+            while let key = open.popLast() {
+                if found.insert(key).inserted { open += next[key] ?? [] }
+            }
+            return found
+        }
+        let places: [String: Place] = Dictionary(awaited.map { ($0.service, $0.place) }) { first, _ in first }
+        for migration in services {
+            guard let place = places[migration.key] else { continue }
+            let (later, earlier) = (
+                reached(from: migration.key, along: users), reached(from: migration.key, along: needs)
+            )
+            let twins: [String] = services.filter { places[$0.key] == nil && $0.sharesImage(with: migration) }.map(
+                \.key)
+            let early = twins.filter { !later.contains($0) && !earlier.contains($0) }
+            guard !early.isEmpty, twins.contains(where: later.contains) else { continue }
+            diagnostics.warn(
+                "the image of \(migration.key) reaches \(early.joined(separator: ", ")) before \(migration.key) has completed: "
+                    + "if it is a migration, add depends_on: {\(migration.key): {condition: service_completed_successfully}} there",
+                at: place, cause: .hint)
+        }
+    }
+
     /// Iterative depth-first search: a dependency on a service on the current path closes a cycle.
     private mutating func dropCycles(in services: inout [ServicePlan], _ positions: [String: Int]) {
         enum Mark { case new, open, done }
@@ -143,5 +178,14 @@ extension StackReader {
                 path.append((other, 0))
             }
         }
+    }
+}
+
+extension ServicePlan {
+    fileprivate func sharesImage(with other: ServicePlan) -> Bool {
+        guard let own = build, let theirs = other.build else {
+            return spec.task.container.image == other.spec.task.container.image
+        }
+        return own.context == theirs.context && own.dockerfile == theirs.dockerfile && own.text == theirs.text
     }
 }

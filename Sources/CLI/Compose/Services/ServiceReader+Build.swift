@@ -16,6 +16,9 @@ public struct BuildDefinition: Hashable, Sendable {
     /// Tags in addition to the service's image name.
     public var tags: [String] = []
     public var ignoresCache = false
+    public var uncachedStages: [String] = []
+    /// Whether `RUN --security=insecure` may run: with `privileged`, or the entitlement `security.insecure`.
+    public var allowsInsecure = false
     public var pulls = false
     /// Images and caches at registries, as `docker build --cache-from` takes them.
     public var cacheSources: [String] = []
@@ -108,7 +111,6 @@ extension ServiceReader {
 
     /// Reads what `RUN` commands may use, and the keys whose only supported value is the default.
     private mutating func readPermission(_ field: Field, into build: inout BuildDefinition) throws(ComposeError) {
-        let confined = ": RUN commands have the same privileges as containers"
         switch field.key {
         case "ulimits": build.ulimits = try ulimits(field)
         case "ssh" where stack.loader.checkout != nil:
@@ -120,19 +122,22 @@ extension ServiceReader {
                 let path = pair.value ?? ""
                 build.agents[pair.key] = try path.isEmpty ? "" : stack.absolutePath(path, of: pair.field)
             }
-        case "privileged": if try field.bool() { stack.diagnostics.unsupported(field, advice: confined) }
+        case "privileged": if try field.bool() { build.allowsInsecure = true }
         case "entitlements":
             // The daemon grants the node's network by the caller's role.
             for name in try field.texts() where name != "network.host" {
-                stack.diagnostics.warn(
-                    "\(field.path) \(name) is not supported and ignored" + confined, at: field.keyPlace)
+                if name == "security.insecure" {
+                    build.allowsInsecure = true
+                } else {
+                    stack.diagnostics.warn("\(field.path) \(name) is not supported and ignored", at: field.keyPlace)
+                }
             }
         case "isolation" where field.element.text == "default": break
         case "provenance", "sbom":
             if Scalars.bool(try field.text()) != false {
                 stack.diagnostics.unsupported(field, advice: ": attestations are not created")
             }
-        case "no_cache_filter": stack.diagnostics.unsupported(field, advice: ": write no_cache: true")
+        case "no_cache_filter": build.uncachedStages = try field.texts()
         default: stack.diagnostics.unsupported(field)
         }
     }

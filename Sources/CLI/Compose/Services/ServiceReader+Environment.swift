@@ -93,6 +93,7 @@ extension ServiceReader {
         var found: [String: String] = [:]
         for variable in try EnvironmentFile.variables(in: file.text, file: file.name) {
             let value = variable.value ?? outside[variable.key]
+            if variable.value == nil { stack.diagnostics.variablesInLines.insert(variable.key) }
             let bytes = variable.key.utf8.count + (value?.utf8.count ?? 0)
             try stack.diagnostics.budget.spend(values: 1, bytes: bytes, at: path.place)
             if let value { found[variable.key] = value }
@@ -144,7 +145,9 @@ extension ServiceReader {
             file = try stack.contents(of: try path.nonEmptyText(), namedBy: path)
         } catch {
             if isRequired {
-                try stack.miss(error)
+                let isMeant = key == "env_file" && !stack.loader.stored.isEmpty
+                let advice = "; stored variables replace no file: list their names under environment"
+                try stack.miss(isMeant ? ComposeError(error.message + advice, at: error.place) : error)
                 stack.diagnostics.unreadFiles.insert("\(service.path).\(key)")
             }
             return nil

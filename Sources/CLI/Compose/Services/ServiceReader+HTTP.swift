@@ -88,7 +88,15 @@ extension ServiceReader {
         case .path, .port, .protocol, .rate, .maxBody: return try field.nonEmptyText()
         case .forwardAuth: return try field.nonEmptyText()
         case .allow, .forwardAuthHeaders: return try field.texts().joined(separator: ",")
-        case .stripPath: return String(try field.bool())
+        case .stripPath, .compress: return String(try field.bool())
+        case .sticky:
+            let text = try field.nonEmptyText()
+            return Scalars.bool(text).map { String($0) } ?? text
+        case .redirects:
+            guard field.element.isMap else { return TextList.text(of: try field.texts()) }
+            var lines: [String] = []
+            for member in try field.members() { lines.append(member.key + " " + (try member.nonEmptyText())) }
+            return TextList.text(of: lines)
         case .redirectFrom: return try hosts(field)
         case .headers, .requestHeaders:
             let pairs = try field.pairs(separators: [":", "="])

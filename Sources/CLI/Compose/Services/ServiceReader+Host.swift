@@ -5,8 +5,7 @@ import Primitives
 /// Settings for the containers' access to their host, and lifecycle hooks.
 ///
 /// Docker Swarm ignores all of these, so unsupported values only cause a warning. Values that Compose rejects are
-/// errors. So is using another service's network: a program meant to reach the internet through a VPN must not connect
-/// directly.
+/// errors.
 extension ServiceReader {
     /// - Returns: false if the key is not a host setting.
     mutating func readHost(_ field: Field) throws(ComposeError) -> Bool {
@@ -97,15 +96,13 @@ extension ServiceReader {
         case ("runtime", _), ("isolation", _): stack.diagnostics.unsupported(field)
         case ("cgroup", "host"): stack.diagnostics.unsupported(field, advice: ": each container has one of its own")
         case ("userns_mode", _): stack.diagnostics.unsupported(field, advice: ": containers are in their node's")
-        case ("network_mode", _) where mode.isOfAnother && service.written("networks") == nil:
-            // The other service may be a VPN or a firewall.
-            throw field.error(
-                "\(mode) is not possible in a stack, and without it the service would use the network directly: put both services "
-                    + "into one network if that is fine, or run the file on one node with `docker compose up`")
-        case ("pid", _) where mode.isOfAnother, ("ipc", _) where mode.isOfAnother,
-            ("network_mode", _) where mode.isOfAnother:
+        case ("network_mode", _) where service.sidecarMode != nil:
+            uses = [NetworkUse(network: PredefinedNetwork.loopback.rawValue, aliases: [])]
+        case ("pid", _) where mode.isOfAnother, ("ipc", _) where mode.isOfAnother:
             stack.diagnostics.unsupported(
                 field, advice: ": \(mode) may be on another node; let the services meet in a network or a volume")
+        case ("network_mode", _) where mode.isOfAnother:
+            stack.diagnostics.unsupported(field, advice: ": the service has networks; remove them to use \(mode)")
         case ("network_mode", _): stack.diagnostics.unsupported(field, advice: ": use networks")
         default: throw field.error("must be one of \(Self.modes[field.key] ?? ""), not \"\(mode)\"")
         }
@@ -309,5 +306,5 @@ extension Field {
 
 extension String {
     /// Whether this mode shares a namespace with another service or container.
-    fileprivate var isOfAnother: Bool { hasPrefix("service:") || hasPrefix("container:") }
+    var isOfAnother: Bool { hasPrefix("service:") || hasPrefix("container:") }
 }

@@ -11,6 +11,10 @@ extension ServiceReader {
                 throw item.error("uses \(mount.target), where another mount already is")
             }
             try noteIfRelative(mount, item)
+            if item.declinesBackups || stack.unsavedVolumes.contains(mount.folderName ?? "") {
+                unsavedTargets.insert(mount.target)
+            }
+            if case .bind = mount.source, !item.element.isMap { shortBinds.insert(mount.target) }
         }
         return found.values.sorted { $0.target < $1.target }
     }
@@ -19,8 +23,10 @@ extension ServiceReader {
         guard case .bind(let path, _, _) = mount.source, (item["source"] ?? item).element.isRelativePath else { return }
         try stack.checkInside(path, item)
         let options = item.element.text?.split(separator: ":").dropFirst(2).first?.split(separator: ",") ?? []
+        let names = stack.names(ofFolder: path)
         relativeBinds[mount.target] = RelativeBind(
             target: mount.target, path: path, shownPath: stack.project.folder.shown(path),
+            writtenPath: names.written, volume: names.volume,
             asksToWrite: !mount.readOnly && (options.contains("rw") || item.written("read_only") != nil),
             place: item.place)
     }

@@ -12,12 +12,13 @@ extension ServiceReader {
                 case "cron": labels[.times] = try field.nonEmptyText()
                 case "timezone": labels[.timeZone] = try field.nonEmptyText()
                 case "concurrency": labels[.concurrency] = try field.nonEmptyText()
+                case "timeout": labels[.timeout] = try field.nonEmptyText()
                 case "history":
                     let history = try field.integer(UInt64.self)
                     labels[.history] = String(history)
                 default:
                     throw ComposeError(
-                        "\(field.path) is not one of cron, timezone, concurrency, history", at: field.keyPlace)
+                        "\(field.path) is not one of cron, timezone, concurrency, timeout, history", at: field.keyPlace)
                 }
             }
         } else {

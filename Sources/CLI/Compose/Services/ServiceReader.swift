@@ -18,6 +18,10 @@ struct ServiceReader {
     private var build: BuildDefinition?
     /// By target.
     var relativeBinds: [String: RelativeBind] = [:]
+    /// The targets of the binds in the short syntax.
+    var shortBinds: Set<String> = []
+    /// The targets of the mounts with `x-backup: false`, also that of their volume.
+    var unsavedTargets: Set<String> = []
 
     init(stack: StackReader, service: Field) {
         self.stack = stack
@@ -48,14 +52,18 @@ struct ServiceReader {
         if let schedule = service["x-schedule"], !schedule.element.isNull { try readSchedule(schedule) }
         try settleJob()
         if uses.isEmpty { uses = try networks(service["networks"]) }
+        try checkSidecar()
         try checkNetworks()
         try readPlacementKeys()
+        if service.declinesBackups { unsavedTargets = ["*"] }
+        if !unsavedTargets.isEmpty { spec.kitSkips.formUnion(unsavedTargets) }
         try readReadiness()
         try readRoutes()
         try readTrafficRules()
         let choosesEndpointMode = try readEndpointMode()
         spec.labels[StackLabels.namespace] = stack.stack
         spec.labels[StackLabels.image] = spec.task.container.image
+        if let templates = try variableTemplates() { spec.labels[StackLabels.templates] = templates }
         var setsMonitor = false
         if let monitor = service["deploy"]?["update_config"]?["monitor"], !monitor.element.isNull {
             setsMonitor = try monitor.duration() != .zero
@@ -65,7 +73,8 @@ struct ServiceReader {
             key: service.key, spec: spec, networks: uses, secrets: secrets, configs: configs,
             dependencies: dependencies, looksUpImage: looksUpImage, preDeploy: try preDeploy(), build: build,
             choosesEndpointMode: choosesEndpointMode, setsMonitor: setsMonitor,
-            relativeBinds: relativeBinds.values.sorted { $0.target < $1.target }, containerName: containerName)
+            relativeBinds: relativeBinds.values.sorted { $0.target < $1.target }, createdBinds: shortBinds,
+            containerName: containerName)
     }
 
     private func checkName() throws(ComposeError) {

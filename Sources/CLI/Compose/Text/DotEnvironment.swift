@@ -12,6 +12,8 @@ struct DotEnvironment {
     private var diagnostics: Diagnostics
     /// The unset variables that the current line uses.
     private var unset: [String] = []
+    /// An untrusted stored variable that the current line uses.
+    private var untrusted: String?
 
     /// - Parameters:
     ///   - environment: takes precedence over the file for interpolation, and supplies the value of a bare `KEY`.
@@ -100,6 +102,7 @@ struct DotEnvironment {
         interpreted[name] = nil
         guard rest.first != nil, rest.first != "\n" else {
             if let value = variables[name] {
+                diagnostics.variablesInLines.insert(name)
                 try diagnostics.budget.spend(bytes: value.utf8.count, at: start)
                 found[name] = value
             }
@@ -111,8 +114,9 @@ struct DotEnvironment {
         let sign = place.column
         skipBlanks()
         let isQuoted = rest.first == "'" || rest.first == "\""
-        unset = []
+        (unset, untrusted) = ([], nil)
         let value = try value(at: place, isAfterBlank: place.column > sign)
+        if let untrusted { diagnostics.untrustedVariables[name] = untrusted }
         if !unset.isEmpty {
             diagnostics.incompleteLines[name] = start
             diagnostics.unsetInLines[start] = unset
@@ -209,8 +213,10 @@ struct DotEnvironment {
         for name in outcome.unset { diagnostics.unset(name, in: nil, at: place) }
         unset = Array(outcome.unset)
         if outcome.text != text {
-            let earlier = Element.variableNames(in: text).filter { found[$0] != nil }
-            diagnostics.fileVariables.formUnion(earlier)
+            let names = Element.variableNames(in: text)
+            diagnostics.fileVariables.formUnion(names.filter { found[$0] != nil })
+            diagnostics.variablesInLines.formUnion(names)
+            untrusted = names.compactMap { diagnostics.untrustedVariables[$0] }.first
         }
         return outcome.text
     }

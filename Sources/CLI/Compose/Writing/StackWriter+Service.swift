@@ -11,15 +11,23 @@ extension StackWriter {
         let dependencies = (spec.labels[StackLabels.dependencies] ?? "").split(separator: ",").map(String.init)
         var members = Self.program(container)
         members.append(("ports", .list(spec.ports.map(Self.port))))
-        members += mounts(container.mounts)
-        members.append(networks(spec.task.networks, of: key))
+        members += mounts(container.mounts, created: spec.createdBindTargets)
+        var derived = [OwnHostLines.domainLabel]
+        if let owner = spec.task.networkOwner {
+            let name = String(owner.trimmingPrefix("\(stack)_"))
+            members.append(("network_mode", .value("service:" + name)))
+            let isStated = procedure?.dependencies.contains { $0.service == name && $0.condition == .healthy } == true
+            derived += [Sidecar.ownerLabel] + (isStated ? [Sidecar.healthLabel] : [])
+        } else {
+            members.append(networks(spec.task.networks, of: key))
+        }
         members.append(("secrets", files(container.secrets, in: "secrets")))
         members.append(("configs", files(container.configs, in: "configs")))
         members += [
             ("depends_on", .texts(dependencies)),
             (ServiceDependency.detailsKey, Self.details(procedure?.dependencies ?? [], of: dependencies)),
             ("x-pre-deploy", procedure?.hook.flatMap(Self.preDeploy)),
-            ("labels", ownLabels(container.labels.filter { $0.key != OwnHostLines.domainLabel })),
+            ("labels", ownLabels(container.labels.filter { !derived.contains($0.key) })),
         ]
         members += Self.settings(container) + Self.host(container) + Self.hostLimits(spec.task)
         if let driver = spec.task.logDriver {
@@ -155,7 +163,10 @@ extension StackWriter {
     // MARK: deploy
 
     private func deploy(_ spec: ServiceSpec) -> Element? {
-        let derived = [StackLabels.image, StackLabels.dependencies, StackLabels.folder, SharingGroup.label]
+        let derived = [
+            StackLabels.image, StackLabels.dependencies, StackLabels.folder, SharingGroup.label,
+            ServiceSpec.createdBindsLabel, StackLabels.templates,
+        ]
         var labels = spec.labels.filter { !derived.contains($0.key) }
         if spec.hasStableNames { labels[StableNames.label] = nil }
         let endpoint = spec.hasStableNames ? StableNames.mode : "\(spec.endpointMode)"

@@ -120,8 +120,10 @@ public struct StackWriter {
     // MARK: Mounts
 
     /// The keys `volumes` and `tmpfs` of a service.
-    mutating func mounts(_ mounts: [Mount]) -> [(String, Element?)] {
-        let volumes = mounts.filter { Self.temporary($0) == nil }.compactMap { mount($0) }
+    mutating func mounts(_ mounts: [Mount], created: Set<String>) -> [(String, Element?)] {
+        let volumes = mounts.filter { Self.temporary($0) == nil }.compactMap {
+            mount($0, isCreated: created.contains($0.target))
+        }
         return [("volumes", .list(volumes)), ("tmpfs", .texts(mounts.compactMap(Self.temporary)))]
     }
 
@@ -135,12 +137,15 @@ public struct StackWriter {
         return mount.target + ":" + (options + allowed + (mount.readOnly ? ["ro"] : [])).joined(separator: ",")
     }
 
-    private mutating func mount(_ mount: Mount) -> Element? {
+    private mutating func mount(_ mount: Mount, isCreated: Bool) -> Element? {
         let type: String
         var source: String?
         var options: [(String, Element?)] = [("subpath", .value(mount.subpath, unless: ""))]
         switch mount.source {
         case .bind(let path, let propagation, let creates):
+            if isCreated, propagation != .rprivate, !creates, mount.recursion == .enabled {
+                return .value("\(path):\(mount.target):\(mount.readOnly ? "ro," : "")\(propagation)")
+            }
             (type, source) = ("bind", path)
             options += [
                 ("propagation", .value("\(propagation)", unless: "rprivate")),
@@ -156,7 +161,9 @@ public struct StackWriter {
             options += [("size", .value(size, unless: 0)), ("mode", .fileMode(mode, unless: 0o1777))]
         case .image(let name): (type, source) = ("image", name)
         }
-        if let source, type != "image", Element.map(options) == nil, !(source + mount.target).contains(":") {
+        // The short syntax asks to create the source of a writable bind.
+        let isShort = type == "bind" ? isCreated || mount.readOnly : type != "image"
+        if let source, isShort, Element.map(options) == nil, !(source + mount.target).contains(":") {
             return .value("\(source):\(mount.target)" + (mount.readOnly ? ":ro" : ""))
         }
         return .map([

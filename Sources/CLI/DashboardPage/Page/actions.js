@@ -12,13 +12,14 @@ function dialog(title, className, ...children) {
 }
 
 // `inputs` are [label, element] pairs, whose values `cost`, `same` and `wish` get by name. Instead of `cost`,
-// `asksCost` fetches the text; nothing is sent before it is shown.
-function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful}) {
+// `asksCost` fetches the text; nothing is sent before it is shown. `outcome` turns the answer into a notice and its mood.
+function act({title, verb, path, same, inputs = [], cost, asksCost, wish = values => values, waiting, done, isHarmful, seconds,
+  outcome = warnings => [warnings.join("\n"), "busy"]}) {
   const costs = element("p", {className: "cost", role: "status"}), line = commandLine();
   const problem = element("p", {role: "alert"});
-  const submit = element("button", {className: isHarmful ? "harmful" : "primary"}, verb);
+  const submit = element("button", {className: isHarmful ? "harmful" : "primary"}, verb), cancel = button("Cancel", () => node.close());
   const form = element("form", {}, ...inputs.map(([label, input]) => element("label", {}, label, input)), costs, line,
-    problem, box("controls", button("Cancel", () => node.close()), submit));
+    problem, box("controls", cancel, submit));
   const values = () => Object.fromEntries(inputs.map(([, input]) => [input.name, input.value]));
   const tell = (text, mood) => { put(problem, text); problem.className = mood; };
   form.oninput = () => {
@@ -30,10 +31,12 @@ function act({title, verb, path, same, inputs = [], cost, asksCost, wish = value
     // Disabling the button would drop the keyboard focus.
     if (submit.ariaBusy === "true") return;
     submit.ariaBusy = "true";
+    // Closing the dialog does not take the request back.
+    put(cancel, "Close");
     const patience = setTimeout(
       () => tell(waiting?.(values()) ?? "The managers have not answered yet.", ""), silentMilliseconds);
     try {
-      say((await (await post(path, wish(values()))).json()).join("\n"), "busy");
+      say(...outcome(await (await post(path, wish(values()), undefined, seconds)).json()));
       node.close();
       done?.();
     } catch (error) {

@@ -15,6 +15,8 @@ function element(name, properties, ...children) {
 
 const box = (className, ...children) => element("div", {className}, ...children);
 const button = (text, onclick, className = "") => element("button", {type: "button", className, onclick}, text);
+// Screen readers get the row's subject too.
+const rowButton = (text, subject, onclick) => Object.assign(button(text, onclick), {ariaLabel: `${text} ${subject}`});
 const link = (text, href, className = "") => element("a", {href, className}, text);
 const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
 
@@ -90,8 +92,8 @@ function facts() {
     pair => box("", element("dt", {}, pair[0]), element("dd")), (node, pair) => put(node.lastChild, pair[1]))});
 }
 
-// The first list has the hues that differ most. Red is missing, because it means trouble.
-const hueLists = [[255, 155, 80, 315], [200, 285, 120, 350, 55, 228]], huesByName = new Map();
+// The first list has the hues that differ most. Red and green are missing, because they tell the state.
+const hueLists = [[255, 210, 80, 315], [285, 350, 55, 232]], huesByName = new Map();
 
 // A name's hue follows from its hash, unless another name has that one.
 function hueOf(name) {

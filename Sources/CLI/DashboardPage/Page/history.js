@@ -1,7 +1,7 @@
-// The list of stacks, and a stack's source, deployment, previews, history and activity.
-/* global act, address, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
-   isTroubled, mayDeploy, put, read, repeat, section, stackAddress, table */
-/* exported stacksView, stackStory */
+// The list of stacks, and a stack's source, deployments, previews, revisions and activity.
+/* global act, box, button, clock, command, count, deployLink, element, facts, field, heading, link, longField,
+   isTroubled, mayDeploy, problemMood, put, read, repeat, rowButton, section, serviceMood, stackAddress, table */
+/* exported stacksView, sourcePart, deploymentsTab, historyTab, removeStack */
 "use strict";
 const storySeconds = 5;
 
@@ -11,11 +11,12 @@ const commitText = run => run && `${shortCommit(run.Commit)} ${run.Subject}`;
 // Anybody can write any name into a commit, so the user who pushed it is named too.
 const authorText = (committer, user) => !committer ? user : !user || user === "git" ? committer : `${committer} (${user})`;
 const sourceText = source => source && (source.PreviewOf ? `preview of ${source.PreviewOf}` : source.URL ?? "git push");
-const sourceMood = source => `state ${sourceMoods[source.State] ?? "busy"}`;
+const sourceMood = source =>
+  `state ${source.State === "deployed" && problemMood("stack", source.Stack) || sourceMoods[source.State] || "busy"}`;
 const stackColumn = {title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack};
 const sourceColumns = [
-  longField("Branch", "Branch"), {title: "Commit", isLong: true, text: row => commitText(row.Deployed)},
-  {title: "Author", isLong: true, text: row => row.Deployed?.Author},
+  longField("Branch", "Branch"), {title: "Commit", isLong: true, text: row => commitText(row.Restored ?? row.Deployed)},
+  {title: "Author", isLong: true, text: row => (row.Restored ?? row.Deployed)?.Author},
   {title: "State", text: row => row.State, mood: row => row.State && sourceMood(row)},
 ];
 const breaking = texts => texts.flatMap((text, index) => index ? [element("br"), text] : [text]);
@@ -30,16 +31,18 @@ function stacksView(closed) {
   const problem = element("p", {className: "bad"});
   const list = table([
     stackColumn,
-    {title: "Services", mood: row => `state ${row.troubled ? "bad" : row.services ? "good" : "past"}`,
-      text: row => count(row.services, "service") + (row.troubled ? `, ${row.troubled} in trouble` : "")},
+    {title: "Services", mood: row => `state ${problemMood("stack", row.Stack) ?? row.mood}`,
+      text: row => count(row.services, "service") + (row.troubled ? `, ${row.troubled} in trouble` : "")
+        + (inMaintenance.includes(row.Stack) ? ", in maintenance" : "")},
     {title: "Source", isLong: true, text: row => row.Kind && sourceText(row)}, ...sourceColumns,
   ], "There are no stacks.", row => row.Stack);
-  let services = [], sources = [];
+  let services = [], sources = [], inMaintenance = [];
   function show() {
     const names = new Set([...services, ...sources].map(row => row.Stack).filter(Boolean));
     list.show([...names].sort().map(Stack => {
       const own = services.filter(row => row.Stack === Stack);
-      return {...sources.find(row => row.Stack === Stack), Stack, services: own.length, troubled: own.filter(isTroubled).length};
+      const mood = inMaintenance.includes(Stack) || own.some(row => serviceMood(row) === "busy") ? "busy" : own.length ? "good" : "past";
+      return {...sources.find(row => row.Stack === Stack), Stack, mood, services: own.length, troubled: own.filter(isTroubled).length};
     }));
   }
   repeat(storySeconds, closed, () => read("sources").then(found => {
@@ -50,7 +53,7 @@ function stacksView(closed) {
   return {
     parts: [heading("Stacks", ...deployLink()), list, problem],
     show(cluster) {
-      services = cluster.services;
+      ({services, inMaintenance} = cluster);
       show();
     },
   };
@@ -110,8 +113,11 @@ const retryDeployment = ({Stack, ID, RollsBack}, done) => act({
 
 const stepMoods = {done: "good", failed: "bad", running: "busy"};
 const shownSeconds = milliseconds => `${(milliseconds / 1000).toFixed(1)} s`;
+const phaseMoods = {succeeded: "good", failed: "bad"};
+const tookText = ({CreatedAt, EndedAt}) => EndedAt && shownSeconds(new Date(EndedAt) - new Date(CreatedAt));
+const deployedCommit = ({Commit, CommitSubject}) => commitText(Commit && {Commit, Subject: CommitSubject});
 
-// The running or last deployment. Its steps and log are folded away once it has succeeded.
+// One deployment. Its steps and log are folded away once it has succeeded.
 function deploymentPart(name, refresh) {
   let shown = null;
   const about = facts(), warnings = element("p", {className: "cost busy"}), error = element("p", {className: "cost bad"});
@@ -125,18 +131,18 @@ function deploymentPart(name, refresh) {
   const details = element("details", {}, element("summary", {}, mayDeploy(name) ? "Steps and log" : "Steps"), steps, log);
   const stop = button("Stop deploying", () => cancelDeployment(shown, refresh));
   const retry = button("Retry", () => retryDeployment(shown, refresh));
-  const part = section("Deployment", mayDeploy(name) ? [stop, retry] : [], box("story", about, warnings, error), details);
-  return Object.assign(part, {hidden: true, show({deployment, deploymentState, source}) {
+  const part = section("Deployment", mayDeploy(name) ? [stop, retry] : [], box("card story", about, warnings, error), details);
+  return Object.assign(part, {hidden: true, tabIndex: -1, show(deployment) {
     part.hidden = !deployment;
     if (!deployment) return;
-    const {ID, Commit, CommitSubject, CreatedAt, EndedAt, Phase, Message = ""} = deployment;
+    const {ID, CreatedAt, EndedAt, Phase, Message = ""} = deployment;
     if (ID !== shown?.ID) details.open = Phase !== "succeeded";
     [shown, stop.hidden, retry.hidden] = [deployment, Boolean(EndedAt), !deployment.CanRetry];
-    about.show([["State", deploymentState], ["Commit", commitText(Commit && {Commit, Subject: CommitSubject})],
-      ["Author", authorText(deployment.CommitAuthor, deployment.Author)], ["Started", clock(CreatedAt)],
-      ["Took", EndedAt && shownSeconds(new Date(EndedAt) - new Date(CreatedAt))]]);
+    about.show([["State", deployment.state], ["Commit", deployedCommit(deployment)],
+      ["Author", authorText(deployment.CommitAuthor, deployment.Author)], ["Started", clock(CreatedAt)], ["Took", tookText(deployment)]]);
+    about.querySelector("dd").className = `state ${phaseMoods[Phase] ?? "busy"}`;
     put(warnings, (deployment.Warnings ?? []).join("\n"));
-    put(error, source?.Why?.includes(Message) ? "" : Message);
+    put(error, Message);
     steps.show(deployment.Steps.map((step, index) => ({...step, index}))
       .sort((a, b) => (a.Began ?? Number.MAX_SAFE_INTEGER) - (b.Began ?? Number.MAX_SAFE_INTEGER)));
     const isAtEnd = log.scrollTop + log.clientHeight >= log.scrollHeight - 1;
@@ -151,61 +157,80 @@ const activityTable = () => table([
     [element("span", {className: row.Refusal ? "bad" : ""}, row.Summary), ...foldedDigests(row.Digests ? [row.Digests] : [])]},
 ], "");
 
-// The parts of a stack's view that tell where it comes from: `controls` for its heading, `above` and `below` its services.
-function stackStory(closed, name) {
-  let story = null, services = 0;
-  const about = facts(), why = element("p", {className: "cost"}), problem = element("p", {className: "bad"});
-  const drift = element("p", {className: "cost busy"}), sites = element("p", {className: "sites"});
+// The stack's git source with its state and its actions. It is hidden for other stacks.
+function sourcePart(stack) {
+  const about = facts(), why = element("p", {className: "cost"}), drift = element("p", {className: "cost busy"});
+  const [approve, retry, follow] = [["Approve", approveCommit], ["Deploy again", retryCommit], ["", toggleFollowing]]
+    .map(([title, action]) => button(title, () => action(stack.name, stack.story.source, stack.refresh)));
+  const part = section("Source", mayDeploy(stack.name) ? [approve, retry, follow] : [], box("card story", about, why, drift));
+  return Object.assign(part, {hidden: true, show({source, drift: changes}) {
+    part.hidden = !source;
+    if (!source) return;
+    const run = source.Restored ?? source.Deployed;
+    // The state is that of the attempt, if there is one, and must not be taken for that of the commit that runs.
+    const attempt = source.Attempt && [attemptTitles[source.State] ?? "Next commit", commitText(source.Attempt)];
+    about.show([["From", sourceText(source)], ["Branch", source.Branch], ["Running commit", commitText(run)],
+      ["Author", run?.Author], ["Deployed", run && `${clock(run.Time)} by ${run.By}`], ...attempt ? [attempt] : [],
+      ["State", attempt && source.State in attemptTitles ? "" : source.State]]);
+    put(why, source.State !== "drifted" && source.Why || "");
+    why.className = `cost ${sourceMoods[source.State] ?? "busy"}`;
+    put(drift, changes.length ? ["Changed by hand since this commit:", ...changes].join("\n") : "");
+    put(follow, source.State === "paused" ? "Resume" : "Pause");
+    follow.hidden = !isFollowed(source);
+    retry.hidden = !isFollowed(source) || !["failed", "drifted"].includes(source.State);
+    approve.hidden = !isFollowed(source) || source.State !== "held" || !source.Attempt;
+  }});
+}
+
+function deploymentsTab(stack) {
+  // The ID of the deployment that the user has chosen, if it is not the running or last one.
+  let chosen = null;
+  const choose = id => { chosen = id === stack.story.presentDeployment ? null : id; show(stack); details.focus(); };
+  const details = deploymentPart(stack.name, () => { chosen = null; stack.refresh(); });
+  const list = table([
+    {title: "Started", text: row => clock(row.CreatedAt), mood: () => "name"},
+    {title: "State", isLong: true, text: row => row.state, mood: row => `state ${phaseMoods[row.Phase] ?? "busy"}`},
+    {title: "Commit", isLong: true, text: deployedCommit},
+    {title: "Author", isLong: true, text: row => authorText(row.CommitAuthor, row.Author)}, {title: "Took", text: tookText},
+    {title: "", parts: row => [row.isShown ? element("span", {className: "faint"}, "shown")
+      : rowButton("Show", `the deployment of ${clock(row.CreatedAt)}`, () => choose(row.ID))]},
+  ], "No deployment is recorded. Docker's client leaves no record.");
   const previews = table([stackColumn, ...sourceColumns, {title: "Address", isLong: true, parts: row =>
     breaking(siteLinks(row.Deployed?.Addresses ?? []))},
   ], "", row => row.Stack);
+  const skipped = element("p", {className: "faint"}), previewPart = section("Previews", [], previews, skipped);
+  const listPart = section("Recent deployments", [], list);
+  function show({story}) {
+    listPart.hidden = !story || story.deployments.length === 1;
+    put(skipped, story?.source?.SkippedPreviews.join("\n") ?? "");
+    previewPart.hidden = !story?.previews.length && !skipped.textContent;
+    if (!story) return;
+    const all = story.deployments.map(({view, state}) => ({...view, state}));
+    const shown = all.find(row => row.ID === chosen) ?? all.find(row => row.ID === story.presentDeployment);
+    details.show(shown);
+    list.show(all.map(row => ({...row, isShown: row === shown})));
+    previews.show(story.previews);
+  }
+  return {parts: [details, listPart, previewPart], show};
+}
+
+function historyTab(stack) {
+  const rollBack = number =>
+    rollBackStack(stack.name, stack.story.revisions.find(row => row.number === number), stack.story.source, stack.refresh);
   const revisions = table([
     {title: "Revision", text: row => String(row.number)}, {title: "Since", text: row => clock(row.since)},
     {title: "Author", isLong: true, text: row => authorText(row.committer, row.author)},
     {title: "Commit", isLong: true, text: row => commitText(row.commit && {Commit: row.commit, Subject: row.subject ?? ""})},
     {title: "Changes", isLong: true, parts: revisionChanges},
     {title: "Failed", isLong: true, text: row => row.failed.join(", "), mood: () => "bad"},
-    {title: "", parts: ({number, rollback}) => !mayDeploy(name) || !rollback.length ? [] : [Object.assign(
-      button("Roll back", () => rollBackStack(name, story.revisions.find(row => row.number === number), story.source, refresh)),
-      {ariaLabel: `Roll back to revision ${number}`})]},
+    {title: "", parts: ({number, rollback}) =>
+      mayDeploy(stack.name) && rollback.length ? [rowButton("Roll back", `to revision ${number}`, () => rollBack(number))] : []},
   ], "It has no revisions.", row => row.number);
-  const activity = activityTable(), skipped = element("p", {className: "faint"});
-  const previewPart = section("Previews", [], previews, skipped), activityPart = section("Activity", [], activity);
-  const follow = button("", () => toggleFollowing(name, story.source, refresh));
-  const remove = button("Remove", () => removeStack(name, services, story?.source));
-  const retry = button("Deploy again", () => retryCommit(name, story.source, refresh));
-  const approve = button("Approve", () => approveCommit(name, story.source, refresh));
-  const deployment = deploymentPart(name, refresh);
-  previewPart.hidden = activityPart.hidden = follow.hidden = retry.hidden = approve.hidden = true;
-  async function refresh() {
-    try { story = await read(address("history", {name})); } catch (error) { return put(problem, error.message); }
-    const {source} = story, run = source?.Deployed;
-    put(problem, "");
-    // The state is that of the attempt, if there is one, and must not be taken for that of the commit that runs.
-    const attempt = source?.Attempt && [attemptTitles[source.State] ?? "Next commit", commitText(source.Attempt)];
-    about.show([["Source", sourceText(source)], ["Branch", source?.Branch], ["Running commit", commitText(run)],
-      ["Author", run?.Author], ["Deployed", run && `${clock(run.Time)} by ${run.By}`], ...attempt ? [attempt] : [],
-      ["State", attempt && source.State in attemptTitles ? "" : source?.State]]);
-    const links = siteLinks(story.addresses).flatMap(part => [part, " "]);
-    if (sites.textContent !== links.map(part => part.textContent ?? part).join("")) sites.replaceChildren(...links);
-    put(why, source?.State !== "drifted" && source?.Why || "");
-    why.className = `cost ${sourceMoods[source?.State] ?? "busy"}`;
-    put(drift, story.drift.length ? ["Changed by hand since this commit:", ...story.drift].join("\n") : "");
-    put(follow, source?.State === "paused" ? "Resume" : "Pause");
-    put(skipped, source?.SkippedPreviews.join("\n") ?? "");
-    retry.hidden = !isFollowed(source) || !["failed", "drifted"].includes(source.State);
-    approve.hidden = !isFollowed(source) || source.State !== "held" || !source.Attempt;
-    deployment.show(story);
-    previews.show(story.previews);
+  const activity = activityTable(), activityPart = section("Activity", [], activity);
+  return {parts: [section("Revisions", [], revisions), activityPart], show({story}) {
+    activityPart.hidden = !story?.activity.length;
+    if (!story) return;
     revisions.show(story.revisions);
     activity.show(story.activity);
-    [follow.hidden, previewPart.hidden, activityPart.hidden] =
-      [!isFollowed(source), !story.previews.length && !skipped.textContent, !story.activity.length];
-  }
-  repeat(storySeconds, closed, refresh);
-  return {
-    controls: mayDeploy(name) ? [approve, retry, follow, remove] : [], above: box("story", sites, about, why, drift, problem),
-    below: [deployment, previewPart, section("History", [], revisions), activityPart],
-    show(number) { [services, remove.hidden] = [number, !number]; },
-  };
+  }};
 }

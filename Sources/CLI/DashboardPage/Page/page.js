@@ -1,7 +1,8 @@
 // Opens the view that the address names, and keeps it up to date.
 //
 // A view has `parts`, its elements, and optionally `show(cluster, row)`, which gets each new state of the cluster and
-// the row of its service or node. Its streams and timers end with the signal that it is created with.
+// the row of its service or node. Its streams and timers end with the signal that it is created with. A view with tabs
+// has `turnTo(tab)`, and stays open while only the tab changes.
 "use strict";
 const lookMilliseconds = 2000, soonMilliseconds = 1000, pastMilliseconds = 3600000;
 
@@ -52,10 +53,11 @@ function create([kind, id, task], row, closed) {
 // Opens another view if the address has changed or its subject has come or gone, and shows the cluster in it.
 async function show() {
   const words = place(), row = rowOf(words);
-  if (view?.hash !== location.hash || view.hasRow !== Boolean(row)) {
+  const subject = JSON.stringify(words[0] === "stacks" ? words.slice(0, 2) : words);
+  if (view?.subject !== subject || view.hasRow !== Boolean(row)) {
     const end = new AbortController(), isFirst = !view;
     view?.end.abort();
-    view = {...create(words, row, end.signal), end, hash: location.hash, hasRow: Boolean(row)};
+    view = {...create(words, row, end.signal), end, subject, hasRow: Boolean(row)};
     get("view").replaceChildren(...view.parts);
     const current = `#/${words[0] === "deploy" ? "stacks" : words[0]}`, title = get("view").querySelector("h1");
     for (const item of get("pages").children) item.ariaCurrent = item.hash === current ? "page" : null;
@@ -63,6 +65,8 @@ async function show() {
     if (!isFirst) title.focus({preventScroll: true});
     scrollTo(0, 0);
   }
+  if (view.hash !== location.hash) view.turnTo?.(words[2]);
+  view.hash = location.hash;
   await view.show?.(cluster, row);
 }
 

@@ -7,7 +7,8 @@ const roles = {Leader: "Leader", Reachable: "Manager", Unreachable: "Manager, un
 const roleOf = node => roles[node.ManagerStatus] || node.ManagerStatus || "Worker";
 const taskAddress = task => `#/services/${task.service}/${task.id}`;
 const taskMoods = {running: "", complete: "past", failed: "bad", rejected: "bad", orphaned: "bad", unhealthy: "bad", restarting: "bad"};
-const moodOf = task => taskMoods[task.state] ?? (task.error ? "bad" : "busy");
+const moodOf = task => task.state === "running" && problemMood("tasks", task.service)
+  || (taskMoods[task.state] ?? (task.error ? "bad" : "busy"));
 
 // A bar whose `show` takes a text such as "42.00%".
 function meter(title) {
@@ -19,7 +20,7 @@ function meter(title) {
 }
 
 function showBox(node, task, isNamed) {
-  const shown = [task.state, task.error, task.message, task.image, isNamed].join();
+  const shown = [task.state, task.error, task.message, task.image, moodOf(task), isNamed].join();
   if (node.shown === shown) return;
   node.shown = shown;
   node.className = `task ${moodOf(task)}`;

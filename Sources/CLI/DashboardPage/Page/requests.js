@@ -24,8 +24,10 @@ async function ask(path, options = {}, seconds = answerSeconds) {
   return answer;
 }
 
-const read = async (path, seconds) => (await ask(path, {}, seconds)).json();
-const post = (path, wish, signal) => ask(path, {method: "POST", body: JSON.stringify(wish), signal}, changeSeconds);
+// `closed` ends a slow request early, which frees one of the browser's six connections.
+const read = async (path, seconds, closed) =>
+  (await ask(path, {signal: closed && AbortSignal.any([closed, AbortSignal.timeout(seconds * 1000)])}, seconds)).json();
+const post = (path, wish, signal, seconds = changeSeconds) => ask(path, {method: "POST", body: JSON.stringify(wish), signal}, seconds);
 
 // Yields the complete lines of each chunk of an answer.
 async function* linesOf(answer) {

@@ -5,15 +5,36 @@ const earlierTasks = 50;
 const isUpdating = service => ["updating", "rollback_started"].includes(service.UpdateState);
 const isPaused = service => ["paused", "rollback_paused"].includes(service.UpdateState);
 const isJob = service => service.Mode.endsWith("job");
-const isTroubled = service => service.Short || service.AtRisk || isPaused(service);
+const isTroubled = service => Boolean(problemMood("service", service.Name));
+const serviceMood = service => problemMood("service", service.Name) ?? (isUpdating(service) || service.Short ? "busy" : "good");
 const stackAddress = name => `#/stacks/${encodeURIComponent(name)}`;
 const stateOf = task => task.CurrentState.split(" ")[0];
+
+// With these problems, running tasks do not do their work either.
+const uselessKinds = ["route-failing", "host-unserved", "crash-loop"];
+
+function moodsOf({troubles, services}) {
+  const moods = new Map(), stacks = new Map(services.map(row => [row.Name, row.Stack]));
+  // Daemons before 0.6.0 have no list of problems.
+  const problems = troubles.flatMap(({problem, services, isFailure}) => problem ? [problem, ...problem.Consequences]
+    : [{Services: services, Severity: isFailure ? "failure" : "warning"}]);
+  for (const {Kind, ObjectID, Stack, Services, Severity} of problems) {
+    const keys = [...Stack ? [`stack/${Stack}`] : [], ...uselessKinds.includes(Kind) ? [`tasks/${ObjectID}`] : [],
+      ...Services.flatMap(name => [`service/${name}`, `stack/${stacks.get(name)}`])];
+    for (const key of keys) if (moods.get(key) !== "bad") moods.set(key, Severity === "failure" ? "bad" : "busy");
+  }
+  return moods;
+}
+
+// The colour that problems give to a "stack" or "service" by its name, or to the "tasks" of a service by its ID.
+const problemMood = (kind, name) => cluster ? (cluster.moods ??= moodsOf(cluster)).get(`${kind}/${name}`) : undefined;
 
 const serviceTable = (empty, showsStack) => table([
   ...showsStack ? [{title: "Stack", text: row => row.Stack, href: row => stackAddress(row.Stack), stack: row => row.Stack}] : [],
   {title: "Service", isLong: true, text: row => row.Name, href: row => `#/services/${row.ID}`, mood: () => "name"},
-  {title: "Tasks", isLong: true, mood: row => `state ${isPaused(row) ? "bad" : isUpdating(row) ? "busy" : row.Short ? "bad" : "good"}`,
-    text: row => row.Replicas + (isPaused(row) ? isJob(row) ? ", failed" : ", update paused" : isUpdating(row) ? ", updating" : "")},
+  {title: "Tasks", isLong: true, mood: row => `state ${serviceMood(row)}`,
+    text: row => row.Replicas + (isPaused(row) ? isJob(row) ? ", failed" : ", update paused" : isUpdating(row) ? ", updating"
+      : isTroubled(row) ? ", in trouble" : "")},
   longField("Image", "Image"), field("CPU", "CPUPerc"), field("Memory", "Memory"), field("Network/s", "NetRate"),
   {title: "Ports", text: row => row.Ports?.replaceAll(",", "\n")},
 ], empty);
@@ -54,7 +75,8 @@ const taskTable = (service, empty) => table([
     mood: () => "name"},
   field("Node", "Node"),
   {title: "State", isLong: true, text: row => row.CurrentState, mood: row => `state ${row.Error ? "bad"
-    : stateOf(row) === "Running" ? "good" : ["Shutdown", "Complete"].includes(stateOf(row)) ? "past" : "busy"}`},
+    : stateOf(row) === "Running" ? problemMood("tasks", service.ID) ?? "good"
+      : ["Shutdown", "Complete"].includes(stateOf(row)) ? "past" : "busy"}`},
   {title: "Image", isLong: true, text: row => row.Image, mood: row => row.Outdated ? "past" : ""},
   {title: "Message", isLong: true, text: row => row.Error || row.Note, mood: row => row.Error ? "bad" : "busy"},
   {title: "", parts: row => stateOf(row) === "Running" && mayDeploy(service.Stack)

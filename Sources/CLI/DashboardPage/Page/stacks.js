@@ -1,23 +1,8 @@
-// The views of a stack, and the editor that deploys one after showing the difference.
+// The editor that deploys a stack after showing the difference.
 "use strict";
 const exampleStack = "services:\n  web:\n    image: nginx\n    ports: [\"8080:80\"]\n    deploy:\n      replicas: 2";
 
 const deployLink = () => onlyIf(deploysAny(), () => link("Deploy a stack", "#/deploy", "button primary"));
-
-function stackView(closed, name) {
-  const trouble = troubles(), list = serviceTable("This stack has no services."), story = stackStory(closed, name);
-  const edit = onlyIf(mayDeploy(name), () => link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary"));
-  return {
-    parts: [heading(name, ...story.controls, ...edit), story.above, trouble, section("Services", [], list), ...story.below,
-      curves({stack: name}, closed), ...onlyIf(mayDeploy(name), () => logs({stack: name}, name, closed))],
-    show(cluster) {
-      const services = cluster.services.filter(row => row.Stack === name), names = new Set(services.map(row => row.Name));
-      list.show(services);
-      story.show(services.length);
-      trouble.show(cluster.troubles.filter(item => item.services.some(service => names.has(service))));
-    },
-  };
-}
 
 const differenceMoods = {"+": "good", "-": "bad", "~": "busy"};
 const differenceLine = text => box(differenceMoods[text.trimStart()[0]] ?? "", text || " ");

@@ -31,6 +31,8 @@ package struct EngineClient: Sendable {
     package var replaces: String?
     /// The ID of another manager, to which the daemon forwards builds, and pushes and inspections of images.
     package var node: String?
+    /// Receives the progress and the warnings of the work that is done through this client.
+    package var output = CommandOutput.standard
 
     package enum Endpoint: Sendable {
         case socket(String)

@@ -1,6 +1,7 @@
 package import ArgumentParser
 import ClusterModel
 import FoundationEssentials
+import StackClient
 package import SwarmClient
 
 /// A command that talks to the daemon.

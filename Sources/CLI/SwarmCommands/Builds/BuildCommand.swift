@@ -5,6 +5,7 @@ import Dockerfile
 import FoundationEssentials
 import Glibc
 import Primitives
+import StackClient
 import SwarmClient
 
 struct BuildCommand: EngineCommand {
@@ -46,14 +47,12 @@ struct BuildCommand: EngineCommand {
     @Flag(help: .hidden) var rm = false
     @Flag(help: .hidden) var forceRm = false
     @Option(help: .hidden) var builder: String?
-    @Option(help: .hidden) var allow: [String] = []
     @Option(help: .hidden) var attest: [String] = []
     @Argument(help: "Folder, Git repository, URL, or - for standard input") var context: String
 
     func validate() throws {
         let refused: [(String, Bool, String)] = [
             ("builder", builder != nil, "the image is built on the node of the daemon: choose that with --host"),
-            ("allow", !allow.isEmpty, "RUN commands have the same privileges as containers"),
             ("attest", !attest.isEmpty, "attestations are not created"),
         ]
         if let (name, _, advice) = refused.first(where: \.1) {
@@ -87,7 +86,7 @@ struct BuildCommand: EngineCommand {
             _ = try? await engine.send("DELETE", ["images", id])
         }
         if pushes {
-            for name in job.options.names { try await ImagePush.push(name, engine, credentials, isQuiet: quiet) }
+            for name in job.options.names { try await engine.push(name, credentials.choice, isQuiet: quiet) }
         }
         if let metadataFile { try await BuildMetadata.write(id, job.options.names, to: metadataFile, engine) }
         if quiet, !outputs.contains(where: \.takesStandardOutput) { Console.line(id) }
@@ -135,7 +134,7 @@ struct BuildCommand: EngineCommand {
         let caches = [options.cacheTargets, options.cacheSources].map { $0.compactMap(\.reference) }
         for image in ([options.names] + caches).first(where: { !$0.isEmpty }) ?? [] {
             let registry = RegistryAccount.registry(of: image)
-            job.accounts[registry] = try credentials.account(for: image, environment: environment)
+            job.accounts[registry] = try credentials.choice.account(for: image, environment: environment)
         }
     }
 
@@ -197,28 +196,4 @@ struct BuildCommand: EngineCommand {
     }
 }
 
-extension ImagePush {
-    /// Pushes an image, and prints the progress to standard error.
-    static func push(
-        _ image: String, _ engine: EngineClient, _ credentials: CredentialOptions, isQuiet: Bool
-    ) async throws {
-        let (repository, tag) = ImageList.split(image)
-        let body = try await engine.stream(
-            "POST", ["images", repository, "push"], [("tag", tag == "<none>" ? "latest" : tag)],
-            headers: try credentials.headers(for: image))
-        try await ProgressLines.print(body, isQuiet: isQuiet, toError: true)
-    }
-
-    /// Pushes an image without a registry in its name to the cluster, even if the user is logged in to Docker Hub.
-    static func pushToCluster(_ image: String, _ engine: EngineClient) async throws {
-        let (repository, tag) = ImageList.split(image)
-        let query = [("tag", tag == "<none>" ? "latest" : tag), ("registry", "cluster")]
-        let body = try await engine.stream("POST", ["images", repository, "push"], query)
-        do { try await ProgressLines.print(body, isQuiet: true, toError: true) } catch let failure as CommandFailure
-            where failure.cause == .imageOnOneManager
-        {
-            // Tasks can still pull it from this node.
-            Console.warning(failure.message)
-        }
-    }
-}
+extension BuildView.Mode: ExpressibleByArgument {}

@@ -4,13 +4,15 @@ import Compose
 import DockerSchema
 import Dockerfile
 import FoundationEssentials
+import StackClient
 import SwarmClient
 
 /// The inputs of a build other than the Dockerfile.
 struct BuildContentOptions: ParsableArguments {
     @Option(help: "Set a build argument (ARG): NAME=VALUE, or NAME for its value in the environment; repeatable")
     var buildArg: [String] = []
-    @Option(help: "Additional context: NAME=FOLDER, NAME=docker-image://IMAGE or NAME=REPOSITORY; repeatable")
+    @Option(
+        help: "Additional context: NAME= and a folder, URL, docker-image://IMAGE or oci-layout://FOLDER; repeatable")
     var buildContext: [String] = []
     @Option(help: "Add a label to the image: NAME=VALUE; repeatable") var label: [String] = []
     @Option(help: "Stage to build (default: the last one)") var target: String?
@@ -18,6 +20,8 @@ struct BuildContentOptions: ParsableArguments {
     @Option(help: "Network of RUN commands: default, none or host", completion: .list(["default", "none", "host"]))
     var network = "default"
     @Flag(help: "Do not use the build cache") var noCache = false
+    @Option(help: "Do not use the build cache for this stage; repeatable") var noCacheFilter: [String] = []
+    @Option(help: "Grant security.insecure, so that RUN --security=insecure is privileged") var allow: [String] = []
     @Flag(help: "Always pull the images in FROM, even if the node has them") var pull = false
     @Option(help: "Reuse layers of an image or of a cache in a registry: NAME or type=registry,ref=NAME; repeatable")
     var cacheFrom: [String] = []
@@ -45,6 +49,11 @@ struct BuildContentOptions: ParsableArguments {
         options.target = target ?? ""
         options.platform = platform ?? ""
         options.ignoresCache = noCache
+        options.uncachedStages = noCacheFilter.flatMap { $0.split(separator: ",").map(String.init) }
+        if let unknown = allow.first(where: { $0 != "security.insecure" }) {
+            throw CommandFailure("--allow \(unknown): only security.insecure is known; for a network, use --network")
+        }
+        options.allowsInsecure = !allow.isEmpty
         options.pulls = pull
         for text in cacheFrom { options.cacheSources += try CacheLocation.read(text) }
         for text in cacheTo { options.cacheTargets += try CacheLocation.read(text, isTarget: true) }

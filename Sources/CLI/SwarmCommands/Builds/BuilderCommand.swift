@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import StackClient
 import SwarmClient
 
 struct BuilderCommand: AsyncParsableCommand {

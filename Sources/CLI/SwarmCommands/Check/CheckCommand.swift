@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import HostCheck
+import StackClient
 import SwarmClient
 
 /// Needs no daemon, so that it also works before one is installed.

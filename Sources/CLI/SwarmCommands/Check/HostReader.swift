@@ -4,6 +4,7 @@ import HostCheck
 import LinuxSystem
 import NIOSSL
 import Primitives
+import StackClient
 import SwarmClient
 
 /// Collects the readings of this host. Unreadable values count as healthy, so that a non-root user still gets the other

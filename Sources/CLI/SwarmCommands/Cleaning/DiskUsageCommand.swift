@@ -18,7 +18,7 @@ struct DiskUsageCommand: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        let usage = try await engine.get(["system", "df"], as: Docker.DiskUsage.self)
+        let usage = try await engine.get(["system", "df"], [("prunable", "1")], as: Docker.DiskUsage.self)
         if verbose { return try DiskUsageDetails(usage).print() }
         try Listing(
             columns: [
@@ -47,10 +47,15 @@ struct DiskUsageCommand: EngineCommand {
         let usedCache = cache.filter(\.InUse)
         func size(_ list: [Docker.BuildCacheRecord]) -> Int64 { list.reduce(0) { $0 + $1.Size } }
         let total = usage.LayersSize ?? 0
+        // Daemons before 0.7.0 do not say what the cluster still needs.
+        let freeImages: Int64 = usage.PrunableImagesSize ?? (usedImages.isEmpty ? total : max(0, total - needed))
+        let unusedVolumes: Int64 = size(volumes) - size(usedVolumes)
         return [
-            row("Images", images.count, usedImages.count, total, usedImages.isEmpty ? total : max(0, total - needed)),
+            row("Images", images.count, usedImages.count, total, freeImages),
             row("Containers", containers.count, active.count, size(containers), size(containers) - size(active)),
-            row("Local Volumes", volumes.count, usedVolumes.count, size(volumes), size(volumes) - size(usedVolumes)),
+            row(
+                "Local Volumes", volumes.count, usedVolumes.count, size(volumes),
+                usage.PrunableVolumesSize ?? unusedVolumes),
             row("Build Cache", cache.count, usedCache.count, size(cache), size(cache) - size(usedCache)),
             row("Logs", logs.count, activeLogs.count, logSize(logs), logSize(logs) - logSize(activeLogs)),
         ]

@@ -24,7 +24,7 @@ struct DiskUsageDetails {
 
     private var images: Listing {
         let rows = (usage.Images ?? []).map { image in
-            let (repository, tag) = ImageList.split(image.RepoTags.first ?? "<none>:<none>")
+            let (repository, tag) = ImageText.split(image.RepoTags.first ?? "<none>:<none>")
             let shared = max(0, image.SharedSize)
             return [
                 "Repository": repository, "Tag": tag, "ID": image.Id.replacing("sha256:", with: "").shortID(false),

@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Glibc
+import StackClient
 import SwarmClient
 
 /// `swarmctl ca`: shows the root certificate, and replaces it.

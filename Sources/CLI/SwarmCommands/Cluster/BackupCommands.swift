@@ -6,6 +6,7 @@ import Glibc
 import LinuxSystem
 import NIOCore
 import NIOHTTP1
+import StackClient
 import SwarmClient
 
 struct BackupCommand: EngineCommand {
@@ -81,22 +82,50 @@ struct RestoreCommand: EngineCommand {
             hour. Their containers keep running. The tasks of the old managers start elsewhere: if one of these machines still runs, \
             stop its containers first, with `systemctl stop swarm-cgroup`. The backup's key is asked for, or read from standard input.
 
+            With --kit, all old machines count as lost, and images, volumes and created folders come back too. Data whose \
+            services do not fit this node follows when a fitting one joins. After an interruption, run the command again.
+
             EXAMPLES
+              swarmctl restore --kit shop.kit
+              swarmctl restore --kit shop.kit --drill --at yesterday
               swarmctl restore cluster.backup
               swarmctl restore --key-file backup.key --advertise-addr 192.0.2.10 FILE
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Argument(help: "File written by `swarmctl backup`") var file: String
+    @Argument(help: "File written by `swarmctl backup`") var file: String?
     @Option(help: "Read the key from this file") var keyFile: String?
-    @Flag(help: "Restore even if managers of the old cluster are still running") var force = false
+    @Flag(help: "Restore even if managers of the old cluster are still running; with --kit, despite all checks")
+    var force = false
     @Option(help: "Address at which other nodes reach this one: ADDRESS|INTERFACE[:PORT]") var advertiseAddr: String?
     @Option(help: "Address to listen on (default: 0.0.0.0:2377)") var listenAddr: String?
     @Option(help: "Address for traffic between containers (default: the advertised one)") var dataPathAddr: String?
+    @OptionGroup(title: "Recovery kit") var recovery: KitRestoreOptions
+
+    func validate() throws {
+        if file == nil, recovery.kit == nil { throw ValidationError("Missing expected argument '<file>', or --kit") }
+        if recovery.kit != nil, file != nil || keyFile != nil {
+            throw ValidationError("--kit goes with neither a backup's file nor --key-file")
+        }
+    }
 
     func run(_ engine: EngineClient) async throws {
-        let body = try Upload.body(of: file)
-        guard try await engine.get(["info"], as: Docker.Info.self).Swarm.LocalNodeState == "inactive" else {
+        if let kit = recovery.kit {
+            var addresses = Docker.RecoveryRequest()
+            (addresses.AdvertiseAddr, addresses.ListenAddr, addresses.DataPathAddr) = (
+                advertiseAddr, listenAddr, dataPathAddr
+            )
+            return try await recovery.run(kit, addresses: addresses, force: force, engine)
+        }
+        let body = try Upload.body(of: file ?? "")
+        if let file,
+            (try? FileManager.default.attributesOfItem(atPath: file))?[.type] as? FileAttributeType == .typeRegular,
+            (try? KitFile(path: file)) != nil
+        {
+            throw CommandFailure("\(file) is a recovery kit: run `swarmctl restore --kit \(file)`")
+        }
+        let info = try await engine.get(["info"], as: Docker.Info.self)
+        guard info.Swarm.LocalNodeState == "inactive" else {
             throw CommandFailure("this node is already part of a swarm: run `swarmctl leave --force` first")
         }
         let key: String
@@ -125,6 +154,12 @@ struct RestoreCommand: EngineCommand {
                 + "have newer data. `swarmctl service ps` names them.")
         Console.line(RestoreCommand.limit)
         if let notice = RestoreCommand.oldContainers(plan) { Console.line(notice) }
+        for former in plan.LostManagers where former.Hostname == info.Name {
+            Console.line(
+                "The former \(former.Hostname) is listed too. Once its volumes are back, remove it: `swarmctl node rm --force \(former.ID)`"
+            )
+        }
+        for warning in plan.Warnings ?? [] { Console.warning(warning) }
     }
 
     static let limit =
@@ -209,7 +244,7 @@ final class RepositoryTarget: BackupTarget {
         let answer = try await engine.answer(
             "POST", ["swarm", "backups", "cluster"], BackupAnswer.query(repository: location), body: .bytes(content))
         let stored = try await engine.decoded(answer, as: Docker.BackupLine.self)
-        name = "snapshot \(BackupAnswer.short(stored.Snapshot ?? "")) in \(stored.Repository ?? "")"
+        name = "snapshot \(BackupText.short(stored.Snapshot ?? "")) in \(stored.Repository ?? "")"
     }
 
     func abandon() {}

@@ -2,6 +2,7 @@ import ArgumentParser
 import Glibc
 import MachineSetup
 import NIOCore
+import StackClient
 import SwarmClient
 
 struct SystemCommand: AsyncParsableCommand {

@@ -52,10 +52,13 @@ package enum DrainNotice {
         }
         func isStaying(_ service: Docker.Service) -> Bool { service.volumeTie(keepers) == .firm }
         let staying = replicated.filter(isStaying)
+        let bound = services.filter {
+            counts[$0.ID] != nil && $0.mayStayWithFolder && !staying.map(\.ID).contains($0.ID)
+        }
         let interrupted = replicated.filter { service in
             let wanted = service.Spec.Mode?.Replicated?.Replicas ?? 1
             return counts[service.ID, default: 0] >= wanted && service.Spec.UpdateConfig?.Order != "start-first"
-                && !isStaying(service)
+                && !isStaying(service) && !service.mayStayWithFolder
         }
         var lines: [String] = []
         if !interrupted.isEmpty {
@@ -72,6 +75,10 @@ package enum DrainNotice {
                     + "Keep the node up until `swarmctl volume ls --cluster` shows them elsewhere; "
                     + "if no node can take one, its task stops")
         }
+        if !bound.isEmpty {
+            lines.append(
+                "stopped until the node takes tasks again, unless another node has their folders: \(names(bound))")
+        }
         if !staying.isEmpty {
             lines.append(
                 "stopped until the node takes tasks again, since they stay with their volumes: \(names(staying)) "
@@ -82,5 +89,18 @@ package enum DrainNotice {
 
     private static func names(_ services: [Docker.Service]) -> String {
         services.map { $0.Spec.Name ?? $0.ID }.sorted().joined(separator: ", ")
+    }
+}
+
+extension Docker.Service {
+    fileprivate var mayStayWithFolder: Bool {
+        guard Spec.Mode?.Replicated != nil, Spec.Labels?[SlotHomes.label] != "false" else { return false }
+        let binds = (Spec.TaskTemplate?.ContainerSpec?.Mounts ?? []).filter { $0.mountType == "bind" }
+        let marked = (Spec.Labels?[ServiceSpec.createdBindsLabel] ?? "").split(separator: ":").map(String.init)
+        return binds.contains { bind in
+            let target = (bind.Target ?? "").plainPath
+            return WrittenStore.mayHoldData(bind.Source ?? "")
+                && (marked.contains(target) || ClusterModel.ContainerSpec(image: "").hasDatabaseFiles(at: target))
+        }
     }
 }

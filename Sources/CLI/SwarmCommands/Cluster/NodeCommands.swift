@@ -9,7 +9,7 @@ struct NodeCommand: AsyncParsableCommand {
         subcommands: [
             NodeList.self, NodeAdd.self, NodeInspect.self, NodeUpdate.self, NodeDrain.self, NodeActivate.self,
             NodePromote.self,
-            NodeDemote.self, NodeRemove.self, NodeTasks.self, NodeRebalance.self,
+            NodeDemote.self, NodeRemove.self, NodeTasks.self, NodeRebalance.self, NodeReboot.self,
         ])
 }
 

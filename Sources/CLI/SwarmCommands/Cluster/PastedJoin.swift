@@ -1,3 +1,4 @@
+import StackClient
 import SwarmClient
 
 /// A join token as users paste it: in quotes, wrapped over lines, or within the command that was printed with it. The

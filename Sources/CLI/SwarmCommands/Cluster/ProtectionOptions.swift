@@ -33,13 +33,3 @@ struct ProtectionOptions: ParsableArguments {
             "this manager does not know --isolate-ingress and --apparmor: upgrade it to 0.5.0 or later")
     }
 }
-
-extension Docker.SwarmSpec {
-    /// A manager before 0.5.0 shows the settings as labels.
-    var shownProtections: ClusterModel.Protections {
-        var labels = Labels ?? [:]
-        guard let stated = Protections else { return ClusterModel.Protections(takenFrom: &labels) }
-        return ClusterModel.Protections(
-            isolatesIngress: stated.IsolateIngress == true, usesAppArmor: stated.AppArmor == true)
-    }
-}

@@ -1,6 +1,7 @@
 import ClusterModel
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 
 /// Says which volumes leave the cluster with a node, and on which data their services continue.

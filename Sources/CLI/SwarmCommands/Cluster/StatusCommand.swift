@@ -1,6 +1,7 @@
 import ArgumentParser
 package import DockerSchema
 import Primitives
+import StackClient
 package import SwarmClient
 
 struct StatusCommand: EngineCommand {
@@ -15,11 +16,16 @@ struct StatusCommand: EngineCommand {
 
             EXAMPLES
               swarmctl status
+              swarmctl status --since 12h
               swarmctl status --json
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Print JSON") var json = false
+    @Option(
+        help: ArgumentHelp("First list the problems and deployments since then: 12h, 7d or RFC 3339", valueName: "time")
+    )
+    var since: String?
     @Flag(help: "Show all advice, also the dismissed") var all = false
     @Option(help: ArgumentHelp("Hide this advice from now on; repeatable", valueName: "id")) var dismiss: [String] = []
     @Option(help: ArgumentHelp("Show this advice again; repeatable", valueName: "id")) var undismiss: [String] = []
@@ -28,8 +34,8 @@ struct StatusCommand: EngineCommand {
     private static let shownAdvice = 3
 
     func validate() throws {
-        guard json || all, !(dismiss + undismiss).isEmpty else { return }
-        throw ValidationError("--dismiss and --undismiss print no list: leave out --json and --all")
+        guard json || all || since != nil, !(dismiss + undismiss).isEmpty else { return }
+        throw ValidationError("--dismiss and --undismiss print no list: leave out --json, --since and --all")
     }
 
     func run(_ engine: EngineClient) async throws {
@@ -40,10 +46,11 @@ struct StatusCommand: EngineCommand {
             }
         }
         guard dismiss.isEmpty, undismiss.isEmpty else { return }
-        let list = try await Self.list(engine)
+        let list = if let since { try await Self.list(since: since, engine) } else { try await Self.list(engine) }
         if json {
             Console.line(try DockerJSON.text(list, pretty: true))
         } else {
+            if since != nil { for line in Self.lines(ofHistoryIn: list, now: LocalTime.now) { Console.row(line) } }
             for line in Self.lines(of: list, now: LocalTime.now, showsAll: all) { Console.row(line) }
         }
         if !list.Problems.isEmpty { throw ExitCode(CommandFailure.Status.notReached.rawValue) }
@@ -71,6 +78,17 @@ struct StatusCommand: EngineCommand {
             }
             lines += problem.Remedies.map { "  \($0.Purpose): \($0.Command)" }
             lines.append("")
+        }
+        if list.Drill == true {
+            let notice = [
+                "DRILL: This cluster rehearses a recovery",
+                "  It makes no backups, runs no schedules, follows no git, orders no certificates and notifies nobody.",
+                "  Its tasks have no way out. To end it, on each node: swarmctl leave --force", "",
+            ]
+            lines.insert(contentsOf: notice, at: 0)
+        }
+        for state in list.Maintenance ?? [] {
+            lines += state.lines(age: Humanize.ago(state.Since, now: now).lowercased()) + [""]
         }
         // The count stays the last line, where scripts look for it.
         lines += Self.lines(of: list.Advice ?? [], showsAll: showsAll)

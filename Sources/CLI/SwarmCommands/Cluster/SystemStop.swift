@@ -7,9 +7,9 @@ struct SystemStop: EngineCommand {
     static let configuration = CommandConfiguration(
         commandName: "stop", abstract: "Stop all containers of this node before a shutdown",
         discussion: """
-            Managers start the node's tasks elsewhere, and new connections go there. Then each container gets its stop signal and \
-            its grace period. No container starts here until swarmd is restarted. The package's systemd service runs this command \
-            at each shutdown.
+            Waits until the tasks without local data are replaced on other nodes, if any has room. Then each container gets its \
+            stop signal and its grace period, applications before the services in their depends_on. No container starts here \
+            until swarmd is restarted. The package's systemd service runs this command at each shutdown.
 
             EXAMPLE: swarmctl system stop && systemctl restart swarmd
             """)

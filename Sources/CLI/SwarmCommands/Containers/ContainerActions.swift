@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import StackClient
 import SwarmClient
 
 /// A command that sends the same request for each container, and prints the names of those that succeeded.

@@ -2,6 +2,7 @@ import ArgumentParser
 import AsyncHTTPClient
 import DockerSchema
 import NIOCore
+import StackClient
 import SwarmClient
 
 /// A container on the command line: its ID, an ID prefix, or its name.

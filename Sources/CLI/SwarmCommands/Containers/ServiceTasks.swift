@@ -14,7 +14,7 @@ extension EngineClient {
         let nodes = (try? await nodeNames()) ?? [:]
         return tasks.filter { $0.Status.State == "running" }
             .sorted { ($0.Slot ?? 0, $0.NodeID ?? "") < ($1.Slot ?? 0, $1.NodeID ?? "") }
-            .map { (TaskListing.place($0), $0.NodeID.map { nodes[$0] ?? $0 } ?? "") }
+            .map { ($0.place, $0.NodeID.map { nodes[$0] ?? $0 } ?? "") }
     }
 
     /// The only running task of the service with this name, unless a container has the name. Otherwise the name itself.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import StackClient
 import SwarmClient
 
 /// The target of a command, which decides whether another manager may serve it. A command that is not named here stays
@@ -22,7 +23,7 @@ enum CommandScope: Hashable {
         StackCommand.self, ServiceCommand.self, NodeCommand.self, SecretCommand.self, ConfigCommand.self,
         GitCommand.self, HTTPCommand.self, UserCommand.self, AuthorityCommand.self, RepositoryCommand.self,
         RegistryList.self, StatusCommand.self, WhoAmICommand.self, AuditCommand.self, NotifyCommand.self,
-        TokenCommand.self, UpdateCommand.self, UnlockKeyCommand.self, BackupCommand.self,
+        TokenCommand.self, UpdateCommand.self, UnlockKeyCommand.self, BackupCommand.self, KitCommand.self,
         VolumeUseCommand.self, VolumeMoveCommand.self,
         VolumeBackupCommand.self, VolumeRestoreCommand.self,
     ]

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import Compose
 import DockerSchema
+import StackClient
 import SwarmClient
 
 /// The single-valued options of a service, shared by `create` and `update`.

@@ -4,6 +4,7 @@ import FoundationEssentials
 import Glibc
 import Primitives
 package import SourceSchema
+import StackClient
 import SwarmClient
 
 struct GitCommand: AsyncParsableCommand {
@@ -66,12 +67,13 @@ struct GitList: EngineCommand {
             why += (why.isEmpty ? "" : "; ") + (count == 1 ? "1 warning" : "\(count) warnings")
             if !warnings.isEmpty { why += ": " + warnings.joined(separator: "; ") }
         }
+        let running = view.Restored ?? view.Deployed
         return [
             "Warnings": String(view.Deployed?.WarningCount ?? 0),
             "Stack": view.Stack, "Kind": view.Kind.rawValue, "URL": view.URL ?? "", "Branch": view.Branch,
-            "Commit": short(view.Deployed?.Commit), "Author": view.Deployed?.Author ?? "",
-            "Subject": view.Deployed?.Subject ?? "", "Attempt": short(view.Attempt?.Commit),
-            "Deployed": view.Deployed.map { Humanize.ago($0.Time, now: now) } ?? "",
+            "Commit": short(running?.Commit), "Author": running?.Author ?? "",
+            "Subject": running?.Subject ?? "", "Attempt": short(view.Attempt?.Commit),
+            "Deployed": running.map { Humanize.ago($0.Time, now: now) } ?? "",
             "Address": view.Deployed?.Addresses.first ?? "", "PreviewOf": view.PreviewOf ?? "",
             "State": view.State.rawValue, "Cause": view.Cause ?? "", "Why": why,
         ]

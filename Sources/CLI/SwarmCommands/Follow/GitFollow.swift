@@ -2,8 +2,8 @@ import ArgumentParser
 import ClusterModel
 import Compose
 import DockerSchema
-import SOPS
 import SourceSchema
+import StackClient
 import SwarmClient
 
 struct GitFollow: EngineCommand {
@@ -72,7 +72,8 @@ struct GitFollow: EngineCommand {
             Console.error("WARNING: each poll sends the token unencrypted: use an https:// URL")
         }
         var change = try SourceChange(given, branch: branch, unset: unset, removedVariables: envRm, over: former)
-        try change.mergePreviewVariables(previewEnv, removing: previewEnvRm)
+        let stored = previewEnv.allSatisfy { $0.contains("=") } ? [:] : try await engine.variables(ofStack: name).values
+        try change.mergePreviewVariables(previewEnv, removing: previewEnvRm, ofStack: stored)
         let answer = try await engine.newer {
             try await engine.send("PUT", ["stacks", name, "source"], [("complete", "1")], change.settings)
         }
@@ -123,25 +124,6 @@ struct GitFollow: EngineCommand {
         }
     }
 
-    private func variablesOfFiles() throws -> [String: String] {
-        let files = try envFile.map { path in
-            do {
-                return ComposeFile(name: path, bytes: try InputFile.bytes(path, limit: ComposeLoader.fileBytes))
-            } catch {
-                throw CommandFailure("cannot read \(path): \(error)")
-            }
-        }
-        if let file = files.first(where: { (try? SOPSFile($0.bytes, name: $0.name)) != nil }) {
-            throw CommandFailure(
-                "\(file.name) is encrypted by SOPS: commit it, or give --env-file <(sops decrypt FILE)")
-        }
-        do {
-            let (variables, warnings) = try ComposeLoader.variables(inEnvironmentFiles: files)
-            warnings.print()
-            return variables
-        } catch { throw CommandFailure("\(error)") }
-    }
-
     /// The settings of the options, without the URL and the branch.
     private func settings() throws -> SourceSettings {
         func text(of path: String) throws -> String {
@@ -159,7 +141,10 @@ struct GitFollow: EngineCommand {
         (settings.PreviewDomain, settings.PreviewLimit) = (previewDomain, previewLimit)
         (settings.KnownHosts, settings.Authorities) = (try knownHosts.map(text), try caFile.map(text))
         settings.PreviewSecrets = previewSecret.isEmpty ? nil : previewSecret
-        var variables = try variablesOfFiles()
+        if tokenStdin, envFile.contains("-") { throw CommandFailure("standard input can be read only once") }
+        let found = try EnvFiles.variables(in: envFile)
+        CommandOutput.standard.warn(of: found.warnings)
+        var variables = found.variables
         for pair in env {
             let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard parts.count == 2, !parts[0].isEmpty else {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import SourceSchema
+import StackClient
 import SwarmClient
 
 /// A setting of a followed stack, by the name that `git follow --unset` takes.
@@ -103,11 +104,15 @@ struct SourceChange {
     }
 
     /// - Parameter pairs: `KEY=VALUE`, or `KEY` for a copy of the stack's own value.
-    mutating func mergePreviewVariables(_ pairs: [String], removing removed: [String]) throws {
+    mutating func mergePreviewVariables(_ pairs: [String], removing removed: [String], ofStack own: [String: String])
+        throws
+    {
         var variables: [String: String] = [:]
         for pair in pairs {
             let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-            guard !parts[0].isEmpty, let value = parts.count == 2 ? parts[1] : settings.Variables?[parts[0]] else {
+            guard !parts[0].isEmpty,
+                let value = parts.count == 2 ? parts[1] : settings.Variables?[parts[0]] ?? own[parts[0]]
+            else {
                 throw CommandFailure(
                     "--preview-env: the stack has no variable \(parts[0].debugDescription) to copy: write KEY=VALUE")
             }

@@ -3,6 +3,8 @@ import ClusterModel
 import Compose
 import DockerSchema
 import Dockerfile
+import StackClient
+import SwarmClient
 
 /// Decides which images of a commit are built. Pure.
 ///

@@ -5,6 +5,7 @@ import Deploying
 import DockerSchema
 import FoundationEssentials
 import SourceSchema
+import StackClient
 import SwarmClient
 
 /// A commit's plan, and the stack that it meets.
@@ -66,14 +67,14 @@ extension CommitDeployment {
         for service in review.plan.services {
             guard let old = review.running.first(where: { $0.Name == service.spec.name }) else { continue }
             for bind in CommitLosses.replacedBinds(of: service, old) where !review.holdsData(bind) {
-                Console.warning(
+                engine.output.warning(
                     "\(bind.place.lineDescription): the repository's file replaces the node's at \(bind.target) of "
                         + "service \(service.spec.name), and is read-only: add :ro, or mount a named volume for data")
             }
         }
         let losses = try await losses(review)
         guard losses.contains(where: holds) else {
-            for loss in losses { Console.warning("deployed although \(loss.summary)") }
+            for loss in losses { engine.output.warning("deployed although \(loss.summary)") }
             return
         }
         let approval =
@@ -102,13 +103,13 @@ extension CommitDeployment {
         do {
             if !job.URL.isEmpty { _ = try await repository.fetch(branch: job.Branch, from: job.URL, depth: 2) }
         } catch let failure as CommandFailure {
-            Console.warning(
+            engine.output.warning(
                 "the commit does not count as empty, because its parent cannot be fetched: \(failure.message)")
         }
         guard await repository.isEmpty(commit.id) else { return false }
         let obstacles = try await losses(review).filter(holds)
         for loss in obstacles {
-            Console.warning("the empty commit deploys nothing, because \(loss.summary): \(loss.detail)")
+            engine.output.warning("the empty commit deploys nothing, because \(loss.summary): \(loss.detail)")
         }
         return obstacles.isEmpty
     }
@@ -131,7 +132,7 @@ extension CommitDeployment {
             to: Set(tagged.map(\.spec.task.container.image)).sorted().map {
                 ImageLookup.Question(image: $0, headers: [], service: serviceName(running: $0, in: review))
             })
-        if let warning = ImageLookup.warning(of: answers) { Console.warning(warning) }
+        if let warning = ImageLookup.warning(of: answers) { engine.output.warning(warning) }
         return tagged.allSatisfy { service in
             guard case .found(let pinned)? = answers[service.spec.task.container.image] else { return true }
             let former = (review.committed ?? review.running).first { $0.Name == service.spec.name }
@@ -161,7 +162,7 @@ extension CommitDeployment {
                     && !(field == "deploy.replicas" && service.spec.isAutoscaled)
             }
             guard !fields.isEmpty else { continue }
-            Console.warning(
+            engine.output.warning(
                 "the commit replaces changes by hand to service \(service.spec.name): "
                     + fields.sorted().joined(separator: ", "))
         }

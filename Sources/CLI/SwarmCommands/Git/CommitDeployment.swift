@@ -1,11 +1,11 @@
 import AccessSchema
-import ArgumentParser
 import ClusterModel
 import Compose
 import DockerSchema
 import Dockerfile
 import Primitives
 import SourceSchema
+import StackClient
 import SwarmClient
 import Synchronization
 
@@ -29,29 +29,28 @@ struct CommitDeployment {
     /// - Parameter refusal: a fault of the commit that its fetch has shown.
     func run(refusal: CommandFailure? = nil) async -> CommitReport {
         let warnings = Mutex<[String]>([])
-        let sink = Console.Sink { text in
+        var own = self
+        own.engine.output.onWarning = { text in
             warnings.withLock { if $0.count < CommitLimits.warnings, !$0.contains(text) { $0.append(text) } }
         }
         let recorder = DeploymentRecorder(
-            engine, stack: job.Stack, rollsBack: true, id: job.ID.flatMap { DeploymentID($0) })
+            own.engine, stack: job.Stack, rollsBack: true, id: job.ID.flatMap { DeploymentID($0) })
         recorder.describe(commit: commit.id, author: commit.author, subject: commit.subject)
-        var report = await Console.$warnings.withValue(sink) {
-            await EngineClient.$record.withValue(recorder) { await deploy(refusal: refusal, recorder) }
-        }
-        report.Message = Console.masked(report.Message)
+        var report = await EngineClient.$record.withValue(recorder) { await own.deploy(refusal: refusal, recorder) }
+        report.Message = HiddenValues.masked(report.Message)
         report.Warnings = warnings.withLock { $0 }.map {
-            String(Console.masked($0).replacing(folder + "/", with: "").prefix(CommitLimits.warningCharacters))
+            String(HiddenValues.masked($0).replacing(folder + "/", with: "").prefix(CommitLimits.warningCharacters))
         }
         return report
     }
 
     private func deploy(refusal: CommandFailure?, _ recorder: DeploymentRecorder) async -> CommitReport {
         var report = CommitReport(Outcome: .deployed, Commit: commit.id, Author: commit.author, Subject: commit.subject)
-        Console.line("Deploying \(commit.shortID) to stack \(job.Stack): \(commit.subject)")
+        engine.output.line("Deploying \(commit.shortID) to stack \(job.Stack): \(commit.subject)")
         // The revision to return to if an interrupted deployment has left changes. It is found before the builds,
         // so that their failure does not undo what an operator has changed meanwhile.
         var unfinished: UInt64?
-        var hasBegun = false
+        var (hasBegun, isRollbackDue) = (false, false)
         do {
             if try await engine.rememberStack(job.Stack) != job.ReturnTo { unfinished = job.ReturnTo }
             if let refusal { throw refusal }
@@ -60,10 +59,12 @@ struct CommitDeployment {
                 return report
             }
             hasBegun = true
-            try await deployment.runAndWait(prunes: true)
+            let outcome = await deployment.run()
+            if case .rollbackDue = outcome { isRollbackDue = true }
+            if let failure = outcome.failure { throw failure }
             report.Revision = try await engine.rememberStack(job.Stack)
             report.Addresses = await addresses(of: deployment.plan)
-            await recorder.end(nil)
+            await recorder.end(.succeeded)
         } catch let missing as MissingImage {
             (report.Outcome, report.Message) = (.waiting, missing.message)
         } catch {
@@ -76,15 +77,20 @@ struct CommitDeployment {
                     try await engine.get(["nodes"], as: [Docker.Node].self)
                 }
                 if unfinished != nil, !hasBegun, !isInterrupted {
-                    failure = try await deployment(of: StackPlan(withoutObjects: job.Stack), returningTo: unfinished)
-                        .undone(after: failure)
+                    var former = StackDeployment(
+                        StackPlan(withoutObjects: job.Stack), .commit(returningTo: unfinished), engine)
+                    let outcome = await former.end(after: failure)
+                    if case .rollbackDue = outcome { isRollbackDue = true }
+                    failure = outcome.failure ?? failure
                 }
             } catch { isInterrupted = true }
-            report.Outcome = isInterrupted || failure.isRollbackDue ? .interrupted : hold == nil ? .failed : .held
+            report.Outcome = isInterrupted || isRollbackDue ? .interrupted : hold == nil ? .failed : .held
             failure.message = failure.message.replacing(folder + "/", with: "")
             (report.Message, report.Cause) = (failure.message, failure.deploymentCause.rawValue)
             // A held commit has a record only if it has undone an interrupted one.
-            if hold == nil || recorder.view != nil { await recorder.end(failure) }
+            if hold == nil || recorder.view != nil {
+                await recorder.end(isRollbackDue ? .rollbackDue(failure) : .failed(failure))
+            }
         }
         return report
     }
@@ -96,11 +102,13 @@ struct CommitDeployment {
     {
         let tree = try await repository.checkOut(commit.id, to: folder)
         let checkout = try Checkout(folder)
-        let timeout = try CommitFiles.timeout(variables: job.Variables ?? [:], dotEnv: bytes(".env", in: checkout))
+        let stored = try await engine.variables(ofStack: job.Stack)
+        let timeout = try CommitFiles.timeout(
+            variables: stored.values.merging(job.Variables ?? [:]) { $1 }, dotEnv: bytes(".env", in: checkout))
         let deployed = try await engine.get(
             ["services"], try EngineClient.filters([EngineClient.stackFilter(job.Stack)]), as: [Docker.Service].self
         ).map(\.Spec)
-        var (plan, files) = try await plan(of: tree, in: checkout, deployed: deployed)
+        var (plan, files) = try await plan(of: tree, in: checkout, deployed: deployed, stored: stored)
         let folders = files.prefix(1).map { $0 + "/.." } + (job.Files?.isEmpty != false ? ["/"] : [])
         let dotEnvs = folders.compactMap {
             try? checkout.bytes(String(UnixPath.joined($0, ".env").dropFirst()), limit: ComposeLoader.fileBytes)
@@ -122,8 +130,8 @@ struct CommitDeployment {
         if revision == nil, report.Digest != nil, report.Digest == job.Baseline?.Digest, await isCurrent(review),
             try await !redeploys(review)
         {
-            for service in plan.services { Console.line("Unchanged service \(service.spec.name)") }
-            Console.line("The commit changes nothing of stack \(job.Stack), so changes by hand stay too")
+            for service in plan.services { engine.output.line("Unchanged service \(service.spec.name)") }
+            engine.output.line("The commit changes nothing of stack \(job.Stack), so changes by hand stay too")
             report.Addresses = await addresses(of: plan)
             return nil
         }
@@ -137,28 +145,14 @@ struct CommitDeployment {
         if revision != nil { review.committed = deployed }
         try await checkLosses(review)
         warnOfChangesByHand(review)
-        let reusable = try await self.deployment(of: plan, returningTo: revision).withoutUnsuitableImages(deployed)
+        let policy = DeploymentPolicy.commit(timeout: timeout, returningTo: revision)
+        let reusable = try await StackDeployment(plan, policy, engine).withoutUnsuitableImages(deployed)
         CommitBuilds.reuseImages(in: &plan, digests: digests, deployed: await engine.withoutLostImages(reusable))
         try await checkImages(of: plan, deployed: deployed)
-        var deployment = try deployment(of: plan, returningTo: revision, timeout: timeout)
+        var deployment = StackDeployment(plan, policy, engine)
+        try await deployment.checkBeforeBuilds()
         try await deployment.buildImages()
         CommitBuilds.finish(&deployment.plan)
-        return deployment
-    }
-
-    private func deployment(of plan: StackPlan, returningTo revision: UInt64?, timeout: String? = nil) throws
-        -> StackDeployment
-    {
-        var wait = try WaitOptions.parse([])
-        wait.timeout = timeout
-        var deployment = StackDeployment(
-            engine: engine, plan: plan, resolution: .always, registry: try .parse([]), wait: wait,
-            undoes: true)
-        deployment.countsAllFailures = true
-        deployment.rollbackWait = wait
-        deployment.rollbackWait?.timeout = CommitFiles.rollbackTimeout(after: timeout)
-        deployment.scope.isOfCommit = true
-        if let revision { (deployment.memory, deployment.isContinuation) = (.revision(revision), true) }
         return deployment
     }
 
@@ -169,11 +163,13 @@ struct CommitDeployment {
         (try? checkout.bytes(path, limit: ComposeLoader.fileBytes)) ?? []
     }
 
-    private func plan(of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec]) async throws
+    private func plan(
+        of tree: CommitTree, in checkout: Checkout, deployed: [Docker.ServiceSpec], stored: StoredVariables
+    ) async throws
         -> (plan: StackPlan, composeFiles: [String])
     {
         if String(decoding: bytes(".gitattributes", in: checkout), as: UTF8.self).contains("filter=lfs") {
-            Console.warning("files in Git LFS are not fetched: builds and containers get their pointer files")
+            engine.output.warning("files in Git LFS are not fetched: builds and containers get their pointer files")
         }
         let edition = try job.Edition.map(Edition.option)
         let search = try CommitFiles.find(
@@ -182,7 +178,7 @@ struct CommitDeployment {
         let names = search.names
         var files = StackFiles(checkout: checkout, composeFiles: names)
         files.isPreview = job.Preview != nil
-        files.variables = job.Variables ?? [:]
+        (files.variables, files.stored) = (job.Variables ?? [:], stored)
         (files.edition, files.search) = (edition, search)
         files.variables["SWARM_COMMIT"] = commit.id
         files.variables["SWARM_BRANCH"] = job.Branch
@@ -190,23 +186,26 @@ struct CommitDeployment {
         files.readsTopVariables = job.Files?.isEmpty != false
         if names.isEmpty {
             try CommitFiles.checkOnlyService(replacing: deployed, of: job.Stack)
-            files.generated = CommitFiles.generated(host: try await host(), hasDotEnv: tree.has(".env"))
+            files.generated = CommitFiles.generated(
+                host: try await host(), hasDotEnv: tree.has(".env"), stored: stored.values.keys.sorted())
         }
         // A failed task's last lines and the daemon's refusals may quote the values. They go to logs and notices.
         let texts = names.map { String(decoding: bytes($0, in: checkout), as: UTF8.self) } + [job.Stack]
         let values = (job.Variables ?? [:]).values.filter { value in !texts.contains { $0.contains(value) } }
-        Console.hide(ComposeInput.hiddenTexts(of: values, spelledOutIn: texts))
+        HiddenValues.hide(ComposeInput.hiddenTexts(of: values, spelledOutIn: texts))
         var plan = try await files.plan(stack: job.Stack, engine)
         // The checkout's folder says nothing about the project.
         plan.folder = nil
         if names.isEmpty { DockerfileService.add(job.Variables ?? [:], to: &plan) }
+        let hints = try await DataFolders(for: plan, engine).chooseVolumes(in: &plan)
+        plan.warnings += hints
         if let preview = job.Preview {
             let rules = try PreviewRules(plan, host: preview.Host, sharedSecrets: preview.Secrets ?? [])
-            for note in rules.notes { Console.warning("in a preview, \(note)") }
+            for note in rules.notes { engine.output.warning("in a preview, \(note)") }
             plan = rules.plan
         }
         CommitBuilds.nameImages(in: &plan)
-        plan.warnings.print()
+        engine.output.warn(of: plan.warnings)
         guard !plan.isBlank else {
             throw CommandFailure("\(names.joined(separator: ", ")): no services to deploy: add some under services:")
         }
@@ -219,7 +218,7 @@ struct CommitDeployment {
         let policy = try await engine.get(["stacks", job.Stack, "policy"], as: PolicyView.self)
         let host = CommitFiles.host(of: job.Stack, allowed: policy.Allowed["host"] ?? [])
         if host == nil {
-            Console.warning(
+            engine.output.warning(
                 "the service gets no host name. An administrator gives it one with `swarmctl stack allow \(job.Stack) "
                     + "--http-host NAME`")
         }
@@ -230,7 +229,9 @@ struct CommitDeployment {
 
     /// - Returns: nil for a build whose inputs are not all in the commit, or that asks to be run each time.
     private func digest(of build: BuildDefinition, _ tree: CommitTree, _ checkout: Checkout) throws -> String? {
-        guard !build.ignoresCache, !build.pulls, build.context.hasPrefix("/") else { return nil }
+        guard !build.ignoresCache, build.uncachedStages.isEmpty, !build.pulls, build.context.hasPrefix("/") else {
+            return nil
+        }
         let root = checkout.root
         func content(_ path: String) -> String? {
             (try? checkout.bytes(path, limit: DockerfileLimits.fileBytes)).map { String(decoding: $0, as: UTF8.self) }
@@ -294,7 +295,7 @@ extension EngineClient {
             let image = TaggedImage(service.TaskTemplate?.ContainerSpec?.Image ?? "")
             if service.Labels?[CommitBuilds.label] != nil, let digest = image.digest {
                 do {
-                    try await send("GET", ["v2", ImageList.split(image.name).repository, "manifests", String(digest)])
+                    try await send("GET", ["v2", ImageText.split(image.name).repository, "manifests", String(digest)])
                 } catch {
                     // Other errors do not show a loss, and a needless build may replace the tasks.
                     if (error as? CommandFailure)?.httpStatus == 404 { continue }

@@ -3,6 +3,7 @@ import Compose
 import Crypto
 import Deploying
 import Primitives
+import StackClient
 
 /// Digests all that a commit asks of its stack. Two commits with the same digest differ only in files that the stack
 /// does not use. Pure.

@@ -48,8 +48,8 @@ enum CommitFiles {
         return found
     }
 
-    /// The value for `--timeout`, from the source's variables or else from `.env`; nil for the default.
-    static func timeout(variables: [String: String], dotEnv: [UInt8]) throws -> String? {
+    /// The deployment's timeout, from the source's variables or else from `.env`; nil for the default.
+    static func timeout(variables: [String: String], dotEnv: [UInt8]) throws -> Duration? {
         let name = timeoutVariable
         guard let text = try variables[name] ?? value(of: name, in: dotEnv) else { return nil }
         let allowed = Duration.seconds(1)...Duration.seconds(CommitLimits.longestTimeoutSeconds)
@@ -58,14 +58,7 @@ enum CommitFiles {
                 "\(name): \(text.debugDescription) is not a duration from 1s to \(CommitLimits.longestTimeoutSeconds / 60)m"
             )
         }
-        return text
-    }
-
-    /// The value for the rollback's `--timeout`; nil for the default. A short timeout is meant for the commit's own
-    /// tasks, and does not cut the wait for the former ones.
-    static func rollbackTimeout(after timeout: String?) -> String? {
-        let time = timeout.flatMap { Duration(goNotation: $0) } ?? .zero
-        return time > .seconds(CommandLimits.waitSeconds) ? timeout : nil
+        return time
     }
 
     /// Reads a setting that is needed before the loader runs.
@@ -76,11 +69,15 @@ enum CommitFiles {
     }
 
     /// The compose file of a repository that has only a Dockerfile.
-    static func generated(host: HostName?, hasDotEnv: Bool) -> ComposeFile {
-        let lines = [
+    ///
+    /// - Parameter stored: the names of the stack's stored variables.
+    static func generated(host: HostName?, hasDotEnv: Bool, stored: [String] = []) -> ComposeFile {
+        let names = stored.filter { $0 != timeoutVariable }.map { "\"\($0)\"" }.joined(separator: ", ")
+        let lines: [String?] = [
             "services:", "  \(onlyService):", "    build: .",
             "    deploy: {update_config: {order: start-first}, rollback_config: {order: start-first}}",
             host.map { "    x-http: \"\($0)\"" }, hasDotEnv ? "    env_file: .env" : nil,
+            names.isEmpty ? nil : "    environment: [\(names)]",
         ]
         return ComposeFile(name: "Dockerfile", bytes: Array(lines.compactMap { $0 }.joined(separator: "\n").utf8))
     }

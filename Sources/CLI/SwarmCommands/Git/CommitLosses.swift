@@ -4,6 +4,8 @@ import Compose
 import DockerSchema
 import Primitives
 import SourceSchema
+import StackClient
+import SwarmClient
 
 /// Finds what a commit would take from a running stack without asking for it. Pure. No text has a variable's value.
 struct CommitLosses {
@@ -311,7 +313,7 @@ extension MissingValue {
     }
 
     fileprivate var detail: String {
-        let remedy = "give it with `swarmctl git follow STACK --env-file FILE`, or in an encrypted .env"
+        let remedy = "store it with `swarmctl stack env set STACK NAME=VALUE`, or give it in an encrypted .env"
         let text =
             switch cause {
             case .unset(let name), .optional(let name): "the variable \(name) has no value: \(remedy)"

@@ -3,6 +3,7 @@ import DockerSchema
 import FoundationEssentials
 import Glibc
 import SourceSchema
+import StackClient
 import SwarmClient
 
 /// The child that the leader starts for a followed branch. It reads a ``CommitJob`` and prints a ``CommitReport``.

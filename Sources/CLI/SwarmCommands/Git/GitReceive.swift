@@ -5,6 +5,7 @@ import FoundationEssentials
 import Glibc
 import Primitives
 import SourceSchema
+import StackClient
 import SwarmClient
 
 /// The server of `git push`: receives a commit, and accepts it once it runs.
@@ -25,8 +26,9 @@ struct GitReceive {
         let client = PushClient(input: STDIN_FILENO, output: fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3))
         // No other output may get between the packets.
         dup2(STDERR_FILENO, STDOUT_FILENO)
-        let receiver = GitReceive(engine: engine, stack: try stackName(in: repository), client: client)
-        try await Console.$sink.withValue(Console.Sink { client.say($0) }) { try await receiver.serve() }
+        var engine = engine
+        engine.output = CommandOutput { client.say($0) }
+        try await GitReceive(engine: engine, stack: try stackName(in: repository), client: client).serve()
     }
 
     /// Reads `/shop`, `shop` and `shop.git`.
@@ -44,7 +46,7 @@ struct GitReceive {
     private func serve() async throws {
         // An empty trial changes nothing, and is refused to a user who may not deploy the stack.
         try await engine.send("POST", ["stacks", stack, "admission"], [], PolicyTrial())
-        let cache = try await PushCache(stack: stack) { Console.line(waitingNote) }
+        let cache = try await PushCache(stack: stack) { engine.output.line(waitingNote) }
         let source = try await source()
         let running = source?.Deployed?.Commit
         let isCached = try await cache.prepare(for: running)
@@ -68,9 +70,9 @@ struct GitReceive {
                 case .held: refusal = "the commit is held"
                 case .failed, .waiting, .unreachable: break
                 }
-                Console.line(deployed == nil ? report.Message : summary(of: report))
+                engine.output.line(deployed == nil ? report.Message : summary(of: report))
             }
-        } catch { Console.line("\(error)") }
+        } catch { engine.output.line("\(error)") }
         client.finish(request.report(refusal: deployed == nil ? refusal : nil, stack: stack))
         await cache.finish(deployed: deployed, before: before)
     }
@@ -144,7 +146,7 @@ struct GitReceive {
         } catch let failure as CommandFailure where failure.httpStatus == 409 {
             return CommitReport(Outcome: .failed, Commit: commit.id, Message: failure.message)
         } catch {
-            Console.error("WARNING: the outcome is not recorded, so `swarmctl git ls` does not show it: \(error)")
+            engine.output.error("WARNING: the outcome is not recorded, so `swarmctl git ls` does not show it: \(error)")
         }
         return report
     }
@@ -163,7 +165,7 @@ struct GitReceive {
         while ContinuousClock.now < deadline {
             try await check(try await source()?.Deployed?.Commit)
             do { return try await send(update) } catch let failure as CommandFailure where failure.httpStatus == 409 {
-                if isFirst { Console.line(waitingNote) } else { client.keepAlive() }
+                if isFirst { engine.output.line(waitingNote) } else { client.keepAlive() }
                 isFirst = false
             }
             try await Task.sleep(for: .seconds(CommitLimits.leaseRetrySeconds))

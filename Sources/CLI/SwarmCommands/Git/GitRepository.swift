@@ -1,5 +1,6 @@
 import Glibc
 import LinuxSystem
+import StackClient
 import SwarmClient
 
 /// A bare repository, and the host's git to work on it. git runs without a shell, hooks, filters, prompts, or the

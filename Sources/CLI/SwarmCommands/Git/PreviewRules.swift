@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import DockerSchema
+import StackClient
 import SwarmClient
 
 /// Turns the plan of a branch into that of its preview, which shares nothing with production. Pure.

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Glibc
 import LinuxSystem
+import StackClient
 import SwarmClient
 
 /// A stack's repository on this manager. It only saves uploads: the cluster knows which commit is deployed, and the

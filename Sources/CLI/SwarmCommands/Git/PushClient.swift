@@ -1,4 +1,5 @@
 import Glibc
+import StackClient
 import SwarmClient
 import Synchronization
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 
 struct HTTPCommand: AsyncParsableCommand {
@@ -27,6 +28,7 @@ struct HTTPList: EngineCommand {
                 "Tasks": route.Asleep == true && output.isTable ? "asleep" : String(route.Tasks),
                 "Certificate": route.Certificate.words, "NotAfter": route.Certificate.NotAfter ?? "",
                 "Fault": route.Certificate.Fault ?? "", "RedirectsTo": route.RedirectsTo ?? "",
+                "Maintenance": route.Maintenance == true ? "on" : "",
             ]
         }
         var columns = [
@@ -34,6 +36,9 @@ struct HTTPList: EngineCommand {
         ]
         if report.status.Routes.contains(where: { $0.RedirectsTo != nil }) {
             columns.append(("REDIRECTS TO", "RedirectsTo"))
+        }
+        if report.status.Routes.contains(where: { $0.Maintenance == true }) {
+            columns.append(("MAINTENANCE", "Maintenance"))
         }
         try Listing(columns: columns, rows: rows, key: "Name").print(output)
         for problem in report.problems { Console.error("WARNING: \(problem)") }

@@ -1,4 +1,5 @@
 import ImageContents
+import SwarmClient
 
 /// An image's figures as JSON, with the keys of `dive`.
 struct ImageReport: Encodable {

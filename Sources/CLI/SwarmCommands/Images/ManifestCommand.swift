@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import StackClient
 import SwarmClient
 
 struct ManifestCommand: AsyncParsableCommand {
@@ -19,7 +20,7 @@ struct ManifestInspect: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let answer = try await engine.answer(
-            "GET", ["distribution", image, "manifest"], headers: try credentials.headers(for: image))
+            "GET", ["distribution", image, "manifest"], headers: try credentials.choice.ownHeaders(for: image))
         Console.line(try DockerJSON.text(try await engine.decoded(answer, as: JSONValue.self), pretty: true))
     }
 }

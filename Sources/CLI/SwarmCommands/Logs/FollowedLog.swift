@@ -1,6 +1,7 @@
 import ByteStreams
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 
 /// Records which lines of a followed log were shown, so that a later request continues after them. Pure.

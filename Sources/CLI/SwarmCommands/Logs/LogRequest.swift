@@ -1,10 +1,12 @@
 import ArgumentParser
 package import AsyncHTTPClient
 package import ByteStreams
+import ClusterModel
 package import DockerSchema
 import NIOCore
 import NIOHTTP1
 import Primitives
+import StackClient
 package import SwarmClient
 
 /// A request for the log of a container, or for the merged logs of tasks.
@@ -91,17 +93,15 @@ package struct LogResponse: Sendable {
     }
 }
 
-extension LogDemultiplexer.Frame {
-    /// Whether the daemon reports an error. In a terminal's output, only such a report has a frame header.
-    func isDaemonError(inTerminal isTerminal: Bool) -> Bool {
-        stream == 3 || isTerminal && bytes.starts(with: [3, 0, 0, 0])
-    }
-}
-
 extension EngineClient {
     /// Returns as soon as the daemon has accepted the request.
     package func logs(_ request: LogRequest) async throws -> LogResponse {
         let response = try await answer("GET", request.path, request.query)
+        if request.parameters.contains(where: { $0 == ("kept", "builds") }),
+            !response.headers.contains(name: KeptLogSelection.header)
+        {
+            throw CommandFailure("this manager keeps no logs of builds: upgrade it to 0.7.0")
+        }
         let isIgnored = request.grep != nil && !response.headers.contains(name: LogPattern.header)
         return LogResponse(engine: self, request: request, body: isIgnored ? nil : response.body)
     }

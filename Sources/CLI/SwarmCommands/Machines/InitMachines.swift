@@ -2,6 +2,7 @@ import DockerSchema
 import FoundationEssentials
 import LinuxSystem
 import MachineSetup
+import StackClient
 import SwarmClient
 
 /// `swarmctl init MACHINE…`

@@ -3,6 +3,7 @@ import DockerSchema
 import FoundationEssentials
 import Glibc
 import MachineSetup
+import StackClient
 import SwarmClient
 
 struct NodeAdd: EngineCommand {

@@ -4,9 +4,10 @@ import FoundationEssentials
 import Glibc
 import LinuxSystem
 import MachineSetup
+import StackClient
 import SwarmClient
 
-struct UpgradeCommand: EngineCommand {
+struct UpgradeCommand: NodeVisitingCommand {
     static let configuration = CommandConfiguration(
         commandName: "upgrade", abstract: "Install a package on all nodes through SSH, one node at a time",
         discussion: """
@@ -21,13 +22,11 @@ struct UpgradeCommand: EngineCommand {
               swarmctl upgrade swarmd_0.5.0_amd64.deb
               swarmctl upgrade --machine n4=admin@192.0.2.14 swarmd_0.5.0_amd64.deb
             """)
+    static let action = (noun: "upgrade", command: "upgrade")
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "Debian package or archive; several for nodes of different kinds") var packages: [String]
-    @Option(
-        name: .customLong("machine"),
-        help: ArgumentHelp("Login of a node: NODE=[USER@]HOST[:PORT]; repeatable", valueName: "login"))
-    var logins: [String] = []
+    @Option(name: .customLong("machine"), help: .nodeLogin) var logins: [String] = []
     @Option(help: ArgumentHelp("Leave this node as it is; repeatable", valueName: "node")) var skip: [String] = []
     @Option(help: ArgumentHelp("File for the backup (default: swarm-TIME.backup)", valueName: "file")) var backup:
         String?
@@ -38,8 +37,6 @@ struct UpgradeCommand: EngineCommand {
     @Option(help: "Time that a node has to return") var timeout = "2m"
     @Flag(help: "Check the nodes and show the steps, but change nothing") var dryRun = false
     @Flag(name: .shortAndLong, help: "Do not ask about firewall rules, or before the last node") var yes = false
-
-    private var environment: [String: String] { ProcessInfo.processInfo.environment }
 
     func run(_ first: EngineClient) async throws {
         let limit = Duration.nanoseconds(try FlagValue.duration(timeout))
@@ -93,91 +90,5 @@ struct UpgradeCommand: EngineCommand {
                 "\(last) was not upgraded. The versions work together; run this command again to finish")
         }
         Console.line("The upgrade is complete.")
-    }
-
-    /// Reads the nodes and the contacted one's ID. Retries, because an interrupted upgrade may still restart a manager.
-    private func contact(
-        _ first: EngineClient, key: inout String?
-    ) async throws -> (engine: EngineClient, id: String, nodes: [Docker.Node]) {
-        var (engine, deadline) = (first, ContinuousClock.Instant?.none)
-        while true {
-            do {
-                try await unlock(engine, key: &key)
-                let nodes = try await engine.get(["nodes"], as: [Docker.Node].self)
-                let id = try await engine.get(["info"], as: Docker.Info.self).Swarm.NodeID
-                return (engine, id, nodes)
-            } catch var failure as CommandFailure
-                where failure.disconnection != nil || failure.httpStatus == 503
-                || failure.isDaemonSilent
-            {
-                let end = deadline ?? .now + .seconds(MachineLimits.contactSeconds)
-                deadline = end
-                guard ContinuousClock.now < end else {
-                    failure.message += "\nAny manager can run the upgrade: swarmctl -H ssh://USER@MANAGER upgrade …"
-                    throw failure
-                }
-                try await Task.sleep(for: .seconds(1))
-                // A failed SSH login is final for its client.
-                if failure.httpStatus == nil { engine = try connection.engine(environment, usesCurrentContext: true) }
-            }
-        }
-    }
-
-    /// Gets and verifies the key of a cluster that locks its managers, and unlocks the contacted one. It asks although
-    /// the API would tell the key: if the upgrade stops, the user needs it.
-    private func unlock(_ engine: EngineClient, key: inout String?) async throws {
-        let swarm = try await engine.get(["info"], as: Docker.Info.self).Swarm
-        let isLocked = swarm.LocalNodeState == "locked"
-        if isLocked, dryRun { throw CommandFailure("the manager is locked: run `swarmctl unlock` first") }
-        if !isLocked {
-            if swarm.LocalNodeState == "inactive" || swarm.LocalNodeState == "active" && !swarm.ControlAvailable {
-                throw CommandFailure("the daemon at \(engine.address) is not a manager: name one with -H or --context")
-            }
-            let spec = try await engine.get(["swarm"], as: Docker.Swarm.self).Spec
-            guard spec.EncryptionConfig?.AutoLockManagers == true else { return }
-        }
-        if dryRun { return Console.line("Managers are locked after a restart: the upgrade will ask for the key.") }
-        let given = try key ?? Pasted.key(Console.secret("Managers are locked after a restart. Enter unlock key: "))
-        guard !given.isEmpty else {
-            throw CommandFailure(
-                "managers need the unlock key after their restart: type it, or give it on standard input")
-        }
-        key = given
-        if isLocked { try await engine.send("POST", ["swarm", "unlock"], [], Docker.UnlockKey(UnlockKey: given)) }
-        guard try await engine.get(["swarm", "unlockkey"], as: Docker.UnlockKey.self).UnlockKey == given else {
-            throw CommandFailure(
-                "this is not the cluster's unlock key (`swarmctl unlock-key` shows it). Nothing was changed")
-        }
-    }
-
-    private static func node(_ name: String, among nodes: [Docker.Node]) throws -> Docker.Node {
-        let named = nodes.filter { $0.Description?.Hostname == name }
-        let found = named.isEmpty ? nodes.filter { !name.isEmpty && $0.ID.hasPrefix(name) } : named
-        guard found.count == 1 else {
-            throw CommandFailure("\(found.count) nodes have the name or ID \"\(name)\": `swarmctl node ls` lists them")
-        }
-        return found[0]
-    }
-
-    private func destinations(
-        of chosen: [Docker.Node], among nodes: [Docker.Node], _ engine: EngineClient, contacted: String
-    ) throws -> [SSHDestination] {
-        var named: [String: SSHDestination] = [:]
-        for text in logins {
-            let (name, login) = try FlagValue.pair(text)
-            guard !login.isEmpty else { throw CommandFailure("--machine \(text) is not NODE=[USER@]HOST[:PORT]") }
-            named[try UpgradeCommand.node(name, among: nodes).ID] = try SSHDestination(machine: login)
-        }
-        let (store, own) = (ContextStore(environment: environment), SSHDestination(of: engine))
-        return try chosen.map { node in
-            if let known = named[node.ID] ?? store.login(ofNode: node.ID) { return known }
-            if node.ID == contacted, let own { return own }
-            guard let address = node.Status.Addr, AddressText.isValid(address) else {
-                throw CommandFailure("no login is known for \(UpgradeNode(node).name): add --machine NODE=USER@HOST")
-            }
-            var destination = try SSHDestination(machine: address.contains(":") ? "[\(address)]" : address)
-            (destination.user, destination.port) = (own?.user, own?.port)
-            return destination
-        }
     }
 }

@@ -1,5 +1,5 @@
 import ArgumentParser
-package import AsyncHTTPClient
+import AsyncHTTPClient
 import ClusterModel
 import DockerSchema
 import FoundationEssentials
@@ -7,6 +7,7 @@ import Glibc
 import LinuxSystem
 import NIOCore
 import Primitives
+import StackClient
 package import SwarmClient
 
 struct ImageCommand: AsyncParsableCommand {
@@ -44,7 +45,7 @@ struct ImageList: EngineCommand {
             let untagged = repositories.isEmpty ? ["<none>:<none>"] : repositories.map { "\($0):<none>" }
             let tags = image.RepoTags.isEmpty ? untagged : image.RepoTags
             return tags.map { reference in
-                let (repository, tag) = ImageList.split(reference)
+                let (repository, tag) = ImageText.split(reference)
                 return [
                     "ID": output.isWhole ? image.Id : id.shortID(false), "Repository": repository, "Tag": tag,
                     "Digest": ImageList.digest(in: repository, among: image.RepoDigests) ?? "<none>",
@@ -63,14 +64,6 @@ struct ImageList: EngineCommand {
     /// An image can have a different digest in each repository, and none in those it was never pushed to or pulled from.
     static func digest(in repository: String, among references: [String]) -> String? {
         references.first { $0.hasPrefix(repository + "@") }.map { String($0.dropFirst(repository.count + 1)) }
-    }
-
-    /// A colon after the last slash begins the tag.
-    static func split(_ reference: String) -> (repository: String, tag: String) {
-        guard let colon = reference.lastIndex(of: ":"), !reference[colon...].contains("/") else {
-            return (reference, "<none>")
-        }
-        return (String(reference[..<colon]), String(reference[reference.index(after: colon)...]))
     }
 }
 
@@ -141,12 +134,13 @@ struct ImagePull: EngineCommand {
     @Flag(name: .shortAndLong, help: "Download all tags of the repository") var allTags = false
 
     func run(_ engine: EngineClient) async throws {
-        if allTags, image.contains("@") || ImageList.split(image).tag != "<none>" {
+        if allTags, image.contains("@") || ImageText.split(image).tag != "<none>" {
             throw CommandFailure("--all-tags needs a repository without tag or digest, not \(image)")
         }
         let query = allTags ? [("fromImage", image)] : EngineClient.pullQuery(of: image)
         let body = try await engine.stream(
-            "POST", ["images", "create"], query + platform.query, headers: try credentials.headers(for: image))
+            "POST", ["images", "create"], query + platform.query, headers: try credentials.choice.ownHeaders(for: image)
+        )
         try await ProgressLines.print(body, isQuiet: quiet)
     }
 }
@@ -154,7 +148,7 @@ struct ImagePull: EngineCommand {
 extension EngineClient {
     package static func pullQuery(of image: String) -> [(String, String)] {
         guard !image.contains("@") else { return [("fromImage", image)] }
-        let (repository, tag) = ImageList.split(image)
+        let (repository, tag) = ImageText.split(image)
         return [("fromImage", repository), ("tag", tag == "<none>" ? "latest" : tag)]
     }
 }
@@ -180,7 +174,7 @@ struct ImagePush: EngineCommand {
     var toCluster = false
 
     func run(_ engine: EngineClient) async throws {
-        let (repository, tag) = ImageList.split(image)
+        let (repository, tag) = ImageText.split(image)
         guard !allTags || tag == "<none>" else {
             throw CommandFailure("--all-tags needs a repository without a tag, not \(image)")
         }
@@ -192,7 +186,7 @@ struct ImagePush: EngineCommand {
             (allTags ? [] : [("tag", tag == "<none>" ? "latest" : tag)]) + (toCluster ? [("registry", "cluster")] : [])
         let body = try await engine.stream(
             "POST", ["images", repository, "push"], query + platform.query,
-            headers: try credentials.headers(for: image))
+            headers: try credentials.choice.ownHeaders(for: image))
         try await ProgressLines.print(body, isQuiet: quiet)
     }
 }
@@ -220,7 +214,7 @@ struct ImageImport: EngineCommand {
         let isRemote = file.hasPrefix("http://") || file.hasPrefix("https://")
         var query = [("fromSrc", isRemote ? file : "-")] + platform.query
         if let image {
-            let (repository, tag) = ImageList.split(image)
+            let (repository, tag) = ImageText.split(image)
             query += [("repo", repository), ("tag", tag == "<none>" ? "latest" : tag)]
         }
         if let message { query.append(("message", message)) }
@@ -280,7 +274,7 @@ struct ImageTag: EngineCommand {
     @Argument(help: "Additional name: NAME[:TAG]") var name: String
 
     func run(_ engine: EngineClient) async throws {
-        let (repository, tag) = ImageList.split(name)
+        let (repository, tag) = ImageText.split(name)
         try await engine.send(
             "POST", ["images", image, "tag"], [("repo", repository), ("tag", tag == "<none>" ? "latest" : tag)])
     }
@@ -362,45 +356,5 @@ enum Upload {
             return piece
         })
         return .stream(pieces, length: .unknown)
-    }
-}
-
-/// Prints a progress stream of JSON lines.
-package enum ProgressLines {
-    /// - Throws: ``CommandFailure`` with the error that a line carries.
-    package static func print(_ body: HTTPClientResponse.Body, isQuiet: Bool, toError: Bool = false) async throws {
-        var rest: [UInt8] = []
-        for try await piece in body {
-            rest.append(contentsOf: piece.readableBytesView)
-            while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
-                try show(rest[..<end], isQuiet, toError)
-                rest.removeSubrange(...end)
-            }
-        }
-        try show(rest[...], isQuiet, toError)
-    }
-
-    private static func show(_ line: ArraySlice<UInt8>, _ isQuiet: Bool, _ toError: Bool) throws {
-        guard line.contains(where: { $0 > UInt8(ascii: " ") }) else { return }
-        let progress = try DockerJSON.decode(Docker.Progress.self, answer: line)
-        if let error = progress.error {
-            var failure = CommandFailure(error)
-            failure.statedCause = progress.Cause?.model
-            throw failure
-        }
-        guard !isQuiet else { return }
-        let print = toError ? Console.error : Console.line
-        let isTerminal = toError ? Console.isErrorTerminal : Console.isTerminal
-        if let text = progress.stream { print(text.withoutOuterNewlines) }
-        guard let status = progress.status else { return }
-        // Byte-level progress is shown only on terminals.
-        if let detail = progress.progressDetail, let current = detail.current {
-            guard isTerminal else { return }
-            let total = detail.total.map { "/" + Humanize.size($0) } ?? ""
-            Console.status("\(progress.id ?? ""): \(status) \(Humanize.size(current))\(total)", toError: toError)
-        } else {
-            if isTerminal { Console.status("", toError: toError) }
-            print(progress.id.map { "\($0): \(status)" } ?? status)
-        }
     }
 }

@@ -3,6 +3,7 @@ import DockerSchema
 import Glibc
 import LinuxSystem
 import Primitives
+import StackClient
 import SwarmClient
 
 struct NetworkCheck: EngineCommand {

@@ -2,6 +2,7 @@ import ArgumentParser
 import DockerSchema
 import FoundationEssentials
 import Primitives
+import StackClient
 import SwarmClient
 
 /// The output of `inspect --pretty`: one line per setting.

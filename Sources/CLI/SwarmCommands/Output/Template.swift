@@ -1,4 +1,5 @@
 import DockerSchema
+import StackClient
 import SwarmClient
 
 /// The subset of Go templates commonly used with Docker's commands: fields, variables, `range`, `if`, `with`, and the

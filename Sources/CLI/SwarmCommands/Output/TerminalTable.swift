@@ -1,3 +1,5 @@
+import SwarmClient
+
 /// A list's table, fitted to a terminal. Pure.
 ///
 /// Columns without values are left out. If the table is still too wide, it makes ``concessions`` until it fits. Then

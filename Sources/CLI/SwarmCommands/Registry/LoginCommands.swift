@@ -4,6 +4,7 @@ import DockerSchema
 import FoundationEssentials
 import Glibc
 import Primitives
+import StackClient
 import SwarmClient
 
 struct LoginCommand: EngineCommand {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Compose
 import FoundationEssentials
+import StackClient
 package import SwarmClient
 
 extension RegistryAuthOptions {
@@ -20,12 +21,20 @@ extension RegistryAuthOptions {
         guard registries(built + pulled).count > 1 else { return self }
         // A name without a slash is one of Docker Hub's public library, or exists only on the nodes.
         let questions = pulled.filter { $0.contains("/") }.map { ImageLookup.Question(image: $0, headers: []) }
-        var closed = built.filter { StackDeployment.namesRegistry($0) }
+        var closed = built.filter { RegistryAccount.namesRegistry($0) }
+        var unreadable: [String] = []
         for (image, answer) in await ImageLookup(engine: engine).answers(to: questions) {
-            if case .denied = answer { closed.append(image) }
+            switch answer {
+            case .found: break
+            case .denied: closed.append(image)
+            case .refused, .silent: unreadable.append(image)
+            }
         }
+        // Some registries hide private images behind 404, and some are reachable only for the workers.
+        let noneAsks = closed.isEmpty
+        if noneAsks { closed = unreadable }
         var chosen = registries(closed)
-        if chosen.count != 1 {
+        if chosen.count != 1 || noneAsks {
             // Docker Hub also refuses the names of images that exist only on the nodes.
             chosen.remove(RegistryLogin.hub)
             let served = await readableByOtherLogins(closed.filter { pulled.contains($0) }, engine)

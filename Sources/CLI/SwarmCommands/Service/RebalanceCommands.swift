@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import DockerSchema
+import StackClient
 import SwarmClient
 
 struct ServiceRebalance: EngineCommand {

@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import StackClient
 import SwarmClient
 
 struct ServiceCreate: EngineCommand {

@@ -4,6 +4,8 @@ import ClusterModel
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import Primitives
+import StackClient
 import SwarmClient
 
 struct ServiceLogs: EngineCommand {
@@ -16,6 +18,7 @@ struct ServiceLogs: EngineCommand {
               swarmctl service logs -f web
               swarmctl service logs --tail 20 --since 10m web
               swarmctl service logs --grep timeout --tail 5 web
+              swarmctl service logs --since 9h --until 8h web
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -24,7 +27,8 @@ struct ServiceLogs: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let (path, isTerminal) = try await target(engine)
-        try await options.show(path, isTerminal: isTerminal, engine)
+        try await options.show(
+            path, path.first == "services" ? [("kept", "tasks")] : [], isTerminal: isTerminal, engine)
     }
 
     /// The path of the log, and whether it is that of a terminal.
@@ -59,6 +63,7 @@ struct TaskLogOptions: ParsableArguments {
         name: [.customShort("n", allowingJoined: true), .long],
         help: "Number of lines to show from the end of all tasks' logs together, or all") var tail = "all"
     @Option(help: "Show logs since this time: RFC 3339, or 10m for ten minutes ago") var since: String?
+    @Option(help: "Show logs up to this time, written like --since") var until: String?
     @Option(parsing: .unconditional, help: LogRequest.grepHelp) var grep: String?
     @Flag(name: .shortAndLong, help: "Show timestamps") var timestamps = false
     @Flag(help: "Print the containers' output unchanged, without names") var raw = false
@@ -74,6 +79,7 @@ struct TaskLogOptions: ParsableArguments {
             parameters: query)
         try request.search(for: grep)
         if let since { request.parameters.append(("since", try ServiceLogs.time(since, now: Date()))) }
+        if let until { request.parameters.append(("until", try ServiceLogs.time(until, now: Date()))) }
         var printer = LogPrinter(
             names: isRaw || noResolve ? [:] : try await names(in: path, query, engine), isWhole: isWhole,
             showsTaskIDs: !noTaskIds,
@@ -84,6 +90,11 @@ struct TaskLogOptions: ParsableArguments {
             // Fetch the names again for a task that was created or placed since the last fetch.
             if !noResolve, let id = printer.unknownID(of: frame), !asked.contains(id) {
                 printer.names.merge(try await names(in: path, query, engine)) { _, new in new }
+                if printer.names[id] == nil {
+                    // A node with kept logs may have no task. The ID stands in for a name that cannot be found.
+                    let node = try? await engine.get(["nodes", id], as: Docker.Node.self)
+                    printer.names[id] = node?.Description?.Hostname
+                }
                 asked.insert(id)
             }
             Console.write(bytes: printer.text(of: frame), toError: frame.stream != 1)
@@ -163,7 +174,9 @@ struct LogPrinter {
 
     /// Returns the ID of the frame's task or node if its name is unknown.
     func unknownID(of frame: LogDemultiplexer.Frame) -> String? {
-        record(of: frame).flatMap { record in [record.task, record.node].first { names[$0] == nil } }
+        guard let record = record(of: frame) else { return nil }
+        let needsTask = record.keptName.isEmpty && !record.isNotice
+        return ((needsTask ? [record.task] : []) + [record.node]).first { !$0.isEmpty && names[$0] == nil }
     }
 
     /// Returns nil for a line without details.
@@ -174,6 +187,9 @@ struct LogPrinter {
     mutating func text(of frame: LogDemultiplexer.Frame) -> [UInt8] {
         guard let record = record(of: frame) else { return frame.bytes }
         let (task, node) = (record.task, record.node)
+        // A notice about a node without tasks has no task to name.
+        if record.isNotice, TaskID(task) == TaskID(value: 0) { return record.text }
+        if names[task] == nil, names[node] != nil, !record.keptName.isEmpty { names[task] = record.keptName }
         var name = names[task] ?? task
         if showsTaskIDs, names[task] != nil { name += "." + task.shortID(isWhole) }
         name += "@" + (names[node] ?? node)

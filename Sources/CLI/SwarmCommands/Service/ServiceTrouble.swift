@@ -1,5 +1,6 @@
 import Deploying
 package import DockerSchema
+import StackClient
 import SwarmClient
 
 /// The notes of `service ls` on services that are being updated, whose update has failed, or that lack tasks.

@@ -3,6 +3,7 @@ import ClusterModel
 package import DockerSchema
 import FoundationEssentials
 import Glibc
+import StackClient
 package import SwarmClient
 
 package struct ServiceUpdate: EngineCommand {
@@ -76,7 +77,7 @@ package struct ServiceUpdate: EngineCommand {
                         service, to: spec, resolvesImage: image != nil && !noResolveImage,
                         scales: options.replicas != nil, headers: headers, printsWarnings: false)
                 }
-                for warning in wait.relevant(updated.warnings) { Console.error("WARNING: \(warning.text)") }
+                for warning in try wait.value().relevant(updated.warnings) { Console.error("WARNING: \(warning.text)") }
                 return RequestedSpec(spec, version: updated.Version, former: service.Spec)
             }
         }

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterModel
 import Compose
 package import DockerSchema
+import StackClient
 package import SwarmClient
 
 // The rule for names. A full name or an ID always wins. Where the daemon finds none, commands that only read, and
@@ -160,7 +161,7 @@ extension EngineClient {
         let full = "\(service.Spec.Name ?? head)\(name[dot...])"
         let all = try await get(["tasks"], try EngineClient.filters([("service", service.ID)]), as: [Docker.Task].self)
         let matches = all.filter { task in
-            let place = TaskListing.place(task)
+            let place = task.place
             return place == full || full.hasPrefix(place + ".") && "\(place).\(task.ID)".hasPrefix(full)
         }
         return matches.sorted { ($0.CreatedAt, $0.ID) < ($1.CreatedAt, $1.ID) }

@@ -1,7 +1,8 @@
 package import DockerSchema
 import Glibc
 package import Primitives
-package import SwarmClient
+import StackClient
+import SwarmClient
 
 /// The table of `service ps` and `node ps`.
 package enum TaskListing {
@@ -39,7 +40,7 @@ package enum TaskListing {
         let isTable = output.isTable
         var last = ""
         return sorted.map { task in
-            let short = place(task)
+            let short = task.place
             let isEarlier = short == last && !(isForTerminal && task.isWanted)
             let stopMark = isForTerminal && !task.isWanted && !task.hasEnded ? " (to stop)" : ""
             last = short
@@ -51,7 +52,7 @@ package enum TaskListing {
             return [
                 "ID": task.ID.shortID(output.isWhole || output.quiet),
                 "Name": isEarlier && isTable ? " \\_ " + short : short,
-                "Image": output.isWhole ? image : withoutDigest(image),
+                "Image": output.isWhole ? image : ImageText.withoutDigest(image),
                 "Node": task.NodeID.map { nodes[$0] ?? $0 } ?? "",
                 "DesiredState": task.DesiredState.capitalizedFirst,
                 "CurrentState": task.Status.State.capitalizedFirst + " "
@@ -68,32 +69,9 @@ package enum TaskListing {
         task.Status.dataTime.map { Docker.TaskStatus.dataTimePrefix + LocalTime.text($0, now: now) }
     }
 
-    /// `web.1`, and in a global service `web.NODE`: the task's name without its id.
-    package static func place(_ task: Docker.Task) -> String {
-        let name = task.Name ?? task.ID
-        return name.hasSuffix("." + task.ID) ? String(name.dropLast(task.ID.count + 1)) : name
-    }
-
     private static func key(_ task: Docker.Task) -> String {
-        guard let slot = task.paddedSlot else { return place(task) }
-        return place(task).split(separator: ".").dropLast().joined(separator: ".") + "." + slot
-    }
-
-    package static func withoutDigest(_ image: String) -> String {
-        guard let at = image.firstIndex(of: "@"), image[..<at].contains(":") || at > image.startIndex else {
-            return image
-        }
-        return String(image[..<at])
-    }
-}
-
-extension EngineClient {
-    /// The nodes of these tasks. If they are many, the answer has all nodes.
-    package func nodes(of tasks: [Docker.Task]) async throws -> [Docker.Node] {
-        let ids = Set(tasks.compactMap(\.NodeID)).sorted()
-        if ids.isEmpty { return [] }
-        let filters = ids.count > CommandLimits.namedNodes ? [] : try EngineClient.filters(ids.map { ("id", $0) })
-        return try await get(["nodes"], filters, as: [Docker.Node].self)
+        guard let slot = task.paddedSlot else { return task.place }
+        return task.place.split(separator: ".").dropLast().joined(separator: ".") + "." + slot
     }
 }
 

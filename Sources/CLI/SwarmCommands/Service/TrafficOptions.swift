@@ -1,6 +1,6 @@
 import ArgumentParser
 import ClusterModel
-package import DockerSchema
+import DockerSchema
 import Primitives
 import SwarmClient
 
@@ -47,9 +47,6 @@ struct TrafficOptions: ParsableArguments {
 }
 
 extension Docker.Service {
-    var isAsleep: Bool { AsleepSince != nil }
-    package var isTestingCanary: Bool { UpdateStatus?.Canary == true }
-
     /// Explains why a sleeping service has no running tasks; nil for other services.
     func sleepNote(now: Timestamp) -> String? {
         AsleepSince.map {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Compose
 import FoundationEssentials
+import StackClient
 import SwarmClient
 
 /// Which compose files are read, and with which variables.
@@ -29,13 +30,26 @@ struct ComposeOptions: ParsableArguments {
 
     @Flag(help: "Fail if there are warnings about the files, except for hints, and change nothing") var strict = false
 
+    /// - Parameter check: examines the plan. Faults of the files are reported even if the daemon does not answer.
     /// - Throws: ``CommandFailure`` with file, line and column.
-    func plan(stack: String?, shipsFiles: Bool, _ engine: EngineClient) async throws -> StackPlan {
-        let input = try input { loader, first in
+    func plan(stack: String?, shipsFiles: Bool, _ engine: EngineClient, check: (StackPlan) throws -> Void) async throws
+        -> StackPlan
+    {
+        var input = try input { loader, first in
             loader.namingFolder = Self.namingFolder(of: first)
             loader.shipsFiles = shipsFiles
         }
-        return try await input.plan(stack: stack, Self.keyring, engine)
+        let keyring = Self.keyring
+        let name = try await input.name(given: stack, keyring, engine)
+        let fault = try await input.addVariables(ofStack: name, engine)
+        let plan = try await input.plan(stack: stack, keyring, engine)
+        guard input.stored.values.isEmpty || plan.name == name else {
+            throw CommandFailure(
+                "a stored variable changes the name: of the files: add the stack's name to the command")
+        }
+        try check(plan)
+        if let fault { throw fault }
+        return plan
     }
 
     /// Leaves encrypted files as they are.
@@ -49,8 +63,14 @@ struct ComposeOptions: ParsableArguments {
 
     /// - Parameter stack: whose key decrypts the files; nil for the stack that they name.
     func decrypted(stack: String?, _ engine: EngineClient) async throws -> MergedFiles {
-        let input = try input { loader, first in loader.namingFolder = Self.namingFolder(of: first) }
-        var (merged, clearText) = try await input.read(Self.keyring, engine, stack: stack) {
+        var input = try input { loader, first in loader.namingFolder = Self.namingFolder(of: first) }
+        let keyring = Self.keyring
+        let name = try await input.name(given: stack, keyring, engine)
+        // The user's own key decrypts without a daemon.
+        _ = try await input.addVariables(ofStack: name, engine)
+        // An administrator reads the output to judge a deployer's values.
+        input.stored.untrusted = []
+        var (merged, clearText) = try await input.read(keyring, engine, stack: stack) {
             loader, files throws(ComposeError) in try loader.merge(files)
         }
         merged.warnings = merged.warnings.map { clearText.masked($0) }
@@ -76,7 +96,7 @@ struct ComposeOptions: ParsableArguments {
     /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
     /// - Throws: ``CommandFailure`` for a warning under `--strict`.
     func report(_ warnings: [ComposeWarning], strictly refusal: String) throws {
-        warnings.print()
+        CommandOutput.standard.warn(of: warnings)
         let faults = warnings.count { $0.cause != .hint }
         guard !strict || faults == 0 else {
             let count = faults == 1 ? "1 warning" : "\(faults) warnings"
@@ -131,7 +151,8 @@ struct ComposeOptions: ParsableArguments {
             let paths = [Self.folder(of: first) + "/.env", ".env"]
             envFiles = paths.map { ComposeFile(name: $0, bytes: Self.content(of: $0)) }.filter { !$0.bytes.isEmpty }
         }
-        return ComposeInput(files: try composeFile.map(Self.file), envFiles: envFiles) {
+        return ComposeInput(files: try composeFile.map(Self.file), envFiles: envFiles, namesEnvFiles: !envFile.isEmpty)
+        {
             var loader = ComposeLoader(
                 stack: nil, environment: ProcessInfo.processInfo.environment,
                 folder: Self.folder(of: composeFile.first),
@@ -156,7 +177,7 @@ struct ComposeOptions: ParsableArguments {
         return URL(fileURLWithPath: path).resolvingSymlinksInPath().path
     }
 
-    private static func file(_ name: String) throws -> ComposeFile {
+    static func file(_ name: String) throws -> ComposeFile {
         ComposeFile(name: name, bytes: try bytes(of: name))
     }
 
@@ -183,11 +204,5 @@ extension Edition {
         do { return try Edition(year: year, at: Place(file: "--edition")) } catch {
             throw CommandFailure(error.message)
         }
-    }
-}
-
-extension [ComposeWarning] {
-    func print() {
-        for line in WarningSummary.lines(self) { Console.warning(line) }
     }
 }

@@ -3,6 +3,7 @@ import Compose
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import StackClient
 import SwarmClient
 
 struct StackCommand: AsyncParsableCommand {
@@ -10,10 +11,10 @@ struct StackCommand: AsyncParsableCommand {
         commandName: "stack", abstract: "Manage stacks: deploy compose files to the cluster",
         subcommands: [
             StackDeploy.self, StackDiff.self, StackStatus.self, StackWaitCommand.self, StackCancel.self,
-            StackRetry.self,
+            StackRetry.self, MaintenanceCommand.self,
             StackHistory.self, StackRollbackCommand.self, StackList.self,
             StackServices.self, StackTasks.self, StackLogs.self, StackRemove.self, StackConfig.self, StackExport.self,
-            StackKey.self, StackAllow.self, StackApprove.self,
+            StackEnvCommand.self, StackKey.self, StackAllow.self, StackApprove.self,
         ])
 }
 
@@ -22,7 +23,7 @@ struct StackDeploy: EngineCommand {
         commandName: "deploy", abstract: "Deploy a new stack or update an existing stack",
         discussion: """
             Values in later files override those in earlier ones. Unsupported keys cause a warning. Variables come from the \
-            environment, then from the file .env next to the first compose file.
+            environment and --env-file, then from `stack env`, then from the file .env next to the first compose file.
 
             The stack's name is the argument, else `name:` in the files, else COMPOSE_PROJECT_NAME, else the name of the first \
             file's folder. The folder's name is refused for a stack that was last deployed from another folder or client.
@@ -63,14 +64,14 @@ struct StackDeploy: EngineCommand {
     @Flag(help: "With --dry-run: print JSON") var json = false
     @Option(
         help: ArgumentHelp(
-            "What to do if the deployment fails: keep what was done, or rollback the whole stack. Also watches new services for failures",
+            "What to do if the deployment fails: keep what was done, or rollback the whole stack, which is the default with x-swarm-edition",
             valueName: "action"))
     var onFailure = FailureAction.omitted
 
     enum FailureAction: ExpressibleByArgument {
         case keep
         case rollback
-        /// Acts like `keep`, but does not watch new services.
+        /// The files' edition decides.
         case omitted
 
         static let allValueStrings = ["keep", "rollback"]
@@ -91,17 +92,12 @@ struct StackDeploy: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let plan = try await target.plan(files, engine, strictly: "nothing was deployed", isQuiet: wait.quiet)
-        let registry = await self.registry.limited(to: plan, engine)
-        var deployment = StackDeployment(
-            engine: engine, plan: plan, resolution: target.resolveImage, registry: registry, wait: wait,
-            undoes: onFailure == .rollback)
-        deployment.runsJobs = runJobs
-        deployment.buildsAll = build
-        deployment.watchesAll = onFailure != .omitted
-        deployment.isStrict = files.strict
-        deployment.overrides = target.review.overrides
+        var policy = await target.policy(for: plan, files, registry, engine)
+        (policy.wait, policy.runsJobs, policy.buildsAll) = (try wait.value(), runJobs, build)
+        if onFailure != .omitted { policy.onFailure = onFailure == .keep ? .keep : .rollback }
+        var deployment = StackDeployment(plan, policy, engine)
         if dryRun {
-            let preview = try await deployment.preview(prunes: target.prune)
+            let preview = try await deployment.preview()
             try preview.print(asJSON: json)
             if preview.isRefused { throw ExitCode(1) }
             return
@@ -110,22 +106,18 @@ struct StackDeploy: EngineCommand {
         let interruption = await CommandInterruption(
             farewell: { notes.cancel(await recorder.interrupt()) }, { notes.text })
         defer { interruption.end() }
-        try await deployment.runAndWait(prunes: target.prune)
+        if let failure = await deployment.run().failure { throw failure }
     }
 }
 
-enum ImageResolution: String, CaseIterable, ExpressibleByArgument {
-    case always
-    case changed
-    case never
-}
+extension ImageResolution: ExpressibleByArgument {}
 
 struct StackConfig: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "config", abstract: "Output the final compose file, after merges and variables",
         discussion: """
-            Prints the same warnings as a deployment, to standard error. It does not need the daemon, except to decrypt \
-            files with the stack's key.
+            Prints the same warnings as a deployment, to standard error. It does not need the daemon, and so it leaves out \
+            the stack's key and stored variables, except with --decrypt.
 
             EXAMPLES
               swarmctl stack config -c compose.yml -c production.yml
@@ -138,10 +130,12 @@ struct StackConfig: AsyncParsableCommand {
     @Flag(help: "Only merge the files: keep their variables, and do not check their settings")
     var skipInterpolation = false
 
-    @Flag(help: "Decrypt the files of SOPS, and print their variables in clear text") var decrypt = false
+    @Flag(help: "Decrypt the files of SOPS, use the stored variables, and print their values in clear text")
+    var decrypt = false
     @Option(
         help: ArgumentHelp(
-            "With --decrypt: the stack whose key opens them (default: as for `stack deploy`)", valueName: "name"))
+            "With --decrypt: the stack whose key and variables apply (default: as for `stack deploy`)",
+            valueName: "name"))
     var stack: String?
 
     func validate() throws {
@@ -240,8 +234,4 @@ struct StackTasks: EngineCommand {
         try await TaskListing.print(tasks, engine, output, resolves: !noResolve)
         if output.format == nil, !output.quiet { for note in sleepers { Console.error(note) } }
     }
-}
-
-extension EngineClient {
-    static func stackFilter(_ name: String) -> (String, String) { ("label", "\(StackLabels.namespace)=\(name)") }
 }

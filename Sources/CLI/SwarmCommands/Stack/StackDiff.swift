@@ -1,6 +1,7 @@
 import ArgumentParser
 import Compose
 import DockerSchema
+import StackClient
 import SwarmClient
 
 struct StackDiff: EngineCommand {
@@ -30,13 +31,8 @@ struct StackDiff: EngineCommand {
 
     func run(_ engine: EngineClient) async throws {
         let plan = try await target.plan(files, engine, strictly: "nothing was compared")
-        let registry = await self.registry.limited(to: plan, engine)
-        var deployment = StackDeployment(
-            engine: engine, plan: plan, resolution: target.resolveImage, registry: registry,
-            wait: try WaitOptions.parse([]))
-        deployment.isStrict = files.strict
-        deployment.overrides = target.review.overrides
-        let preview = try await deployment.preview(prunes: target.prune)
+        var deployment = StackDeployment(plan, await target.policy(for: plan, files, registry, engine), engine)
+        let preview = try await deployment.preview()
         try preview.print(asJSON: json)
         if preview.hasChanges { throw ExitCode(2) }
     }
@@ -61,32 +57,51 @@ struct StackTarget: ParsableArguments {
         help: "Name of the stack (default: name: in the file, else COMPOSE_PROJECT_NAME, else the file's folder)",
         transform: Pasted.name) var name: String?
 
+    func policy(for plan: StackPlan, _ files: ComposeOptions, _ registry: RegistryAuthOptions, _ engine: EngineClient)
+        async -> DeploymentPolicy
+    {
+        var policy = DeploymentPolicy(resolution: resolveImage, prunes: prune)
+        policy.registry = await registry.limited(to: plan, engine).choice
+        (policy.isStrict, policy.overrides) = (files.strict, review.overrides)
+        return policy
+    }
+
     /// Loads the plan from the files, and prints their warnings and the source of the stack's name.
     ///
     /// - Parameter refusal: the start of the error under `--strict`, such as `nothing was deployed`.
     func plan(
         _ files: ComposeOptions, _ engine: EngineClient, strictly refusal: String, isQuiet: Bool = false
     ) async throws -> StackPlan {
-        let plan = try await files.plan(stack: name, shipsFiles: shipFiles, engine)
-        if !isQuiet, let note = plan.noteOnName { Console.error(note) }
-        try files.report(plan.warnings, strictly: refusal)
-        guard !plan.isBlank else {
-            let names = try files.names.joined(separator: ", ")
-            throw CommandFailure(
-                "\(names): no services to deploy: add some under services:, or enable their profile with --profile")
+        try await files.plan(stack: name, shipsFiles: shipFiles, engine) { plan in
+            if !isQuiet, let note = plan.noteOnName { Console.error(note) }
+            try files.report(plan.warnings, strictly: refusal)
+            guard !plan.isBlank else {
+                let names = try files.names.joined(separator: ", ")
+                throw CommandFailure(
+                    "\(names): no services to deploy: add some under services:, or enable their profile with --profile")
+            }
         }
-        return plan
     }
-}
-
-extension StackPlan {
-    /// Whether it has nothing to deploy, which is probably a mistake.
-    var isBlank: Bool { services.isEmpty && secrets.isEmpty && configs.isEmpty && !hasNoServicesOnPurpose }
 }
 
 extension StackPreview {
     func print(asJSON: Bool) throws {
         if asJSON { return Console.line(try DockerJSON.text(self, pretty: true)) }
         for line in lines { Console.line(line) }
+    }
+}
+
+/// The options that override the refusals of a deployment's review.
+struct ReviewOptions: ParsableArguments {
+    @Flag(
+        help: "Deploy even if an ignored key, such as a misspelt one, takes away a volume, host name, port or service")
+    var allowLoss = false
+    @Flag(help: "Let a new service write to a volume together with a service of the stack that is not in the files")
+    var allowSharedVolumes = false
+    @Flag(help: "Start empty where a volume, folder or service has a new name; the former data stays")
+    var newVolumes = false
+
+    var overrides: DeploymentPolicy.Overrides {
+        .init(loss: allowLoss, sharedVolumes: allowSharedVolumes, newVolumes: newVolumes)
     }
 }

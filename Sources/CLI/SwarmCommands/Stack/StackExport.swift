@@ -4,6 +4,7 @@ import Compose
 import Deploying
 import DockerSchema
 import Primitives
+package import StackClient
 import SwarmClient
 
 struct StackExport: EngineCommand {

@@ -5,6 +5,7 @@ package import DockerSchema
 import FoundationEssentials
 import Glibc
 import Primitives
+package import StackClient
 import SwarmClient
 
 struct StackHistory: EngineCommand {
@@ -78,13 +79,11 @@ struct StackRollbackCommand: EngineCommand {
     }
 
     func run(_ engine: EngineClient) async throws {
-        try await engine.checkWriters(ofStack: name, returningTo: to, wait)
+        try await engine.checkWriters(ofStack: name, returningTo: to, try wait.value())
         let number = try await engine.rollBackStack(name, to: to)
         if !wait.quiet { Console.line("Rolling back stack \(name) to revision \(number)") }
         guard !wait.detach else { return }
-        try await StackWait(
-            engine: engine, stack: name, options: wait, requested: try await StackSnapshot(at: name, engine).requested
-        ).run()
+        try await engine.awaitStack(name, try wait.value())
     }
 }
 
@@ -92,8 +91,11 @@ struct StackRollbackCommand: EngineCommand {
 package enum RevisionListing {
     static func print(_ revisions: [AccessJSON.Revision], _ engine: EngineClient, _ output: OutputOptions) async throws
     {
-        try listing(revisions, networks: try await engine.networkNames(), isForTerminal: output.isForTerminal).print(
-            output)
+        var table = listing(revisions, networks: try await engine.networkNames(), isForTerminal: output.isForTerminal)
+        for index in table.rows.indices where !output.isWhole && (output.format ?? "table") == "table" {
+            table.rows[index]["Changes"]?.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}/) { $0.output.1 }
+        }
+        try table.print(output)
     }
 
     /// - Parameter names: those of networks, by ID.

@@ -8,17 +8,26 @@ struct StackLogs: EngineCommand {
             EXAMPLES
               swarmctl stack logs -f                  # the stack of this folder
               swarmctl stack logs --since 10m --grep timeout shop
+              swarmctl stack logs --builds shop
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var stack: StackArgument
     @OptionGroup var options: TaskLogOptions
+    @Flag(help: "Show the last build of each image in place of the tasks; with --since or --until, all builds")
+    var builds = false
+
+    func validate() throws {
+        if builds, options.follow { throw ValidationError("--builds shows builds that have ended: leave out --follow") }
+    }
 
     func run(_ engine: EngineClient) async throws {
         let name = try await stack.resolved(engine)
         do {
             try await engine.newer {
-                try await options.show(["swarm", "logs"], [("stack", name)], isTerminal: false, engine)
+                try await options.show(
+                    ["swarm", "logs"], [("stack", name), ("kept", builds ? "builds" : "tasks")], isTerminal: false,
+                    engine)
             }
         } catch var failure as CommandFailure where failure.httpStatus == 404 {
             failure.message += "\n`swarmctl service logs` shows the logs of one service"

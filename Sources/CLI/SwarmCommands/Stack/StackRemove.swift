@@ -3,6 +3,7 @@ import Compose
 import DockerSchema
 import Glibc
 import SourceSchema
+import StackClient
 package import SwarmClient
 
 package struct StackRemove: EngineCommand {
@@ -10,7 +11,7 @@ package struct StackRemove: EngineCommand {
         commandName: "rm", abstract: "Remove stacks",
         discussion: """
             Cancels running deployments, removes the services, networks, secrets and configs, and waits until all tasks \
-            have stopped. Volumes are kept.
+            have stopped. Volumes and stored variables are kept.
 
             EXAMPLES
               swarmctl stack rm shop
@@ -45,8 +46,17 @@ package struct StackRemove: EngineCommand {
             // Removing the last service deletes the stack's history. An aborted deployment may leave a history without
             // services, so delete that explicitly.
             if !found.contains(name) { try await removeHistory(of: name, engine) }
+            // Older daemons and proxies do not answer this. A maintenance that is left shows in `status`.
+            if (try? await engine.maintenance(ofStack: name))?.On == true {
+                try await engine.endMaintenance(ofStack: name)
+                say("Ending the maintenance of \(name)")
+                found.insert(name)
+            }
             let count = try await removeObjects(of: name, engine)
             if !found.contains(name), count == 0 { Console.error("Nothing found in stack: \(name)") }
+            if !wait.quiet, (try? await engine.variableList(ofStack: name))?.Names.isEmpty == false {
+                Console.error("The stored variables are kept: `swarmctl stack env rm --all \(name)` removes them")
+            }
             if (try? await engine.get(["stacks", name, "source"], as: SourceView.self))?.Kind == .followed {
                 Console.error("WARNING: the next commit deploys stack \(name) again: `swarmctl git unfollow \(name)`")
             }

@@ -2,6 +2,7 @@ package import AccessSchema
 import ArgumentParser
 import FoundationEssentials
 import Glibc
+import StackClient
 package import SwarmClient
 
 struct AuditCommand: EngineCommand {

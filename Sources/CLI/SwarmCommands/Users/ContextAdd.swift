@@ -6,6 +6,7 @@ import FoundationEssentials
 import Glibc
 import LinuxSystem
 import Primitives
+import StackClient
 import SwarmClient
 
 struct ContextAdd: AsyncParsableCommand {

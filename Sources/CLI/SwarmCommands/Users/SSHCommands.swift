@@ -5,6 +5,7 @@ import FoundationEssentials
 import Glibc
 import LinuxSystem
 import Primitives
+import StackClient
 import SwarmClient
 
 /// sshd's `AuthorizedKeysCommand` for the account `swarm-git`.

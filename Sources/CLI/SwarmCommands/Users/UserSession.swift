@@ -1,6 +1,7 @@
 import AccessSchema
 import DockerSchema
 import Glibc
+import StackClient
 package import SwarmClient
 
 /// A socket that serves this machine's API as a user. It exists until ``close()``, the end of this value or of the

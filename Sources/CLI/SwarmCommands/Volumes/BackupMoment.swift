@@ -12,7 +12,7 @@ enum BackupMoment: Hashable {
     /// Greater ages would leave the range of timestamps.
     private static let oldest = day * 36_500
     /// Fewer hexadecimal digits are more likely a mistyped time than an id.
-    private static let idCharacters = 8
+    static let idCharacters = 8
 
     /// A day or a minute includes its end. Times without an offset are local.
     ///

@@ -1,12 +1,13 @@
 import ArgumentParser
-import AsyncHTTPClient
+package import AsyncHTTPClient
 import ByteStreams
 import ClusterModel
-import DockerSchema
+package import DockerSchema
 import Glibc
 import LinuxSystem
 import NIOCore
 import Primitives
+import StackClient
 import SwarmClient
 
 struct VolumeBackupCommand: EngineCommand {
@@ -35,9 +36,9 @@ struct VolumeBackupCommand: EngineCommand {
             try await engine.stream("POST", ["swarm", "backups"], query), of: volume)
         let live = result.Live == true ? " (live: files may have changed while they were read)" : ""
         Console.line(
-            "Saved \(volume) in \(result.Repository ?? "") as \(BackupAnswer.short(result.Snapshot ?? ""))\(live)")
+            "Saved \(volume) in \(result.Repository ?? "") as \(BackupText.short(result.Snapshot ?? ""))\(live)")
         for name in result.Companions ?? [] {
-            Console.error("Also saved \(BackupAnswer.printable(name)), which its task uses too")
+            Console.error("Also saved \(BackupText.printable(name)), which its task uses too")
         }
     }
 }
@@ -81,11 +82,11 @@ struct VolumeRestoreCommand: EngineCommand {
         for step in steps { show(step.plan) }
         if together, steps.count == 1 { Console.error("WARNING: no other volume has a backup of this moment") }
         for other in together ? [] : first.Companions ?? [] {
-            let name = BackupAnswer.printable(other.Volume)
+            let name = BackupText.printable(other.Volume)
             let flag = newName == nil ? "add --together, or " : ""
             Console.error(
                 "WARNING: its task also uses \(name), which should show the same moment: \(flag)run "
-                    + "`swarmctl volume restore \(name) --at \(BackupAnswer.short(other.ID))`")
+                    + "`swarmctl volume restore \(name) --at \(BackupText.short(other.ID))`")
         }
         if dryRun { return }
         for (index, step) in steps.enumerated() {
@@ -98,7 +99,7 @@ struct VolumeRestoreCommand: EngineCommand {
     private func firstPlan(_ engine: EngineClient) async throws -> Docker.RestorePlan {
         let repository = BackupAnswer.query(repository: from)
         guard let at, !BackupMoment.isNewest(at) else { return try await plan(of: volume, repository, engine) }
-        let moment = try BackupMoment(at, now: Clock.wallTime, offset: BackupAnswer.offset(at:))
+        let moment = try BackupMoment(at, now: Clock.wallTime, offset: BackupText.offset(at:))
         // An ID may look like the date 20260301.
         if case .until = moment, at.allSatisfy(\.isNumber),
             let found = try? await plan(of: volume, repository + [("snapshot", at)], engine)
@@ -123,8 +124,8 @@ struct VolumeRestoreCommand: EngineCommand {
         let backup = plan.Backup
         Console.line(
             "\(dryRun ? "Would restore" : "Restoring") \(plan.Volume) on \(plan.Node) from the backup "
-                + "\(BackupAnswer.short(backup.ID)) of \(BackupAnswer.localTime(backup.Time)), made on "
-                + "\(BackupAnswer.printable(backup.Node)): \(Humanize.size(Int64(clamping: plan.Size)))")
+                + "\(BackupText.short(backup.ID)) of \(BackupText.localTime(backup.Time)), made on "
+                + "\(BackupText.printable(backup.Node)): \(Humanize.size(Int64(clamping: plan.Size)))")
         for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
     }
 
@@ -141,7 +142,8 @@ struct VolumeRestoreCommand: EngineCommand {
         defer { interruption.end() }
         let result = try await BackupAnswer.follow(try await engine.stream("POST", Self.path, chosen), of: plan.Volume)
         Console.line("Restored \(plan.Volume) on \(plan.Node)")
-        if let kept = result.KeptAs.map(BackupAnswer.printable) {
+        if let kept = result.KeptAs.map(BackupText.printable) {
+            if kept.hasPrefix("/") { return Console.line("The former folder is now \(kept) on \(plan.Node)") }
             Console.line("The former volume is now \(kept): `swarmctl volume rm \(kept)` on \(plan.Node) removes it")
         }
     }
@@ -156,12 +158,12 @@ enum BackupListing {
             as: Docker.VolumeBackupList.self)
         let rows = list.Backups.map { backup in
             [
-                "ID": output.isWhole ? backup.ID : BackupAnswer.short(backup.ID), "Name": backup.Volume,
-                "Node": backup.Node, "Time": BackupAnswer.localTime(backup.Time), "Repository": backup.Repository,
+                "ID": output.isWhole ? backup.ID : BackupText.short(backup.ID), "Name": backup.Volume,
+                "Node": backup.Node, "Time": BackupText.localTime(backup.Time), "Repository": backup.Repository,
                 "Kind": (backup.Scheduled ? "scheduled" : "manual") + (backup.Live ? ", live" : ""),
                 "Size": backup.Size.map { Humanize.size(Int64(clamping: $0)) } ?? "N/A",
-                "Lineage": BackupAnswer.short(backup.Lineage ?? ""),
-            ].mapValues(BackupAnswer.printable)
+                "Lineage": BackupText.short(backup.Lineage ?? ""),
+            ].mapValues(BackupText.printable)
         }
         let columns = [
             ("BACKUP", "ID"), ("VOLUME", "Name"), ("NODE", "Node"), ("TIME", "Time"), ("KIND", "Kind"),
@@ -173,54 +175,37 @@ enum BackupListing {
 }
 
 /// Shows the answers about backups.
-enum BackupAnswer {
-    static func query(repository: String?) -> [(String, String)] {
+package enum BackupAnswer {
+    package static func query(repository: String?) -> [(String, String)] {
         repository.map { [("repository", BackupRepository.name(of: $0))] } ?? []
-    }
-
-    /// A snapshot's id as restic abbreviates it.
-    static func short(_ id: String) -> String { printable(String(id.prefix(8))) }
-
-    /// Removes control characters, because nodes and containers choose these texts.
-    static func printable(_ text: String) -> String {
-        String(String.UnicodeScalarView(text.unicodeScalars.filter { $0.properties.generalCategory != .control }))
-    }
-
-    static func offset(at time: Timestamp) -> Int {
-        // FoundationEssentials knows no time zone except for UTC.
-        tzset()
-        var (seconds, local) = (time_t(time.nanoseconds / 1_000_000_000), tm())
-        return localtime_r(&seconds, &local) == nil ? 0 : local.tm_gmtoff
-    }
-
-    /// In the format that `--at` reads.
-    static func localTime(_ text: String) -> String {
-        guard let time = Timestamp(rfc3339: text) else { return text }
-        return String((time + .seconds(offset(at: time))).rfc3339.prefix(19)).replacing("T", with: " ")
     }
 
     /// A message of the daemon, which does not know the user's time zone. It may quote a repository's host names.
     static func withLocalTimes(_ message: String) -> String {
         message.split(separator: "\n").map { line in
-            printable(String(line)).replacing(/\d{4}-\d\d-\d\dT[\d:.]+Z/) { localTime(String($0.output)) }
+            BackupText.printable(String(line)).replacing(/\d{4}-\d\d-\d\dT[\d:.]+Z/) {
+                BackupText.localTime(String($0.output))
+            }
         }.joined(separator: "\n")
     }
 
     /// Shows the progress on a terminal.
     ///
     /// - Returns: the last line.
-    static func follow(_ body: HTTPClientResponse.Body, of volume: String) async throws -> Docker.BackupLine {
+    package static func follow(_ body: HTTPClientResponse.Body, of volume: String) async throws -> Docker.BackupLine {
         var lines = JSONLines()
         for try await piece in body {
             for bytes in lines.add(piece.readableBytesView) {
                 let line = try DockerJSON.decode(Docker.BackupLine.self, answer: bytes)
                 if Console.isErrorTerminal {
                     let sizes = [line.Current, line.Total].compactMap { $0.map { Humanize.size(Int64(clamping: $0)) } }
-                    let text = line.Status.map { "\(volume): \(printable($0)) \(sizes.joined(separator: "/"))" }
+                    let text = line.Status.map {
+                        "\(volume): \(BackupText.printable($0)) \(sizes.joined(separator: "/"))"
+                    }
                     Console.status(text ?? "", toError: true)
                 }
-                if let error = line.Error { throw CommandFailure(printable(error)) }
-                if let warning = line.Warning { Console.error("WARNING: \(printable(warning))") }
+                if let error = line.Error { throw CommandFailure(BackupText.printable(error)) }
+                if let warning = line.Warning { Console.error("WARNING: \(BackupText.printable(warning))") }
                 if line.Snapshot != nil || line.Intact == true { return line }
             }
         }

@@ -1,6 +1,7 @@
 package import DockerSchema
 package import Primitives
-package import SwarmClient
+import StackClient
+import SwarmClient
 
 /// The table of `volume ls --cluster`.
 package enum ClusterVolumeListing {
@@ -76,27 +77,10 @@ package enum ClusterVolumeListing {
     }
 }
 
-extension Docker.ClusterVolumeList {
-    package var sortedVolumes: [Docker.ClusterVolume] { Volumes.sorted { ($0.Node, $0.Name) < ($1.Node, $1.Name) } }
-}
-
 extension Docker.VolumeTransfer {
     /// The bytes that the present pass has yet to send; nil if unknown.
     var bytesLeft: Int64? {
         guard let total = TotalBytes, let copied = CopiedBytes else { return nil }
         return total - min(total, max(0, copied))
-    }
-}
-
-extension EngineClient {
-    /// How much the manager asks the nodes for.
-    package enum VolumeDetail: String {
-        case stored, users, size
-    }
-
-    package func clusterVolumes(
-        _ detail: VolumeDetail, _ filters: [(String, String)] = []
-    ) async throws -> Docker.ClusterVolumeList {
-        try await newer { try await get(["swarm", "volumes"], [("detail", detail.rawValue)] + filters) }
     }
 }

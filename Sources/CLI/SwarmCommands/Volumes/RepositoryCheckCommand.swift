@@ -2,6 +2,7 @@ import ArgumentParser
 import AsyncHTTPClient
 import ClusterModel
 import DockerSchema
+import StackClient
 import SwarmClient
 
 struct RepositoryCheckCommand: EngineCommand {

@@ -4,6 +4,7 @@ import Compose
 import DockerSchema
 import LinuxSystem
 import Primitives
+import StackClient
 import SwarmClient
 
 struct RepositoryCommand: AsyncParsableCommand {
@@ -29,6 +30,15 @@ struct RepositoryAdd: EngineCommand {
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "A folder, or a location that begins with s3:, sftp:, rest:, b2:, azure:, gs: or swift:")
     var location: String
+    @OptionGroup var access: RepositoryOptions
+
+    func run(_ engine: EngineClient) async throws {
+        try await BackupRepositories.add(try access.request(for: location), engine)
+    }
+}
+
+/// The credentials of a repository.
+struct RepositoryOptions: ParsableArguments {
     @Option(help: "Read the storage's variables from this file") var envFile: String?
     @Option(help: "Read the repository's password from this file") var passwordFile: String?
     @Option(help: "Private SSH key without a passphrase (default: root's on each node)") var identity: String?
@@ -36,7 +46,12 @@ struct RepositoryAdd: EngineCommand {
     @Option(help: "Trust the certificates in this PEM file") var cacert: String?
     @Flag(help: "Use each node's cloud role instead of credentials") var machineRole = false
 
-    func run(_ engine: EngineClient) async throws {
+    /// - Parameter other: a second location of the command, which takes the options that fit only its storage.
+    func request(for location: String, besides other: String? = nil) throws -> Docker.RepositoryCreate {
+        func isMeant(_ fits: (StorageBackend) -> Bool) -> Bool {
+            StorageBackend(location: location).map(fits) == true
+                || other.flatMap(StorageBackend.init(location:)).map(fits) != true
+        }
         let here = Surroundings.current
         var request = BackupRepositories.request(for: location, environment: machineRole ? [:] : here.environment)
         request.Password = here.environment[BackupRepositories.passwordVariable]
@@ -52,11 +67,13 @@ struct RepositoryAdd: EngineCommand {
             request.Password = String(try here.contents(passwordFile).stripped)
             if request.Password == "" { throw CommandFailure("the password file \(passwordFile) is empty") }
         }
-        request.SSHKey = try identity.map(here.contents)
-        request.KnownHosts = try knownHosts.map(here.contents)
-        request.CACert = try cacert.map(here.contents)
-        request.MachineRole = machineRole
-        try await BackupRepositories.add(request, engine)
+        if isMeant({ $0 == .sftp }) {
+            request.SSHKey = try identity.map(here.contents)
+            request.KnownHosts = try knownHosts.map(here.contents)
+        }
+        if isMeant({ $0 != .sftp && $0 != .local }) { request.CACert = try cacert.map(here.contents) }
+        request.MachineRole = machineRole && isMeant { !$0.credentials.isEmpty }
+        return request
     }
 }
 
@@ -73,7 +90,7 @@ struct RepositoryList: EngineCommand {
                 "Name": $0.Name, "Added": Humanize.ago($0.AddedAt, now: Clock.wallTime),
                 "Services": $0.Services.joined(separator: ", "),
                 "Checked": $0.CheckedAt.map { Humanize.ago($0, now: Clock.wallTime) } ?? "",
-                "Problem": BackupAnswer.printable($0.Problem ?? ""),
+                "Problem": BackupText.printable($0.Problem ?? ""),
             ]
         }
         let columns = [
@@ -102,50 +119,5 @@ struct RepositoryRemove: EngineCommand {
         guard try force || !isRemovable || Console.agrees(question) else { return }
         try await engine.send("DELETE", BackupRepositories.path, [("repository", name)])
         Console.line("Removed \(name) and forgot its password. The backups in it are unchanged.")
-    }
-}
-
-/// The cluster's repositories, for their commands and for `stack deploy`.
-enum BackupRepositories {
-    static let path = ["swarm", "repositories"]
-    static let passwordVariable = "RESTIC_PASSWORD"
-
-    static func all(_ engine: EngineClient) async throws -> [Docker.Repository] { try await engine.get(path) }
-
-    /// The locations that the cluster does not know, each once.
-    static func missing(_ locations: [String], _ engine: EngineClient) async throws -> [String] {
-        if locations.isEmpty { return [] }
-        var known = Set(try await all(engine).map(\.Name))
-        return locations.filter { known.insert(BackupRepository.name(of: $0)).inserted }
-    }
-
-    /// Adds a repository with the credentials in this process's environment.
-    static func add(_ location: String, _ engine: EngineClient) async throws {
-        try await add(request(for: location, environment: Surroundings.current.environment), engine)
-    }
-
-    /// Takes only the variables of the location's own storage.
-    static func request(for location: String, environment: [String: String]) -> Docker.RepositoryCreate {
-        let names = StorageBackend(location: location)?.variables ?? []
-        var request = Docker.RepositoryCreate(Location: location)
-        request.Env = environment.filter { names.contains($0.key) && !$0.value.isEmpty }
-        request.Password = environment[passwordVariable]
-        return request
-    }
-
-    static func add(_ request: Docker.RepositoryCreate, _ engine: EngineClient) async throws {
-        var request = request
-        var added = try await engine.post(path, [], request, as: Docker.RepositoryAdded.self)
-        if added.Status == .missing {
-            let password = Hexadecimal.text(of: (0..<24).map { _ in UInt8.random(in: .min ... .max) })
-            // Printed before the repository exists, so that an interruption cannot lose it.
-            Console.line("Creating the repository \(added.Name) with this password. It is not shown again:\n")
-            Console.line("    \(password)\n")
-            Console.line(
-                "Keep it outside the cluster: without it, the backups cannot be read once the cluster is lost.")
-            request.Password = password
-            added = try await engine.post(path, [], request)
-        }
-        Console.line("\(added.Status == .created ? "Created" : "Opened") the repository \(added.Name)")
     }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 
 struct VolumeUseCommand: EngineCommand {
@@ -137,12 +138,5 @@ struct VolumeUseCommand: EngineCommand {
         waiter.slot = mount
         waiter.slot?.NodeID = chosen.NodeID
         try await waiter.run(mount.ServiceID)
-    }
-}
-
-extension EngineClient {
-    @discardableResult
-    func useVolume(_ query: [(String, String)]) async throws -> Docker.VolumeChosen {
-        try await newer { try await post(["swarm", "volumes", "use"], query) }
     }
 }

@@ -3,6 +3,7 @@ import ClusterModel
 import Deploying
 import DockerSchema
 import Primitives
+import StackClient
 import SwarmClient
 
 /// Whether and how long a command waits.
@@ -24,10 +25,7 @@ package struct WaitOptions: ParsableArguments {
     /// Rejects an invalid `--timeout` before anything is changed.
     package func validate() throws { _ = try limit() }
 
-    /// Omits the warnings about a possible outcome if the command waits for the actual one.
-    func relevant(_ warnings: [DaemonWarning]) -> [DaemonWarning] {
-        warnings.filter { detach || $0.cause != .listenerOptional }
-    }
+    func value() throws -> Waiting { Waiting(limit: try limit(), detach: detach, quiet: quiet) }
 
     func limit() throws -> Duration? {
         guard let timeout else { return .seconds(CommandLimits.waitSeconds) }
@@ -78,6 +76,8 @@ struct ServiceWait {
         var requested = requested
         var canaryTime = Duration.zero
         var data = DataWait()
+        var command = notes == nil ? nil : NewCommandWatch(timeout: limit)
+        var mistakes = MistakeNotices()
         var watch = monitor.map { FirstStartWatch(monitor: $0, timeout: limit, isNew: true) }
         while true {
             let poll = try await look(at: service, &requested)
@@ -94,6 +94,7 @@ struct ServiceWait {
             }
             let facts = progress.facts
             watch?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
+            command?.judge(&progress.state, of: facts, at: clock.now - start, date: LocalTime.now)
             notes?.reach(.made(progress: progress.summary))
             printer.show(
                 "\(name): \(progress.summary)", problems: progress.problems, activity: progress.activities.first)
@@ -108,12 +109,13 @@ struct ServiceWait {
                 if progress.state.isJob || clock.now - first >= settle {
                     printer.end()
                     if let warning = progress.warning { Console.warning("\(name): \(warning)") }
-                    if let warning = progress.state.maintenanceWarning { Console.warning(warning) }
+                    if let warning = progress.state.portWarning { Console.warning(warning) }
                     if !options.quiet { try await report(name, progress, after: clock.now - start) }
                     return progress
                 }
             case .working:
                 since = nil
+                if showsLog { await mistakes.show([facts], tasks: poll.tasks, printer, engine) }
                 if let failure = await data.failure(among: awaited, engine) { throw failure }
             }
             canaryTime = max(canaryTime, progress.state.canaryTime)
@@ -207,48 +209,5 @@ struct ServiceWait {
             Console.line(line)
         }
         if let hint = progress.state.promotionHint(for: name) { Console.line(hint) }
-    }
-}
-
-/// Prints progress as one line that is rewritten on a terminal. Elsewhere each distinct line is printed once, even if a
-/// service alternates between two states.
-struct ProgressPrinter {
-    var isQuiet: Bool
-    private var last = ""
-    private var printed: Set<String> = []
-
-    init(isQuiet: Bool) { self.isQuiet = isQuiet }
-
-    /// - Returns: whether the line is to be printed.
-    mutating func isNew(_ line: String, onTerminal: Bool) -> Bool {
-        defer { last = line }
-        return onTerminal ? line != last : printed.insert(line).inserted
-    }
-
-    /// Joins the text with the first problem, or else with the activity.
-    ///
-    /// - Parameter width: the terminal's usable columns; nil without a terminal. The text is cut before the activity,
-    ///   whose end changes.
-    static func line(_ text: String, problems: [String], activity: TaskActivity?, width: Int?) -> String {
-        guard problems.isEmpty, let activity else { return ([text] + problems.prefix(1)).joined(separator: "; ") }
-        guard let width else { return "\(text); \(activity.steadyLine)" }
-        let room = width - activity.line.count - "; ".count
-        if text.count <= room { return "\(text); \(activity.line)" }
-        return room < CommandLimits.columnCharacters ? activity.line : "\(text.prefix(room - 1))…; \(activity.line)"
-    }
-
-    mutating func show(_ text: String, problems: [String], activity: TaskActivity? = nil) {
-        let width = Console.isTerminal ? (Console.width ?? 80) - 1 : nil
-        let line = ProgressPrinter.line(text, problems: problems, activity: activity, width: width)
-        guard !isQuiet, isNew(line, onTerminal: Console.isTerminal) else { return }
-        if let width {
-            Console.status(String(line.prefix(width)))
-        } else {
-            Console.line(line)
-        }
-    }
-
-    func end() {
-        if !isQuiet, Console.isTerminal { Console.status("") }
     }
 }

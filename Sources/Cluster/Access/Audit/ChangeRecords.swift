@@ -52,6 +52,12 @@ public struct ChangeRecords {
             [record("\(kind) \(verb)", name, stack: labels[ClusterTask.stackLabel])]
         }
         switch new ?? old {
+        case .service(let job)? where job.isCommand:
+            guard old == nil else { return [] }
+            // Arguments often hold passwords.
+            let program = (job.spec.task.container.arguments.first ?? "").prefix { !$0.isWhitespace && $0 != "=" }
+            let name = job.spec.labels[CommandLease.label] ?? ""
+            return [record("service run", name, stack: job.spec.stack, [String(program)])]
         case .service(let service)?:
             let former = tables.services[service.id]
             let details = former.map { Self.details($0, service) } ?? ["image \(service.spec.task.container.image)"]
@@ -80,7 +86,7 @@ public struct ChangeRecords {
             guard deployment.cause?.kind(DeploymentCause.self) == .cancelled, !wasCancelled else { return [] }
             return [record("stack cancel", deployment.stack, stack: deployment.stack)]
         // These change only together with a service.
-        case .task?, .revision?, .audit?, .volume?, nil: return []
+        case .task?, .revision?, .audit?, .volume?, .history?, nil: return []
         }
     }
 
@@ -178,6 +184,9 @@ public struct ChangeRecords {
 
     private func records(_ old: StackRecord, _ new: StackRecord) -> [AuditRecord] {
         var found: [(action: String, details: [String])] = []
+        if old.maintenance != new.maintenance {
+            found.append(("stack maintenance", [new.maintenance == nil ? "off" : "on"]))
+        }
         if old.policy != new.policy {
             let (before, after) = (old.policy?.allowances ?? [], new.policy?.allowances ?? [])
             let added = after.filter { !before.contains($0) }.map { "+\($0.kind.rawValue) \($0.value)" }
@@ -185,6 +194,11 @@ public struct ChangeRecords {
             found.append(("stack allow", added + removed))
         }
         if old.ageKey != new.ageKey || old.previewAgeKey != new.previewAgeKey { found.append(("stack key", [])) }
+        let confirmed = Set(old.deployerVariables).subtracting(new.deployerVariables)
+        let stored = new.variables.keys.filter { old.variables[$0] != new.variables[$0] || confirmed.contains($0) }
+        let removed = old.variables.keys.filter { new.variables[$0] == nil }
+        if !stored.isEmpty { found.append(("stack env set", stored.sorted())) }
+        if !removed.isEmpty { found.append(("stack env rm", removed.sorted())) }
         let before = old.source ?? StackSource()
         if let after = new.source {
             if let repository = after.repository,
@@ -198,7 +212,7 @@ public struct ChangeRecords {
                 found.append(("git push", ["\(after.branch) \(push.commit)"]))
             } else if let held = after.attempt, !held.approvedBy.isEmpty, before.attempt?.approvedBy == "" {
                 found.append(("stack approve", [held.commit]))
-            } else if after.deployRequests != before.deployRequests {
+            } else if after.deployRequests != before.deployRequests, old.variables == new.variables {
                 found.append(("git sync", []))
             }
         } else if old.source != nil {

@@ -22,6 +22,13 @@ extension Confinement {
         }.map(\.name)
     }
 
+    public func mayBind(_ path: String) -> Bool {
+        var findings = Findings("", policy)
+        let spec = ServiceSpec(name: stack, task: TaskSpec(container: ContainerSpec(image: "")))
+        checkBind(path, isReadOnly: true, of: spec, &findings)
+        return policy.allows(.unconfined) || findings.refusals.isEmpty
+    }
+
     func checkMounts(of spec: ServiceSpec, _ findings: inout Findings) {
         if spec.task.container.mounts.isEmpty { return }
         for mount in spec.taskWithLabels.value.container.mounts {

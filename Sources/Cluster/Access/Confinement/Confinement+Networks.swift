@@ -29,6 +29,15 @@ extension Confinement {
 
     func checkNetworks(of task: TaskSpec, _ findings: inout Findings) {
         findings.check(all: task.networks)
+        if let name = task.networkOwner {
+            let owner = tables.service(named: name)?.spec
+            if !owns(name, labels: owner?.labels) {
+                findings.refuse("it uses the network of the service \(name), which is not the stack's")
+            } else if let owner, owner.task.networkOwner == nil {
+                // A sidecar reaches its owner's networks, and what the owner offers on loopback.
+                checkAccess(of: owner, &findings)
+            }
+        }
         for attachment in task.networks {
             switch PredefinedNetwork(attachment.network) {
             case .loopback: break

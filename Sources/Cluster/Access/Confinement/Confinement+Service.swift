@@ -9,11 +9,11 @@ extension Confinement {
         "swarm.affinity.", "swarm.autoscale.", "swarm.canary", "swarm.canary.", "swarm.depends-on", "swarm.disconnect.",
         "swarm.job.", "swarm.migration.origin", "swarm.names", "swarm.ports.client-address", "swarm.pre-deploy",
         "swarm.quorum", "swarm.readiness.", "swarm.rebalance", "swarm.shared-volumes", "swarm.sleep", "swarm.stack.",
-        "swarm.sticky",
+        "swarm.sticky", "swarm.kit.skip",
     ]
     private static let decidedRouteKeys: Set<HTTPRoute.Key> = [
         .path, .port, .protocol, .certificate, .auth, .rate, .headers, .stripPath, .redirectFrom, .maxBody,
-        .requestHeaders, .allow, .forwardAuth, .forwardAuthHeaders,
+        .requestHeaders, .allow, .forwardAuth, .forwardAuthHeaders, .compress, .sticky, .redirects,
     ]
     /// Proxies that take their routes from the labels of all services, by the word in their images and labels.
     private static let labelProxies = ["traefik", "caddy"]
@@ -133,9 +133,17 @@ extension Confinement {
 
     // MARK: Host names and ports
 
-    private func checkRoutes(of spec: ServiceSpec, _ findings: inout Findings) {
-        let routes = spec.httpRoutes
-        if routes.isEmpty { return }
+    /// A page's scripts run with the cookies of its hosts, so a deployer sets one only where it could deploy a route.
+    func refusals(ofMaintenance new: StackMaintenance?) -> [PolicyRefusal] {
+        guard let page = new?.page, !page.isEmpty, page != tables.stack(named: stack)?.maintenance?.page else {
+            return []
+        }
+        var findings = Findings("the maintenance page", policy)
+        checkHosts(of: tables.services(ofStack: stack).flatMap(\.spec.httpRoutes), &findings)
+        return findings.refusals
+    }
+
+    private func checkHosts(of routes: [HTTPRoute], _ findings: inout Findings) {
         let served = tables.routedServices.filter { $0.spec.stack != stack }.flatMap { $0.spec.httpClaims.map(\.host) }
         let allowed = policy.values(.host)
         for host in routes.flatMap(\.claims).map(\.host) where !allowed.contains(host.description) {
@@ -147,6 +155,12 @@ extension Confinement {
                 findings.refuse("another stack serves the host name \(host)", lift: lift)
             }
         }
+    }
+
+    private func checkRoutes(of spec: ServiceSpec, _ findings: inout Findings) {
+        let routes = spec.httpRoutes
+        if routes.isEmpty { return }
+        checkHosts(of: routes, &findings)
         for route in routes {
             for name in route.secrets where name != route.auth || production?.hasPasswordFile(name) != true {
                 checkSecret(name, labels: tables.secret(named: name)?.labels, &findings)

@@ -9,6 +9,8 @@ extension Confinement {
     /// still the deployer's. Other services become confined with their next tasks if their stack has a policy that
     /// allows them. Confining replaces the tasks, so a change of aliases alone does it only if a deployer adds a name.
     public static func stamped(_ service: Service, by caller: Caller, in tables: ClusterTables) -> Service {
+        // A command keeps the stamp of its service.
+        if service.isCommand { return service }
         let former = tables.services[service.id]
         if let former, !former.spec.task.isConfined,
             service.changesOnlyAliases(of: former, mayAdd: caller.isAdministrator)
@@ -18,6 +20,9 @@ extension Confinement {
         let staysConfined = !caller.isAdministrator || former?.spec.task.isConfined == true
         let stack = service.spec.stack ?? ""
         guard staysConfined || tables.stack(named: stack)?.policy != nil else { return service }
+        // A confined sidecar would wait for an owner that is not.
+        let owner = service.spec.task.networkOwner.flatMap(tables.service(named:))
+        if !staysConfined, owner?.spec.task.isConfined == false { return service }
         let confinement = Confinement(of: stack, in: tables)
         let keepsTasks = former?.taskVersion == service.taskVersion
         guard staysConfined || !keepsTasks && confinement.refusals(of: service.spec).isEmpty else { return service }

@@ -36,9 +36,11 @@ public struct Confinement {
     /// An administrator may have added to a confined service, or taken an exception back.
     public static func mayEnter(_ task: ClusterTask, in tables: ClusterTables) -> Bool {
         guard let stack = tables.services[task.serviceID]?.spec.stack else { return false }
-        let confinement = Confinement(of: stack, in: tables)
-        guard task.spec.isConfined || confinement.policy.allows(.unconfined) else { return false }
-        return confinement.mayReach(ServiceSpec(name: task.serviceName, task: task.spec))
+        return Confinement(of: stack, in: tables).mayEnter(ServiceSpec(name: task.serviceName, task: task.spec))
+    }
+
+    func mayEnter(_ spec: ServiceSpec) -> Bool {
+        (spec.task.isConfined || policy.allows(.unconfined)) && mayReach(spec)
     }
 
     /// Whether the policy allows everything that the service's processes can reach.

@@ -11,10 +11,15 @@ public struct StackRecord: Hashable, Sendable {
     public var name: String
     public var policy: StackPolicy?
     public var source: StackSource?
+    public var maintenance: StackMaintenance?
     /// The X25519 key that opens the stack's encrypted files; empty until it is first asked for. No API returns it.
     public var ageKey: [UInt8] = []
     /// The same for all previews of the stack, which must not open production's files.
     public var previewAgeKey: [UInt8] = []
+    /// Values for the variables of the compose files, in every kind of deployment. Viewers get only the names.
+    public var variables: [String: String] = [:]
+    /// The names of the ``variables`` whose values no administrator has set; sorted.
+    public var deployerVariables: [String] = []
 
     public init(id: StackID, name: String) {
         self.id = id
@@ -33,6 +38,10 @@ extension StackRecord: StructMessage {
         try coder.field(5, "source", &source)
         try coder.field(6, "age_key", &ageKey)
         try coder.field(7, "preview_age_key", &previewAgeKey)
+        try coder.map(8, "variables", &variables)
+        try coder.list(9, "deployer_variables", &deployerVariables)
+        coder.uses(.stackVariable, if: !variables.isEmpty || !deployerVariables.isEmpty)
+        try coder.field(12, "maintenance", &maintenance)
         coder.uses(.access, if: policy != nil)
         coder.uses(.stackSource, if: policy == nil || source != nil || !ageKey.isEmpty || !previewAgeKey.isEmpty)
     }

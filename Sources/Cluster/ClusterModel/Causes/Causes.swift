@@ -18,6 +18,9 @@ public enum TaskCause: String, CauseKind {
     case awaitingListener = "awaiting-listener"
     /// Likewise, and its predecessor did listen: an update fails unless the port opens within the start period.
     case portClosed = "port-closed"
+    /// Its program listens, but not where a route or its published ports lead. That holds nothing up; the message has the
+    /// ports.
+    case portUnused = "port-unused"
 
     /// The spec and the image do not describe a container that a node could create.
     case invalidSpec = "invalid-spec"
@@ -26,6 +29,8 @@ public enum TaskCause: String, CauseKind {
     case imageUnavailable = "image-unavailable"
     /// Its node lacks the source of a bind.
     case bindMissing = "bind-missing"
+    /// The folder of one of its binds is, or may be, on a node that cannot take it. The subject is that node's hostname.
+    case folderUnavailable = "folder-unavailable"
     case unhealthy
     case outOfMemory = "out-of-memory"
     case nonZeroExit = "non-zero-exit"
@@ -35,6 +40,8 @@ public enum TaskCause: String, CauseKind {
     case machineShutdown = "machine-shutdown"
     /// The node stopped the task because it had no contact to a manager.
     case managersUnreachable = "managers-unreachable"
+    /// The task whose network a sidecar used has ended.
+    case networkEnded = "network-ended"
     case other
 
     /// The subject of ``portClosed`` if clients reach no port of the task at all. With ``awaitingListener``, the leader has
@@ -46,6 +53,26 @@ public enum TaskCause: String, CauseKind {
 
     /// Whether the task ended because of its machine, which says nothing about its program.
     public var isMachineLoss: Bool { [.containerLost, .machineShutdown, .managersUnreachable].contains(self) }
+}
+
+/// The subjects of ``TaskCause/awaitingListener`` and ``TaskCause/portClosed`` with which a node has measured more than a
+/// slow start.
+public enum ListenerFault: String, Sendable {
+    /// The program listens at the awaited port, but only at an address that clients do not reach.
+    case loopback
+    case otherPort = "other-port"
+    /// It listens only at other ports that clients do not reach, as a debugger in a repair by hand may.
+    case otherLocalPort = "other-local-port"
+    /// The program answers its ``FirstAnswer`` request with a server error, or not in HTTP.
+    case badAnswer = "bad-answer"
+}
+
+extension Cause {
+    public var awaitsListener: Bool {
+        name == TaskCause.awaitingListener.rawValue || name == TaskCause.portClosed.rawValue
+    }
+
+    public var listenerFault: ListenerFault? { awaitsListener ? ListenerFault(rawValue: subject) : nil }
 }
 
 /// Why the leader paused an update or rolled it back. The subject, if any, is the id of the task that failed.

@@ -114,7 +114,7 @@ public struct PlannedService: Hashable, Sendable {
     public var details = ""
     public var notes: [String] = []
 
-    /// Whether its first version is watched for failures.
+    /// Whether its first version is watched even after its health check has passed, and repeated crashes end the wait.
     public var isMonitored = false
     /// Whether its new command fails the deployment if it listens nowhere.
     public var mustListen = false

@@ -75,6 +75,7 @@ public struct SiteOrder: Hashable, Sendable {
     public var isMeasured: Bool
     /// Whether it sleeps, so that the leader must learn of a request at once.
     public var isAsleep: Bool
+    public var maintenance: StackMaintenance?
 
     public init(
         name: String, labels: [String: String], secrets: [String: String] = [:], isStopped: Bool = false,
@@ -99,6 +100,7 @@ extension SiteOrder: StructMessage {
         try coder.field(4, "is_stopped", &isStopped)
         try coder.field(5, "is_measured", &isMeasured)
         try coder.field(6, "is_asleep", &isAsleep)
+        try coder.field(7, "maintenance", &maintenance)
     }
 }
 
@@ -128,6 +130,8 @@ public struct DoorStatus: Hashable, Sendable {
     public var isServing: Bool
     /// The problem, for users; empty without one. A serving node may still lack a certificate or its latest change.
     public var fault: String
+    /// At most ``RouteFault/limit``.
+    public var failingRoutes: [RouteFault] = []
 
     public init(isServing: Bool, fault: String = "") {
         self.isServing = isServing
@@ -144,5 +148,7 @@ extension DoorStatus: StructMessage {
     public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
         try coder.field(1, "is_serving", &isServing)
         try coder.field(2, "fault", &fault)
+        try coder.list(3, "failing_routes", &failingRoutes)
+        coder.uses(.routeFault, if: !failingRoutes.isEmpty)
     }
 }

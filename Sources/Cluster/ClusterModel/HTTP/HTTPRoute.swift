@@ -15,6 +15,7 @@ public struct HTTPRoute: Hashable, Sendable {
         case allow
         case forwardAuth = "forward-auth"
         case forwardAuthHeaders = "forward-auth-headers"
+        case compress, sticky, redirects
     }
 
     public enum Certificate: Hashable, Sendable {
@@ -71,6 +72,10 @@ public struct HTTPRoute: Hashable, Sendable {
     public var rate: Rate?
     public var responseHeaders: [Header] = []
     public var requestHeaders: [Header] = []
+    public var compresses = false
+    public var sticky: StickyCookie?
+    /// The first one that matches applies.
+    public var redirects: [PathRedirect] = []
 
     /// Whether the name has the prefix of these labels. Unknown labels count too, so that they are rejected.
     public static func isLabel(_ name: String) -> Bool { name == label || name.hasPrefix(label + ".") }
@@ -78,6 +83,11 @@ public struct HTTPRoute: Hashable, Sendable {
     /// Whether the label is one of the guards that nodes before 0.5.0 do not know. They serve no route of its service.
     public static func isAccessLabel(_ name: String) -> Bool {
         isLabel(name) && [Key.allow, .forwardAuth].contains { name.hasSuffix("." + $0.rawValue) }
+    }
+
+    /// Whether the label needs ``StoredFeature/routeOption``. Older nodes serve no route of its service.
+    public static func isOptionLabel(_ name: String) -> Bool {
+        isLabel(name) && [Key.compress, .sticky, .redirects].contains { name.hasSuffix("." + $0.rawValue) }
     }
 
     /// - Parameter key: nil for the hosts.
@@ -166,6 +176,11 @@ extension HTTPRoute {
         case .forwardAuthHeaders:
             if forwardAuth == nil { throw HTTPRoute.refusal("it has no effect without forward-auth") }
             forwardAuthHeaders = try HTTPRoute.headerNames(text)
+        case .compress:
+            guard let isOn = Bool(text) else { throw refusal("true or false") }
+            compresses = isOn
+        case .sticky: if text != "false" { sticky = try StickyCookie(text) }
+        case .redirects: redirects = try PathRedirect.all(in: text, of: self)
         }
     }
 
@@ -177,7 +192,7 @@ extension HTTPRoute {
         return words
     }
 
-    private static func addresses(_ text: String) throws(Failure) -> [String] {
+    static func addresses(_ text: String) throws(Failure) -> [String] {
         var addresses: [String] = []
         for word in try words(text, "addresses or subnets", limit: ModelLimits.allowedPerRoute) {
             let ipv4: String? = IPv4Address(word)?.description ?? IPv4Network(word)?.description

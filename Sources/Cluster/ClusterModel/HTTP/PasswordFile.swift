@@ -45,7 +45,7 @@ public struct PasswordFile: Hashable, Sendable {
             && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || others.contains($0)) }
     }
 
-    /// The proxy computes the hash for each request on a thread that serves all hosts, so its cost is limited.
+    /// The proxy computes the hash for each new or wrong password on a thread that serves all hosts, so its cost is limited.
     private static func isSupported(_ hash: Substring) -> Bool {
         let parts = hash.split(separator: "$", omittingEmptySubsequences: false)
         guard parts.count == 4, parts[0].isEmpty else { return false }

@@ -21,6 +21,7 @@ public struct JobSchedule: Hashable, Sendable {
         case timeZone = "swarm.job.timezone"
         case concurrency = "swarm.job.concurrency"
         case history = "swarm.job.history"
+        case timeout = "swarm.job.timeout"
     }
 
     /// Whether the name has the prefix of job labels. Unknown labels count too, so that they are rejected.
@@ -32,6 +33,10 @@ public struct JobSchedule: Hashable, Sendable {
     public var concurrency: Concurrency
     /// Number of earlier runs whose tasks are kept; nil means the cluster's task history limit.
     public var history: UInt64?
+    /// The time after which the leader stops a run, including its waits and retries.
+    public var timeout: Duration?
+
+    private static let timeouts: ClosedRange<Duration> = .seconds(1) ... .seconds(720 * 3600)
 
     /// - Returns: nil for a service without a schedule.
     /// - Throws: ``Failure`` `invalidArgument`, naming the label.
@@ -65,6 +70,12 @@ public struct JobSchedule: Hashable, Sendable {
         if let text = own[Label.history.rawValue] {
             guard let history = UInt64(text) else { throw refuse(.history, "\"\(text)\" is not a number of runs") }
             self.history = history
+        }
+        if let text = own[Label.timeout.rawValue] {
+            guard let timeout = Duration(goNotation: text), Self.timeouts.contains(timeout) else {
+                throw refuse(.timeout, "\"\(text)\" is not a duration from 1s to 720h, such as 30m")
+            }
+            self.timeout = timeout
         }
     }
 }

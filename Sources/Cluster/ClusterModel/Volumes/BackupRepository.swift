@@ -1,6 +1,6 @@
 public import Primitives
 
-/// A restic repository with the credentials that open it. No API returns them.
+/// A restic repository with the credentials that open it. The API returns them only in a recovery kit.
 public struct BackupRepository: Hashable, Sendable {
     /// In restic's notation, such as `s3:host/bucket/path`. A REST server's may contain a password.
     public var location: String
@@ -16,6 +16,8 @@ public struct BackupRepository: Hashable, Sendable {
     public var addedAt: Timestamp
     /// Nil before the first check, and in orders to nodes.
     public var check: RepositoryCheck?
+    /// Set in a drill: nothing is written to the repository, not even a lock.
+    public var isReadOnly = false
 
     public init(
         location: String, password: String, environment: [String: String] = [:], sshKey: String = "",
@@ -59,6 +61,7 @@ extension BackupRepository: StructMessage {
         try coder.field(6, "authorities", &authorities)
         try coder.field(7, "added_at", &addedAt)
         try coder.field(8, "check", &check)
+        try coder.field(9, "is_read_only", &isReadOnly)
     }
 }
 

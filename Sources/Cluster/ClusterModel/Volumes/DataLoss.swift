@@ -7,6 +7,8 @@ public struct DataLoss: Hashable, Sendable {
     /// The node that had the data; empty if the managers no longer knew its name.
     public var hostname: String
     public var time: Timestamp
+    /// Whether ``volume`` is the target of a bind.
+    public var isFolder = false
 
     public init(slot: UInt64, volume: String, hostname: String, time: Timestamp) {
         (self.slot, self.volume, self.hostname, self.time) = (slot, volume, hostname, time)
@@ -21,6 +23,8 @@ extension DataLoss: StructMessage {
         try coder.field(2, "volume", &volume)
         try coder.field(3, "hostname", &hostname)
         try coder.field(4, "time", &time)
+        try coder.field(5, "is_folder", &isFolder)
+        coder.uses(.boundFolder, if: isFolder)
         coder.uses(.storedVolume, if: true)
     }
 }

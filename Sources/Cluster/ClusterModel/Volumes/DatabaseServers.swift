@@ -24,6 +24,13 @@ extension ContainerSpec {
         Self.databaseFolders.contains { $0.pathNames == target.pathNames } && runsDatabaseServer
     }
 
+    /// Whether a mount at the target has a known database's files, whichever image serves them.
+    public func hasDatabaseFiles(at target: String) -> Bool {
+        let stated = environment.last { $0.hasPrefix("PGDATA=") }.map { String($0.dropFirst("PGDATA=".count)) }
+        return Self.databaseFolders.contains(target.plainPath)
+            || stated?.pathNames.starts(with: target.pathNames) == true
+    }
+
     public func servesDatabase(in store: WrittenStore) -> Bool { servesDatabase(at: store.mount.target) }
 
     /// Whether a known database server mounts an anonymous volume at its data folder, or can write to no other mounts

@@ -7,8 +7,10 @@ public struct SharedFiles: Sendable {
     private var binds: [(path: [Substring], isWritable: Bool)] = []
 
     /// Nil for a service with several tasks, one that may run anywhere, and one without such mounts.
-    public init?(of spec: ServiceSpec) {
-        if spec.task.container.mounts.isEmpty { return nil }
+    /// A ``Sidecar`` and its owner need none to be in a ``SharingGroup``.
+    public init?(of spec: ServiceSpec, sharesNetwork: Bool = false) {
+        let isMember = sharesNetwork || spec.labels[SharingGroup.label] != nil
+        if spec.task.container.mounts.isEmpty, !isMember { return nil }
         switch spec.mode {
         case .replicated(1) where spec.localVolumeTie == .firm: break
         case .replicatedJob(1, _) where spec.labels[SlotHomes.label] != "false": break
@@ -18,7 +20,7 @@ public struct SharedFiles: Sendable {
             if let name = mount.folderName, !name.contains("{{") { volumes.insert(name) }
             if let path = mount.dataPath, !path.contains("{{") { binds.append((path.pathNames, !mount.readOnly)) }
         }
-        if volumes.isEmpty, binds.isEmpty { return nil }
+        if volumes.isEmpty, binds.isEmpty, !isMember { return nil }
     }
 
     /// Whether both mount one volume, or one of them can write to bound files that the other sees.
@@ -36,13 +38,15 @@ public struct SharedFiles: Sendable {
 /// Services of a stack that are joined by ``SharedFiles``. A deployment creates them one by one, so it tells the
 /// scheduler in a label what follows from those that do not exist yet.
 public struct SharingGroup: Hashable, Sendable {
-    /// A service label: the name and the constraints, separated by semicolons.
+    /// A service label: the name, the constraints and the paths, separated by semicolons.
     public static let label = "swarm.stack.group"
 
     /// Unique within the stack.
     public var name: String
     /// The constraints of all members.
     public var constraints: [Constraint]
+    /// The sources of the members' binds, and their devices.
+    public var paths: [String] = []
 
     public init(name: String, constraints: [Constraint]) { (self.name, self.constraints) = (name, constraints) }
 
@@ -51,9 +55,10 @@ public struct SharingGroup: Hashable, Sendable {
         guard let parts = labels[Self.label]?.split(separator: ";"), let name = parts.first else { return nil }
         self.init(
             name: String(name), constraints: parts.dropFirst().compactMap { try? Constraint(parsing: String($0)) })
+        paths = parts.dropFirst().filter { $0.hasPrefix("/") }.map(String.init)
     }
 
-    public var labelValue: String { ([name] + constraints.map(\.description)).joined(separator: ";") }
+    public var labelValue: String { ([name] + constraints.map(\.description) + paths).joined(separator: ";") }
 }
 
 extension Mount {

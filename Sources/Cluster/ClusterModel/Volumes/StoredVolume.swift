@@ -36,14 +36,13 @@ public struct StoredVolume: Hashable, Sendable {
     public var isUnconfirmed = false
     /// The volumes of its name that users had restored or filled on other nodes while a task ran on this one.
     public var passedOver: [VolumeIdentity] = []
+    /// Set for the record of a bind. Its name is the source's path, and it has no identity.
+    public var folder: BoundFolder?
 
     public init(id: VolumeID, binding: VolumeBinding) { (self.id, self.binding) = (id, binding) }
 
     /// Not unique: each node may have a volume of this name.
     public var name: String { binding.volume }
-    public var isProtected: Bool { policy != nil || backedUpAt != nil || isOfDatabase }
-    /// Whether `node rm` of its home leaves the record, and its slots waiting.
-    public var outlivesHome: Bool { isProtected || isUnconfirmed }
 }
 
 extension StoredVolume: StructMessage {
@@ -61,6 +60,7 @@ extension StoredVolume: StructMessage {
         try coder.field(10, "is_unconfirmed", &isUnconfirmed)
         try coder.field(11, "backed_up_at", &backedUpAt)
         try coder.list(12, "passed_over", &passedOver)
+        try coder.field(13, "folder", &folder)
         coder.uses(.storedVolume, if: true)
     }
 }

@@ -3,6 +3,8 @@ public import Primitives
 public enum VolumeName {
     /// Docker's label for anonymous volumes.
     public static let anonymousLabel = "com.docker.volume.anonymous"
+    /// Follows the stack's name in that of a volume that stands for a relative folder of a compose file.
+    public static let folderInfix = "_folder."
 
     /// Validates a name, which is used as a directory name.
     public static func check(_ name: String) throws(Failure) {

@@ -9,7 +9,7 @@ public enum VolumeOrder: Hashable, Sendable {
     public var key: String {
         switch self {
         case .transfer(let order): "transfer/\(order.transfer.id)"
-        case .backup(let order): "backup/\(order.volume)/\(order.service)"
+        case .backup(let order): "\(order.isOfKit ? "kit" : "backup")/\(order.volume)/\(order.service)"
         }
     }
 }
@@ -71,17 +71,30 @@ extension TransferOrder: StructMessage {
     }
 }
 
-/// Tells a node to back up a volume that a task of its own mounts. Only such nodes learn a repository's credentials.
+/// Tells a node to back up a volume or folder of its own. Only such nodes learn a repository's credentials.
 public struct BackupOrder: Hashable, Sendable {
-    /// With placeholders expanded.
+    /// With placeholders expanded. The path of a created bind begins with a slash.
     public var volume: String
     /// The service that mounts the volume. Its task runs ``BackupPolicy/before``.
     public var service: ServiceID
     /// The volume's labels for ``BackupPolicy``.
     public var labels: [String: String]
     public var repository: BackupRepository
+    /// The id of the recovery kit that asks for the backup; empty if a service or a user does.
+    public var kit = ""
+    /// The folder is a confined service's, so no part of its path may be a symbolic link.
+    public var isConfined = false
 
-    public init(volume: String, service: ServiceID, labels: [String: String], repository: BackupRepository) {
+    public var isOfKit: Bool { !kit.isEmpty }
+    public var isOfFolder: Bool { volume.hasPrefix("/") }
+    /// See ``Cluster/incarnation``; empty from a manager before 0.7.0.
+    public var incarnation: String
+
+    public init(
+        volume: String, service: ServiceID, labels: [String: String], repository: BackupRepository,
+        incarnation: String = ""
+    ) {
+        self.incarnation = incarnation
         self.volume = volume
         self.service = service
         self.labels = labels
@@ -99,5 +112,8 @@ extension BackupOrder: StructMessage {
         try coder.field(2, "service_id", &service)
         try coder.map(3, "labels", &labels)
         try coder.field(4, "repository", &repository)
+        try coder.field(10, "kit", &kit)
+        try coder.field(11, "is_confined", &isConfined)
+        try coder.field(20, "incarnation", &incarnation)
     }
 }

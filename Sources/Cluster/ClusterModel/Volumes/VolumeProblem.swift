@@ -12,6 +12,7 @@ public struct VolumeProblem: Hashable, Sendable {
         case moveWaiting = "move-waiting"
         case backupOverdue = "backup-overdue"
         case backupFailing = "backup-failing"
+        case backupIncomplete = "backup-incomplete"
         case keepFailing = "keep-failing"
         case repositoryDamaged = "repository-damaged"
         case checkFailing = "check-failing"

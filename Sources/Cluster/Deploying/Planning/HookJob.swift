@@ -11,6 +11,9 @@ extension ServiceProcedure.Hook {
         labels[ClusterTask.stackLabel] = spec.stack
         labels[ServiceSpec.encryptedLabel] = spec.labels[ServiceSpec.encryptedLabel]
         labels[SharingGroup.label] = spec.labels[SharingGroup.label]
+        labels[ServiceSpec.createdBindsLabel] = spec.labels[ServiceSpec.createdBindsLabel]
+        labels[ServiceSpec.kitSkipLabel] = spec.labels[ServiceSpec.kitSkipLabel]
+        labels[AwaitedData.label] = spec.labels[AwaitedData.label]
         if spec.isSticky, hasTasks { labels[Affinity.with.label] = spec.name }
         var task = spec.task
         task.container = container(for: spec.task.container)

@@ -83,6 +83,13 @@ extension WantedService {
             spec.labels[StableNames.label] = former.labels[StableNames.label]
         }
         spec.task.container.mounts = spec.task.container.mounts.spelled(as: former.task.container.mounts)
+        // A bind keeps its mark, or the lack of one: the service may have run on the source before an upgrade.
+        let known = former.task.container.mounts.filter { old in
+            spec.task.container.mounts.contains { $0.target == old.target && $0.boundPath == old.boundPath }
+        }
+        let targets = Set(known.map(\.target.plainPath))
+        spec.createdBindTargets =
+            spec.createdBindTargets.subtracting(targets).union(former.createdBindTargets.intersection(targets))
         return spec.running(image(continuing: former))
     }
 

@@ -9,7 +9,9 @@ public struct StackPlanner {
     /// Whether specs are sent with a registry account, which only the managers can compare.
     public var sendsAccounts = false
     public var rollsBack = false
-    /// Whether new services are watched for failures even if their file has no `monitor`.
+    /// Whether a changed command that listens nowhere is a repair by hand, although failures are rolled back.
+    public var acceptsRepairs = false
+    /// Whether new services are watched strictly (see ``StackWatch``) even if their file has no `monitor`.
     public var watchesAll = false
     /// The names of the services that are failing before the first change.
     public var failing: Set<String> = []
@@ -129,7 +131,7 @@ public struct StackPlanner {
         var step = PlannedService(name, restarts ? .restart : .update, spec: spec)
         step.details = Self.details(from: existing.spec, to: spec)
         let (old, new) = (existing.spec.task.container, spec.task.container)
-        step.mustListen = rollsBack && (old.command != new.command || old.arguments != new.arguments)
+        step.mustListen = rollsBack && !acceptsRepairs && (old.command != new.command || old.arguments != new.arguments)
         return step
     }
 

@@ -17,7 +17,7 @@ public struct WantedService: Sendable {
     public var isImageLookedUp = false
     /// Otherwise an existing service keeps its endpoint mode.
     public var choosesEndpointMode = false
-    /// Whether the files ask for its first version to be watched.
+    /// Whether the files ask for its first version to be watched strictly.
     public var setsMonitor = false
     /// The files and lines of its static addresses.
     public var addressPlaces: [String] = []

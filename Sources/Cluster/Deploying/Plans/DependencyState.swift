@@ -8,12 +8,22 @@ enum DependencyState: Hashable {
     /// The condition can no longer be met.
     case failed(String)
 
+    /// The state of a sidecar's owner, whose ports and probes may need the sidecar. The node waits for its health.
+    init(_ condition: ServiceProcedure.Dependency.Condition, ofOwner service: ServiceFacts) {
+        self.init(condition, of: service)
+        guard case .waiting = self, condition != .completed else { return }
+        if service.tasks.contains(where: { $0.isCurrent && [.starting, .running].contains($0.state) }) { self = .met }
+    }
+
     init(_ condition: ServiceProcedure.Dependency.Condition, of service: ServiceFacts) {
         let progress = Convergence(service)
         let fresh = service.tasks.filter(\.isCurrent)
         // The other tasks follow only after the canary's promotion, which a user may put off for days.
         let isTimed = progress.canaryTime > .zero
-        if condition != .started, case .failed(let reason) = progress.verdict {
+        if progress.isJob, service.isScheduled {
+            // Its next run may be weeks away.
+            self = .met
+        } else if condition != .started, case .failed(let reason) = progress.verdict {
             // A `service_started` dependency does not care whether the tasks fail later.
             self = .failed(reason)
         } else if progress.isAsleep {

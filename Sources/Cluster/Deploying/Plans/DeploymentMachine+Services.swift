@@ -30,7 +30,9 @@ extension DeploymentMachine {
         var wait: String?
         for dependency in service.dependencies where !own.givenUp.contains(dependency.service) {
             let other = facts(dependency.service)
-            switch other.map({ DependencyState(dependency.condition, of: $0) }) ?? .failed("it was removed") {
+            let isOwner = service.spec?.task.networkOwner == dependency.service
+            let state = isOwner ? DependencyState.init(_:ofOwner:) : DependencyState.init(_:of:)
+            switch other.map({ state(dependency.condition, $0) }) ?? .failed("it was removed") {
             case .met: continue
             case .failed(let reason): return unmet(dependency, of: service, .tasksFailed, reason, at: seen.now)
             case .waiting where isMutant("CONDITION_IGNORED"): continue
@@ -147,11 +149,20 @@ extension DeploymentMachine {
             (event.service, event.lines) = (id, ["\(job.name): \(run.outcome) after \(time.inSeconds)"])
             return .perform(.removeHook, service, then: event)
         case .working:
-            guard let limit = hook.timeout ?? timeout, limit > .zero, time >= limit else {
+            guard let limit = hook.timeout ?? timeout, limit > .zero, time >= limit + dataWait(of: hook, job) else {
                 return .wait(.hook(job.name))
             }
             return failure(.timedOut, run.overdue(job, after: limit))
         }
+    }
+
+    /// The time that does not count towards a hook's timeout, since a user may be restoring its volumes.
+    private func dataWait(of hook: PlannedService.Hook, _ job: ServiceFacts) -> Duration {
+        guard let task = job.tasks.first, let created = task.createdAt,
+            hook.job.task.container.mounts.contains(where: { $0.folderName != nil || $0.boundPath != nil })
+        else { return .zero }
+        if task.state == .pending { return task.knownCause == .volumeMissing ? WaitLimits.hookDataTimeout : .zero }
+        return min(max(.zero, (task.since ?? created) - created), WaitLimits.hookDataTimeout)
     }
 }
 

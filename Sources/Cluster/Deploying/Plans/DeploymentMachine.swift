@@ -2,7 +2,7 @@ public import ClusterModel
 import Primitives
 
 /// Executes a ``DeploymentPlan``: removes what is in the way, waits for former writers, and writes each service once its
-/// dependencies are met and its hook has run.
+/// dependencies are met and its hook has run. Its ``Ending`` follows the verdict on the services.
 ///
 /// Its state is the list of events, so any shell can continue where another has stopped. The leader is the shell, or
 /// else the client, if the managers are too old or behind a proxy.
@@ -56,6 +56,7 @@ public struct DeploymentMachine: Sendable {
     let stack: String
     let timeout: Duration?
     let positions: [String: Int]
+    private let precedence: HookPrecedence
     private(set) var progress: [Progress]
     private var writersSince: Duration?
     private var haveWritersStopped: Bool
@@ -66,6 +67,7 @@ public struct DeploymentMachine: Sendable {
     public init(_ plan: DeploymentPlan, stack: String, timeout: Duration?, events: [DeploymentEvent] = []) {
         (self.plan, self.stack, self.timeout) = (plan, stack, timeout)
         positions = Dictionary(plan.services.enumerated().map { ($1.name, $0) }) { first, _ in first }
+        precedence = HookPrecedence(plan, positions: positions)
         progress = Array(repeating: Progress(), count: plan.services.count)
         haveWritersStopped = plan.gainedVolumes.isEmpty
         for event in events { record(event) }
@@ -103,11 +105,16 @@ public struct DeploymentMachine: Sendable {
         }
         guard haveWritersStopped else { return awaitWriters(seen) }
         // A service that has begun is finished first, so at most one hook runs.
-        if all.contains(cursor), progress[cursor].hasBegun, !progress[cursor].isSettled { return step(cursor, seen) }
+        if all.contains(cursor), progress[cursor].hasBegun, !progress[cursor].isSettled, !awaitsOtherHook(cursor, seen)
+        {
+            return step(cursor, seen)
+        }
         var waits: [(index: Int, text: String)] = []
         // The pass goes on with the services that it has not reached, and the next one begins at the top.
         let rest = all.dropFirst(cursor).lazy.filter { progress[$0].awaitsSince == nil }
         for index in [AnySequence(rest), AnySequence(all)].joined() where !progress[index].isSettled {
+            if awaitsOtherHook(index, seen) { continue }
+            if progress[index].hasHookEnded { return step(index, seen) }
             switch readiness(of: index, seen) {
             case .ready: return step(index, seen)
             case .decided(let directive): return directive
@@ -120,6 +127,16 @@ public struct DeploymentMachine: Sendable {
             return .wait(.dependencies(waits.map(\.text), releasesTurn: isLong))
         }
         return .record(lastEvent(at: seen.now))
+    }
+
+    /// Only the write waits: the service's own hook runs at its usual time.
+    private func awaitsOtherHook(_ index: Int, _ seen: Observation) -> Bool {
+        guard plan.services[index].hook == nil || progress[index].hasHookEnded, !isMutant("WORKER_BEFORE_HOOK") else {
+            return false
+        }
+        return precedence.owners(before: index, image: seen.image).contains {
+            !progress[$0].hasHookEnded && !progress[$0].isSettled
+        }
     }
 
     /// The event for an effect that the managers have refused.

@@ -22,6 +22,8 @@ public struct Observation {
     public var standing: (PlannedService, _ isPlain: Bool) -> Standing
     /// Looks a service up by its name. Nil until the machine has asked for ``DeploymentMachine/Directive/observeTasks``.
     public var facts: ((String) -> ServiceFacts?)?
+    /// The present image of the service with this name; nil if there is none.
+    public var image: (String) -> String? = { _ in nil }
     /// The names of the services that the deployment wrote, and that another command has changed since.
     public var replaced: () -> [String] = { [] }
     /// Nil until the machine has asked for ``DeploymentMachine/Directive/observeWriters``.

@@ -33,6 +33,8 @@ public struct Convergence: Hashable, Sendable {
     public private(set) var awaitsPromotion = false
     /// The error of a running task that listens nowhere, which the managers have accepted.
     public private(set) var maintenanceWarning: String?
+    /// That error, or the message of a running task that listens elsewhere than its clients are led.
+    public private(set) var portWarning: String?
 
     /// - Parameter expectsRun: whether a run of the job was requested. Otherwise a job that waits for its schedule counts
     ///   as converged, whatever the result of its last run.
@@ -52,6 +54,13 @@ public struct Convergence: Hashable, Sendable {
         }
         judgeUpdate(of: service)
         if service.update?.isCanary == true { judgeCanary(of: service, wanted: wanted) }
+    }
+
+    /// A deployment answers for no run of a scheduled job.
+    init(inDeployment service: ServiceFacts) {
+        self.init(service)
+        guard isJob, service.isScheduled, verdict != .converged else { return }
+        (verdict, outcome, problems, completed) = (.converged, "a run is under way", [], 0)
     }
 
     /// The text for a job, a sleeping service or completed tasks; otherwise nil.
@@ -90,6 +99,8 @@ public struct Convergence: Hashable, Sendable {
             $0.knownCause == .awaitingListener && $0.cause?.subject == TaskCause.nowhere
         }
         .map(service.problem)
+        let unused = running.first { $0.knownCause == .portUnused }
+        portWarning = maintenanceWarning ?? unused.map { "\(service.name): \($0.message)" }
     }
 
     /// The error of a task that is not restarted, if no other task may still come up.

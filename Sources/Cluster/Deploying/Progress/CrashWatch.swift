@@ -16,30 +16,37 @@ struct CrashWatch: Sendable {
     private var early: Set<String> = []
     /// IDs of failed tasks, by service and replica. The managers keep only the last few tasks.
     private var failures: [[String]: Set<String>] = [:]
+    /// Tasks that fail within this time after `awaited` has changed count as early too.
+    private let grace: Duration
+    private var changedAt = Timestamp.zero
 
-    /// - Parameter timeout: the deployment's, which users raise for slow programs.
-    init(created: Set<String>, timeout: Duration) {
+    /// - Parameters:
+    ///   - timeout: the deployment's, which users raise for slow programs.
+    ///   - isPatient: whether a task without a check may need all of that time, as a database that sets up its data does.
+    init(created: Set<String>, timeout: Duration, isPatient: Bool = false) {
         self.created = created
-        startTime = timeout / WaitLimits.startTimesPerTimeout
+        startTime = isPatient ? timeout : timeout / WaitLimits.startTimesPerTimeout
+        grace = isPatient ? WaitLimits.crashGrace : .zero
     }
 
     /// - Returns: why services have failed, by their names; empty while one of them may still come up.
     mutating func verdicts(of services: [StackProgress.Member], date: Timestamp) -> [String: String] {
         let open = services.filter { !$0.isDone || !$0.progress.running.allSatisfy { isUp($0, date: date) } }
         if open.map(\.name) != awaited {
-            awaited = open.map(\.name)
+            (awaited, changedAt) = (open.map(\.name), date)
             early = Set(services.flatMap(\.facts.tasks).filter { $0.state >= .starting }.map(\.id))
         }
         var reasons: [String: String] = [:]
         for service in services where created.contains(service.name) {
-            for task in service.facts.tasks where task.state == .failed {
+            for task in service.facts.tasks where task.state == .failed && task.knownCause?.isMachineLoss != true {
+                if date - changedAt < grace { early.insert(task.id) }
                 let replica = [service.name, task.replica]
                 failures[replica, default: []].insert(task.id)
                 let count = failures[replica, default: []].count
-                guard count >= WaitLimits.earlyFailures, !early.contains(task.id) else { continue }
-                reasons[service.name] =
-                    "\(task.name) failed \(count) times, the last time with no other service left to wait for: "
-                    + task.error(or: "failed")
+                guard count >= WaitLimits.earlyFailures, !early.contains(task.id), task.knownCause != .bindMissing
+                else { continue }
+                let others = services.count > 1 ? ", the last time with no other service left to wait for" : ""
+                reasons[service.name] = "\(task.name) failed \(count) times\(others): " + task.error(or: "failed")
             }
         }
         let hasEnded = open.allSatisfy { !$0.isDone && !$0.progress.isJob && reasons[$0.name] != nil }

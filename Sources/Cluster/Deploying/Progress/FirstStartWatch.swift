@@ -13,6 +13,9 @@ public struct FirstStartWatch: Sendable {
     public var hasPeers = false
     /// Whether a program that exits at once counts as an early failure too. Otherwise it has until the timeout.
     public var countsAllFailures = false
+    /// Whether a passed health check ends the watch of a replica that has not failed.
+    var trustsHealth = false
+    private var hasConverged = false
     /// The first and last look at which each task was running.
     private var seen: [String: ClosedRange<Duration>] = [:]
     /// IDs of the tasks that came up and then failed, by replica.
@@ -48,13 +51,30 @@ public struct FirstStartWatch: Sendable {
         let failing = Set(tasks.filter { $0.hasFailed(within: period, of: date) }.map(\.replica))
         // A program that does its work, exits with 0 and is restarted has not failed.
         let proven = Set(tasks.filter { $0.state == .complete }.map(\.replica))
+        // A task has to outlast its failed predecessors clearly, since the time of a crash varies.
+        let longest: Duration = tasks.filter { isNew && $0.state == .failed }.map { uptime(of: $0) }.max() ?? .zero
+        let needed: Duration = max(period, min(longest * 3 / 2, WaitLimits.prolongedWatch))
         let isWatching = progress.running.contains { task in
-            (isNew || failing.contains(task.replica)) && !proven.contains(task.replica) && uptime(of: task) < period
+            let isTrusted = !isNew || trustsHealth && task.health == .healthy
+            return (!isTrusted || failing.contains(task.replica)) && !proven.contains(task.replica)
+                && uptime(of: task) < needed
+        }
+        if progress.verdict == .converged {
+            hasConverged = true
+        } else if hasConverged, isBetweenRuns(tasks), progress.problems.isEmpty {
+            progress.verdict = .converged
         }
         guard isWatching, progress.verdict == .converged else { return }
         progress.verdict = .working
         progress.summary += ", watched for failures"
-        progress.watchTime = period + WaitLimits.settleTime
+        progress.watchTime = needed + WaitLimits.settleTime
+    }
+
+    /// Whether the replicas that do not run have worked and exited with 0. Their restart delay may be hours.
+    private func isBetweenRuns(_ tasks: [TaskFacts]) -> Bool {
+        let idle = tasks.replicas.filter { !$0.contains(where: \.isRunningAndReady) }
+        return !idle.isEmpty
+            && idle.allSatisfy { $0.contains { $0.state == .complete && uptime(of: $0) >= WaitLimits.settleTime } }
     }
 
     private func uptime(of task: TaskFacts) -> Duration { seen[task.id].map { $0.upperBound - $0.lowerBound } ?? .zero }

@@ -31,6 +31,7 @@ public struct ServiceFacts: Hashable, Sendable {
     public var monitor = Duration.zero
     public var update: Update?
     public var updatedAt: Timestamp?
+    public var newCommand: NewCommand?
     public var canary: CanaryRule?
     public var isAsleep = false
     public var isScheduled = false
@@ -61,7 +62,7 @@ public struct ServiceFacts: Hashable, Sendable {
 
     /// Whether the service has not converged, or its tasks keep failing and run only for the moment.
     public func isFailing(at date: Timestamp) -> Bool {
-        let progress = Convergence(self)
+        let progress = Convergence(inDeployment: self)
         if progress.verdict != .converged { return true }
         return !progress.isJob && tasks.contains { $0.isCurrent && $0.hasFailed(within: monitor, of: date) }
     }

@@ -12,7 +12,9 @@ public struct StackProgress: Sendable {
     public internal(set) var services: [Member]
 
     public init(_ services: [ServiceFacts]) {
-        self.services = services.sorted { $0.name < $1.name }.map { Member(facts: $0, progress: Convergence($0)) }
+        self.services = services.sorted { $0.name < $1.name }.map {
+            Member(facts: $0, progress: Convergence(inDeployment: $0))
+        }
     }
 
     /// The services that have not converged.

@@ -13,29 +13,37 @@ public struct StackWatch: Sendable {
 
     private let stack: String
     private let timeout: Duration?
-    // All by the names of services.
+    // The dictionaries go by the names of services.
     private var firstStarts: [String: FirstStartWatch] = [:]
     /// The start periods of the services whose new command has to listen. Their updates accept one that listens nowhere.
     private var listenerTimeouts: [String: Duration] = [:]
+    private var commands: NewCommandWatch
     private var crashes: CrashWatch?
     private var convergedSince: Duration?
     private var failedSince: Duration?
     private var canaryTime = Duration.zero
-    private var monitored: [String: (isNew: Bool, hasPeers: Bool)] = [:]
+    private var monitored: [String: (isNew: Bool, hasPeers: Bool, isStrict: Bool)] = [:]
     private let countsAllFailures: Bool
 
-    /// - Parameter plan: says which services are new, and which are watched for more than their convergence.
-    public init(stack: String, timeout: Duration?, plan: DeploymentPlan = DeploymentPlan()) {
+    /// - Parameters:
+    ///   - plan: says which services are new, and which are watched strictly: even after their health check has
+    ///     passed, and with a limit to their crashes.
+    ///   - guests: the names of the services in networks that are not the stack's. They may crash until another stack is up.
+    public init(stack: String, timeout: Duration?, plan: DeploymentPlan = DeploymentPlan(), guests: Set<String> = []) {
         (self.stack, self.timeout, countsAllFailures) = (stack, timeout, plan.countsAllFailures)
+        commands = NewCommandWatch(timeout: timeout)
         let services = plan.services.filter { $0.action != .remove }
+        // These have until the timeout, since their database may be anywhere.
+        let patient: Set<String> =
+            plan.countsAllFailures ? [] : guests.union(services.filter { !$0.isMonitored }.map(\.name))
         for service in services {
-            if service.isMonitored { monitored[service.name] = (service.action == .create, services.count > 1) }
+            let hasPeers = services.count > 1 || patient.contains(service.name)
+            monitored[service.name] = (service.action == .create, hasPeers, service.isMonitored)
             if service.mustListen { listenerTimeouts[service.name] = service.spec?.startTimeout }
         }
-        // A single service is judged by its first start.
-        if countsAllFailures, services.count > 1, let timeout {
-            crashes = CrashWatch(created: Set(services.filter { $0.action == .create }.map(\.name)), timeout: timeout)
-        }
+        guard let timeout else { return }
+        let created = Set(services.filter { $0.action == .create }.map(\.name)).subtracting(patient)
+        crashes = CrashWatch(created: created, timeout: timeout, isPatient: !countsAllFailures)
     }
 
     /// - Parameters:
@@ -57,14 +65,16 @@ public struct StackWatch: Sendable {
             let rest = working.isEmpty ? [] : ["not complete yet: " + working.joined(separator: ", ")]
             return (progress, .failed((progress.failures + rest).joined(separator: "; ")))
         }
-        convergedSince = open.isEmpty ? convergedSince ?? now : nil
+        // The watch of first starts counts as settling.
+        convergedSince = open.allSatisfy { $0.progress.watchTime > .zero } ? convergedSince ?? now : nil
         // A converged stack may finish settling after the timeout.
-        if let convergedSince {
+        if let convergedSince, open.isEmpty {
             return (progress, now - convergedSince >= WaitLimits.settleTime ? .converged : .waiting)
         }
         canaryTime = progress.services.map(\.progress.canaryTime).reduce(canaryTime, max)
         let watchTime = progress.services.map(\.progress.watchTime).max() ?? .zero
-        guard let limit = timeout.map({ $0 + canaryTime + watchTime }), now >= limit else {
+        let watchStart: Duration = convergedSince ?? .zero
+        guard let limit = timeout.map({ max($0 + canaryTime, watchStart) + watchTime }), now >= limit else {
             return (progress, .waiting)
         }
         var parts = [progress.incomplete.joined(separator: ", ")] + progress.failures
@@ -79,13 +89,14 @@ public struct StackWatch: Sendable {
         for (index, service) in all.services.enumerated() {
             let name = service.name
             var progress = service.progress
-            if let (isNew, hasPeers) = monitored.removeValue(forKey: name) {
+            if let (isNew, hasPeers, isStrict) = monitored.removeValue(forKey: name) {
                 var watch = FirstStartWatch(monitor: service.facts.monitor, timeout: timeout, isNew: isNew)
                 (watch.hasPeers, watch.countsAllFailures) = (hasPeers, countsAllFailures)
+                watch.trustsHealth = !isStrict
                 firstStarts[name] = watch
             }
             // The managers watch the tasks of an update.
-            if service.facts.update == nil {
+            if service.facts.update == nil || service.facts.update?.state == .completed {
                 firstStarts[name]?.judge(&progress, of: service.facts, at: now, date: date)
             }
             if progress.verdict == .converged, let limit = listenerTimeouts[name],
@@ -94,6 +105,7 @@ public struct StackWatch: Sendable {
                 progress.verdict = now < limit ? .working : .failed(problem)
                 progress.problems.append(problem)
             }
+            commands.judge(&progress, of: service.facts, at: now, date: date)
             all.services[index].progress = progress
         }
         let reasons = crashes?.verdicts(of: all.services, date: date) ?? [:]

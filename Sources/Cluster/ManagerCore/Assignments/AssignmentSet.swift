@@ -88,6 +88,7 @@ extension ClusterTables {
             own.enter(attachment.network, self)
         }
         for network in ingress { own.enter(ingress: network) }
+        for order in nodes[node].map(kitOrders) ?? [] { own.add(.volume(.backup(order))) }
         for transfer in transfers where transfer.source == node || transfer.target == node {
             own.add(transfer, with: transfer.source == node ? transfer.target : transfer.source, self)
         }
@@ -118,6 +119,7 @@ extension ClusterTables {
             }
             $0.reportsUsage = spec?.isAutoscaled == true
             $0.handsOnVolumes = spec?.handsOnVolumes ?? !task.isOfJob
+            $0.protectedTargets = spec?.unboundProtectedTargets(of: task) ?? []
             if let logins { $0.logins = logins }
             // The service is only scaled down: send `shutdown` instead of `remove`, so that the node keeps the volumes.
             if spec != nil, task.desiredState == .remove { $0.desiredState = .shutdown }
@@ -146,7 +148,7 @@ extension ClusterTables {
             return cluster?.repository(at: location).map { repository in
                 BackupOrder(
                     volume: task.expanded(name, on: NodeNames(node, nodes[node]?.description)), service: task.serviceID,
-                    labels: labels, repository: repository)
+                    labels: labels, repository: repository, incarnation: cluster?.incarnation ?? "")
             }
         }
     }
@@ -198,6 +200,7 @@ extension ClusterTables {
     }
 
     func nodesAffected(by change: StateChange) -> AffectedNodes {
+        if altersKitOrders(change) { return .everybody }
         switch (change.before, change.after) {
         case (.task(let before), .task(let after)):
             let affected = ClusterTables.nodesAffected(from: before, to: after)
@@ -214,6 +217,7 @@ extension ClusterTables {
             if !transfers.isEmpty, before.contact != after.contact { return .everybody }
             let isSame =
                 before.wantedRole == after.wantedRole && before.attachments == after.attachments
+                && (cluster?.kit == nil || before.description == after.description)
                 && (before.description?.volumes == after.description?.volumes
                     || !tasks(on: after.id).contains(where: \.mayAwaitRecord))
             let refreshed = transfers.filter { $0.target == after.id && before.marks(for: $0) != after.marks(for: $0) }
@@ -235,6 +239,7 @@ extension ClusterTables {
                 && before.spec.orderedBackupLabels == after.spec.orderedBackupLabels
                 && before.spec.task.container.registryAuth == after.spec.task.container.registryAuth
                 && before.spec.handsOnVolumes == after.spec.handsOnVolumes
+                && before.spec.protectsAnonymousVolumes == after.spec.protectsAnonymousVolumes
                 && (before.spec.localVolumeTie == after.spec.localVolumeTie
                     || !tasks(of: after.id).contains(where: \.mayAwaitRecord))
                 && before.spec.awaitsFormerWriter == after.spec.awaitsFormerWriter
@@ -424,6 +429,7 @@ extension Node {
         guard let description, !description.overlayKey.isEmpty, !description.overlayEndpoint.isEmpty else { return nil }
         var peer = OverlayPeer(node: id, key: description.overlayKey, endpoint: description.overlayEndpoint)
         peer.hostname = description.hostname
+        peer.isUnheard = description.restoredAt != nil
         peer.hasFixedRoute = hasFixedRoutes
         if peer.hasFixedRoute { return peer }
         peer.fallbackEndpoints = Array(overlayEndpoints.dropFirst())

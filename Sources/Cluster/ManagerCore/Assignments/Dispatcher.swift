@@ -61,6 +61,8 @@ public struct Dispatcher: Sendable {
     private var heartbeatDeadlines = HeartbeatDeadlines()
     private var pace = ExpiryPace()
     private var contests = IdentityContests()
+    /// The nodes that have registered with former host names.
+    private var renamed: Set<NodeID> = []
     private var dirty: Set<NodeID> = []
     private var allDirty = false
     private var stale = StaleNodes()
@@ -77,6 +79,8 @@ public struct Dispatcher: Sendable {
     /// Nil until the first session.
     private var shared: SharedView?
     private var lastTick: Instant?
+    /// No node counts as silent before this time.
+    var earliestHeartbeatDeadline: Instant { heartbeatDeadlines.earliest }
     private var withdrawals = Withdrawals()
     /// The front door's orders as last sent; nil until the first session.
     private var door: DoorOrders?
@@ -151,6 +155,14 @@ public struct Dispatcher: Sendable {
         status.state = .ready
         (status.message, status.cause) = ("", nil)
         status.address = address
+        var description = description
+        description.formerHostnames = formerHostnames(of: stored, nowCalled: description.hostname, tables)
+        renamed.remove(node)
+        let name = description.hostname.lowercased()
+        for other in renamed.sorted() {
+            directives += describe(other, tables) { $0.formerHostnames.removeAll { $0.lowercased() == name } }
+        }
+        if !description.formerHostnames.isEmpty { renamed.insert(node) }
         session.registration = (status, description)
         sessions[id] = session
         sessionOfNode[node] = id
@@ -161,6 +173,26 @@ public struct Dispatcher: Sendable {
         directives += sendComplete(id, held: held, tables: tables)
         assertSound(node)
         return directives
+    }
+
+    /// A node keeps an earlier host name while a service or one of its tasks is pinned to it, and no other node has it.
+    private func formerHostnames(of node: Node, nowCalled hostname: String, _ tables: ClusterTables) -> [String] {
+        guard let known = node.description else { return [] }
+        return (known.formerHostnames + [known.hostname]).filter { name in
+            guard name.lowercased() != hostname.lowercased(),
+                StoredFeature.refusal(of: [.formerHostname], in: tables) == nil
+            else { return false }
+            let isTaken = tables.nodes.sorted.contains { other in
+                let registered = sessionOfNode[other.id].flatMap { sessions[$0]?.registration?.description.hostname }
+                let present = registered ?? (other.status.state == .down ? "" : other.hostname)
+                return other.id != node.id && present.lowercased() == name.lowercased()
+            }
+            return !isTaken
+                && tables.services.sorted.contains { service in
+                    let running = tables.tasks(of: service.id, desiring: .running).flatMap(\.spec.placement.constraints)
+                    return (service.spec.task.placement.constraints + running).contains { $0.pins(to: name) }
+                }
+        }
     }
 
     /// Returns the directives that reject a possible clone's registration, or nil to accept the registration.
@@ -217,6 +249,10 @@ public struct Dispatcher: Sendable {
         _ volumes: [NodeVolume], removed: [VolumeIdentity] = [], of node: NodeID, tables: ClusterTables
     ) -> [Directive] {
         describe(node, tables) { ($0.volumes, $0.removedVolumes) = (volumes, removed) }
+    }
+
+    mutating func onBackups(_ report: NodeBackups, of node: NodeID, tables: ClusterTables) -> [Directive] {
+        describe(node, tables) { $0.backups = report == .blank ? nil : report.bounded }
     }
 
     mutating func onRoutes(_ routes: NodeRoutes, of node: NodeID, tables: ClusterTables) -> [Directive] {
@@ -329,6 +365,21 @@ public struct Dispatcher: Sendable {
         case .waits: return nil
         case .isFenced: return true
         }
+    }
+
+    /// Has the tasks of a node that is about to shut down replaced, if any can be. Its next registration ends that.
+    ///
+    /// - Returns: also the services for which the node should stay.
+    func onHandover(_ id: SessionID, tables: ClusterTables, wallClock: Timestamp) -> ([Directive], awaited: [String]) {
+        guard let node = sessions[id].flatMap({ tables.nodes[$0.node] }), node.status.state == .ready,
+            let cause = Cause(NodeCause.shutDown).storable(in: tables)
+        else { return ([], []) }
+        var handover = ShutdownHandover(of: node, tables, now: wallClock)
+        let awaited = handover.awaitedServices()
+        if awaited.isEmpty || node.isHandingOver { return ([], awaited) }
+        var status = node.status
+        (status.message, status.statedCause, status.since) = ("the node is shutting down", cause, wallClock)
+        return ([.write([.observeNode(node.id, status, nil)])], awaited)
     }
 
     /// Why a node disconnects on purpose.
@@ -586,7 +637,7 @@ extension Dispatcher {
         session.managers = tables.managerList
         session.role = tables.nodes[session.node]?.wantedRole
         session.trustDigest = tables.trustDigest
-        session.protections = tables.cluster?.spec.protections
+        session.protections = tables.cluster?.protections
         let (items, kept) = shared.complete(
             own, in: session.own.networks, node: session.node, held: held, withServices: session.knowsServices)
         let directives = messages(
@@ -609,7 +660,7 @@ extension Dispatcher {
         let role = tables.nodes[session.node]?.wantedRole
         let trustDigest = tables.trustDigest
         let period = tables.heartbeatPeriod
-        let protections = tables.cluster?.spec.protections
+        let protections = tables.cluster?.protections
         // Ask even if nothing changed: earlier messages, which needed no answer, may not have arrived.
         // A node that leaves a network hears of no later withdrawal there, so it acknowledges that it has left.
         let left = own.networks.subtracting(networks)

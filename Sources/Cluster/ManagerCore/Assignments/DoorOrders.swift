@@ -78,6 +78,7 @@ extension SiteOrder {
             isStopped: spec.mode == .replicated(0),
             isMeasured: service.isTestingCanary || spec.sleepsAfter != nil || spec.autoscaling?.requests != nil,
             isAsleep: service.isAsleep)
+        maintenance = tables.maintenance(ofStack: spec.stack)
     }
 }
 

@@ -5,7 +5,7 @@ import Primitives
 struct HeartbeatDeadlines: Sendable {
     private var deadlines: [NodeID: Instant] = [:]
     /// No deadline is earlier.
-    private var earliest = Instant.distantFuture
+    private(set) var earliest = Instant.distantFuture
 
     var nodes: some Sequence<NodeID> { deadlines.keys }
 

@@ -69,7 +69,9 @@ extension [Change] {
             description.volumes = description.volumes?.map { $0.isCounted ? $0.uncounted : $0 }
             description.conditions = []
             description.routes = nil
+            description.backups = nil
             description.otherAddresses = []
+            description.formerHostnames = []
             return .observeNode(id, status, description)
         }
         return older != self ? older : map(\.forOlderNodes)

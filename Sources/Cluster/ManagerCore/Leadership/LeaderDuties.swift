@@ -28,6 +28,7 @@ public struct LeaderDuties: Sendable {
     private var dispatcher = Dispatcher()
     private var lastSession: UInt64 = 0
     private var isFlushDue = false
+    private var lastChange: (index: UInt64, seenAt: Instant)?
     private var pause = FlushPause(messages: 0, began: Instant(nanoseconds: 0))
     private var observations = ObservationQueue()
     private var isWritingObservations = false
@@ -40,6 +41,7 @@ public struct LeaderDuties: Sendable {
     private var usage: [NodeID: [TaskUsage]] = [:]
     /// The latest question that each node has answered since the last pass.
     private var reachAnswers: [NodeID: UInt64] = [:]
+    private var pathAnswers: [(node: NodeID, answer: PathInquiry)] = []
     /// The routes that count besides the reported ones, until this leader knows those of every node.
     private let provisionalRoutes: [IPv4Network]
     public private(set) var hasEnded = false
@@ -59,6 +61,7 @@ public struct LeaderDuties: Sendable {
         routes = RouteSurvey(initial: ownRoutes)
         provisionalRoutes = ownRoutes + inheritedRoutes
         schedule?.reach = ReachChecks(isEnabled: checksReach)
+        schedule?.paths = PathSurvey(isEnabled: true)
     }
 
     /// - Parameter tables: the initial state; the caller must report every later change.
@@ -106,14 +109,28 @@ public struct LeaderDuties: Sendable {
         directives += settleRoutes(tables)
         let routed = routes.hasHeardAll ? routes.all : routes.all + provisionalRoutes
         let answers = exchange(&reachAnswers, with: [:])
+        let paths = exchange(&pathAnswers, with: [])
         withSchedule { schedule in
             for (node, number) in answers { schedule.reach.onAnswer(number, of: node) }
+            for (node, answer) in paths { schedule.paths.onAnswer(answer, of: node) }
             schedule.give(mtu: mtu)
             schedule.give(routes: routed)
             schedule.take(usage, at: wallClock)
             schedule.beginPass()
         }
         return directives
+    }
+
+    /// The delay of the next pass; nil if the one at each ``LeaderLimits/idleTick`` is soon enough. Call it after a pass.
+    public mutating func nextTick(_ tables: ClusterTables, now: Instant, wallClock: Timestamp) -> Duration? {
+        if lastChange?.index != tables.index { lastChange = (tables.index, now) }
+        // Leases expire by their own clock. With frequent heartbeats, a late idle tick would count as a stall.
+        guard let lastChange, now >= lastChange.seenAt + LeaderLimits.idleDelay, tables.cluster?.leases.isEmpty == true,
+            tables.heartbeatPeriod > .seconds(AssignmentLimits.lateTickSeconds)
+        else { return LeaderLimits.tick }
+        var delay = min(dispatcher.earliestHeartbeatDeadline, now + LeaderLimits.idleTick) - now
+        if let wake = schedule?.nextWake, wake < wallClock + delay { delay = wake - wallClock }
+        return delay < LeaderLimits.idleTick ? max(delay, LeaderLimits.tick) : nil
     }
 
     private mutating func settleRoutes(_ tables: ClusterTables) -> [Directive] {
@@ -256,6 +273,14 @@ public struct LeaderDuties: Sendable {
         return follow(dispatcher.onDoorStatus(withheld.readable(status, tables), of: node, tables: tables))
     }
 
+    /// Records a node's backups. While a node is older, there is no kit, and the rest of the report is only advice.
+    public mutating func onBackups(_ id: SessionID, _ report: NodeBackups, _ tables: ClusterTables) -> [Directive] {
+        guard let node = dispatcher.node(of: id),
+            report == .blank || StoredFeature.refusal(of: [.recoveryKit], in: tables) == nil
+        else { return [] }
+        return follow(dispatcher.onBackups(report, of: node, tables: tables))
+    }
+
     /// Records all conditions that a node has. Nothing is written if they are the stored ones.
     public mutating func onConditions(
         _ id: SessionID, _ conditions: [NodeCondition], _ tables: ClusterTables, wallClock: Timestamp
@@ -269,6 +294,16 @@ public struct LeaderDuties: Sendable {
     public mutating func takeReachQuestions(wallClock: Timestamp) -> [(session: SessionID, number: UInt64)] {
         let questions = withSchedule { $0.reach.takeQuestions(now: wallClock) }
         return questions.compactMap { node, number in dispatcher.session(of: node).map { ($0, number) } }
+    }
+
+    /// The questions about the paths of pending tasks. Call it at the end of each pass.
+    public mutating func takePathInquiries() -> [(SessionID, PathInquiry)] {
+        withSchedule { [dispatcher] in $0.paths.takeInquiries(dispatcher.session(of:)) }
+    }
+
+    /// Records a node's answer about paths. Begin a pass afterwards.
+    public mutating func onPaths(_ id: SessionID, _ answer: PathInquiry) {
+        if let node = dispatcher.node(of: id) { pathAnswers.append((node, answer)) }
     }
 
     /// Records a node's round trip. Begin a pass afterwards.
@@ -322,6 +357,14 @@ public struct LeaderDuties: Sendable {
     /// Handles a node that leaves the cluster.
     public mutating func onLeave(_ node: NodeID, _ tables: ClusterTables, wallClock: Timestamp) -> [Directive] {
         follow(dispatcher.onLeave(node, tables: tables, wallClock: wallClock))
+    }
+
+    /// Handles an agent that asks whether its machine can shut down. It repeats that until no service is awaited.
+    public mutating func onHandover(_ id: SessionID, _ tables: ClusterTables, wallClock: Timestamp) -> (
+        directives: [Directive], awaited: [String]
+    ) {
+        let (asked, awaited) = dispatcher.onHandover(id, tables: tables, wallClock: wallClock)
+        return (follow(asked), awaited)
     }
 
     /// Handles an agent whose machine shuts down.

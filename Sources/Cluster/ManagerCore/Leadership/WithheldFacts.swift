@@ -40,6 +40,7 @@ struct WithheldFacts {
         description.frontDoor = readable(description.frontDoor, tables)
         // A daemon that has just started has not measured yet, so only heartbeats change the conditions.
         description.conditions = tables.nodes[node]?.description?.conditions ?? []
+        description.backups = tables.nodes[node]?.description?.backups
         conditions[node] = nil
         guard !description.resources.generic.isEmpty || description.agentPort != nil,
             StoredFeature.refusal(of: WithheldFacts.features, in: tables) != nil
@@ -67,9 +68,17 @@ struct WithheldFacts {
     }
 
     /// No front door runs before every node can read its status, so nothing has to be kept for later.
+    /// Failing routes are stored with the node's first report after all nodes can read them.
     func readable(_ status: DoorStatus, _ tables: ClusterTables) -> DoorStatus {
         guard status != .off, StoredFeature.refusal(of: [.frontDoor], in: tables) == nil else { return .off }
-        return DoorStatus(isServing: status.isServing, fault: status.fault.cut(to: AssignmentLimits.statusTextBytes))
+        var stored = DoorStatus(
+            isServing: status.isServing, fault: status.fault.cut(to: AssignmentLimits.statusTextBytes))
+        if !status.failingRoutes.isEmpty, StoredFeature.refusal(of: [.routeFault], in: tables) == nil {
+            stored.failingRoutes = status.failingRoutes.prefix(RouteFault.limit).filter {
+                tables.service(named: $0.service) != nil
+            }
+        }
+        return stored
     }
 
     mutating func readable(

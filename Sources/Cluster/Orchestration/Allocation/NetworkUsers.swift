@@ -14,7 +14,7 @@ extension ClusterTables {
                 users[attachment.network] = "container \(name) on node \(node.hostname)"
             }
         }
-        for service in services.sorted {
+        for service in services.sorted where !service.isCommand {
             for attachment in service.spec.task.networks {
                 users[attachment.network] = "service \(service.spec.name)"
             }

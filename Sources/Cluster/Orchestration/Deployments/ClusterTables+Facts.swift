@@ -40,6 +40,10 @@ extension ClusterTables {
             service.meta.updatedAt, service.spec.canary, service.isAsleep
         )
         facts.isScheduled = service.spec.schedule != nil
+        if let old = service.previousSpec?.task.container, case let new = service.spec.task.container {
+            facts.newCommand = ServiceFacts.NewCommand(
+                [new.command, new.arguments], replacing: [old.command, old.arguments], labels: service.spec.labels)
+        }
         facts.exhaustedTasks = exhaustedTasks(of: service)?.map(\.description)
         facts.isAsRequested =
             deployment.changes.first { $0.name == service.spec.name }?.holds(for: service.spec) ?? true
@@ -71,7 +75,9 @@ extension ClusterTables {
             return "task \(place) failed" + (text.isEmpty ? "" : ": \(text)")
         }
         if let schedule = service.spec.schedule {
-            return (.completed, nextRun(schedule) + (failure.map { "; last run: \($0)" } ?? ""))
+            let isStopped = service.job?.startedAt == nil && service.job?.setback?.hasTimedOut == true
+            let last: String? = isStopped ? "it was stopped at its timeout" : failure
+            return (.completed, nextRun(schedule) + (last.map { "; last run: \($0)" } ?? ""))
         }
         if let failure { return (.paused, "the job has failed for good: \(failure)") }
         return progress.complete == 0 ? (.completed, "the job has nothing to do") : nil

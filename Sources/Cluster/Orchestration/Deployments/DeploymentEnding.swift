@@ -1,12 +1,29 @@
 import ClusterModel
 import ClusterState
+import Deploying
 import Primitives
 
-/// The leader's next step for a deployment that has neither a client nor a plan left to execute. One that has written all
-/// services is watched to its end. One that has failed, or was left half done, is rolled back if it asked for that.
+/// The leader's shell of the ``DeploymentMachine/Ending``, for a deployment that has neither a client nor a plan left to
+/// execute. One that has written all services is watched first.
 ///
 /// Each step is one transaction, which also writes the deployment. It is admitted by ``AuthorRights``.
 struct DeploymentEnding {
+    private typealias Ending = DeploymentMachine.Ending
+
+    private enum Move {
+        case done
+        case blocked(Ending.Obstacle)
+        /// The step is asked for again after this transaction, which is empty while it waits.
+        case write([Change])
+    }
+
+    /// The parts of the transaction that ends the deployment.
+    private struct Closing {
+        var record: StoredDeployment
+        var revisions: [Change] = []
+        var objects: [ObjectKey] = []
+    }
+
     private let deployment: StoredDeployment
     private let tables: ClusterTables
     private let now: Timestamp
@@ -28,51 +45,102 @@ struct DeploymentEnding {
         case .preparing, .applying:
             guard let last = deployment.events.last, let cause = last.failureCause else {
                 let text = "its client was not heard for \(DeploymentLimits.clientTimeout.components.seconds) s"
-                return failure(.abandoned, text)
+                return end(.abandoned, text, random: &random)
             }
             // The job of a failed hook was left for the client to read. One that has timed out is stopped.
             let job = last.kind == .hookFailed ? last.service.flatMap { tables.services[$0] } : nil
-            return failure(cause, last.detail) + (job.map { [.delete(.service($0.id), version: nil)] } ?? [])
+            return end(cause, last.detail, random: &random)
+                + (job.map { [.delete(.service($0.id), version: nil)] } ?? [])
         case .watching:
             switch verdict() {
             case .waiting: return []
-            case .succeeded: return success(random: &random)
-            case .failed(let cause, let message): return failure(cause, message)
+            case .succeeded: return end(nil, "", random: &random)
+            case .failed(let cause, let message): return end(cause, message, random: &random)
             }
         case .rollingBack:
-            guard queue.ahead(of: deployment) == nil else { return [] }
-            do { return try rollback(random: &random) } catch { return ended("The rollback failed: \(error.message)") }
+            return end(deployment.cause?.kind(DeploymentCause.self) ?? .other, deployment.message, random: &random)
         case .succeeded, .failed: return []
         }
+    }
+
+    /// - Parameter cause: nil for a success.
+    private func end(_ cause: DeploymentCause?, _ message: String, random: inout SeededRandom) -> [Change] {
+        let (isClaimed, hasChanges) = (deployment.phase == .rollingBack, !deployment.changes.isEmpty)
+        var ending = Ending(
+            cause.map { .failed($0, hasChanges: hasChanges, isUnpruned: deployment.phase == .watching) } ?? .stands,
+            rollsBack: deployment.rollsBack || isClaimed)
+        var (closing, reason) = (Closing(record: deployment), "")
+        var text = message.clipped(to: DeploymentLimits.messageBytes)
+        closing.record.finish(cause, text, now: now)
+        while let step = ending.next {
+            do {
+                switch try move(step, &closing, random: &random) {
+                case .done: ending.record()
+                case .blocked(let obstacle): ending.record(obstacle)
+                case .write(let changes): return changes
+                }
+            } catch {
+                reason = error.message
+                ending.record(.refusal)
+            }
+        }
+        var ended = deployment
+        switch ending.outcome {
+        case .kept, .unpruned: if isClaimed { text += "\nIt had changed no service." }
+        case .pruningFailed: return end(.refused, reason, random: &random)
+        case .yielded:
+            if cause != .superseded {
+                text += "\nNothing was rolled back, as that would undo the other deployment too."
+            }
+        case .unclaimed, .rollbackFailed: text += "\nThe rollback failed: \(reason)"
+        case .restoring, .rolledBack: text += "\nThe stack was rolled back to revision \(deployment.returnTo ?? 0)."
+        }
+        if isClaimed { (ended.client, ended.isRolledBack) = (.detached, ending.outcome == .rolledBack) }
+        ended.finish(cause, text, now: now)
+        return PlanCleanup(deployment: deployment, tables: tables, now: now)
+            .transaction(ending: ended, with: closing.revisions, removing: closing.objects, random: &random)
+    }
+
+    private func move(_ step: Ending.Step, _ closing: inout Closing, random: inout SeededRandom) throws(Failure) -> Move
+    {
+        switch step {
+        case .pruneServices: return try pruneService(random: &random)
+        case .storeRevision:
+            let steps = StackRollback.steps(services: [], history: outcome(random: &random), in: tables)
+            guard let first = steps.first, first.count < StateLimits.changesPerTransaction else { break }
+            if steps.count > 1 { return .write(first) }
+            closing.revisions = first
+        case .pruneObjects: closing.objects = tables.plan(of: deployment)?.surplusObjects ?? []
+        case .claimRollback: return claimRollback(of: closing.record)
+        case .stopWriters: return try stopWriters(random: &random)
+        case .restoreServices: return try restoreServices(random: &random)
+        // `stack wait` does that: see `DeploymentQueue.restoring`.
+        case .awaitServices: break
+        case .removeCreatedObjects: closing.objects = tables.plan(of: deployment)?.createdObjects ?? []
+        }
+        return .done
     }
 
     // MARK: Success
 
     /// Removes the services that the deployment prunes last, one in each step.
-    private func success(random: inout SeededRandom) -> [Change] {
+    private func pruneService(random: inout SeededRandom) throws(Failure) -> Move {
         var next = deployment
         let overtaken = queue.overtaken(deployment)
         for (index, step) in deployment.steps.enumerated() where step.kind == .removal && step.state == .pending {
             guard let service = tables.service(named: step.subject), service.spec.stack == deployment.stack,
                 !overtaken.contains(step.subject)
             else { continue }
-            guard queue.ahead(of: deployment) == nil else { return [] }
+            guard queue.ahead(of: deployment) == nil else { return .write([]) }
             let elapsed = now - deployment.meta.createdAt
             (next.steps[index].state, next.steps[index].began, next.steps[index].ended) = (.done, elapsed, elapsed)
             next.client = .detached
             do {
                 let removal = Change.delete(.service(service.id), version: service.meta.version)
-                return try rights.transaction(try rights.admitted([removal]), [.update(next)], random: &random)
-            } catch {
-                next = deployment
-                next.finish(.refused, "service \(step.subject) was not removed: \(error.message)", now: now)
-                return [.update(next)]
-            }
+                return .write(try rights.transaction(try rights.admitted([removal]), [.update(next)], random: &random))
+            } catch { throw Failure(error.code, "service \(step.subject) was not removed: \(error.message)") }
         }
-        next.finish(nil, now: now)
-        let steps = StackRollback.steps(services: [], history: outcome(random: &random), in: tables)
-        guard let step = steps.first, step.count < StateLimits.changesPerTransaction else { return [.update(next)] }
-        return steps.count > 1 ? step : step + [.update(next)]
+        return .done
     }
 
     /// The changes that store the deployed stack as a revision, with its hooks. A client that detaches has done that, and
@@ -87,19 +155,15 @@ struct DeploymentEnding {
 
     // MARK: Failure
 
-    private func failure(_ cause: DeploymentCause, _ message: String) -> [Change] {
-        var next = deployment
-        next.finish(cause, message.clipped(to: DeploymentLimits.messageBytes), now: now)
-        guard deployment.rollsBack, !deployment.changes.isEmpty, cause != .superseded else { return [.update(next)] }
-        if isTakenOver || isMutant("HALF_STACK_KEPT") && deployment.phase == .applying {
-            next.message += "\nNothing was rolled back, as that would undo the other deployment too."
-            return [.update(next)]
-        }
+    private func claimRollback(of failed: StoredDeployment) -> Move {
+        if deployment.phase == .rollingBack { return queue.ahead(of: deployment) == nil ? .done : .write([]) }
+        if isTakenOver || isMutant("HALF_STACK_KEPT") && deployment.phase == .applying { return .blocked(.rival) }
+        var next = failed
         var step = StoredDeployment.Step(.rollback)
         (step.state, step.began) = (.running, now - deployment.meta.createdAt)
         (next.client, next.steps) = (.detached, next.steps + [step])
         next.enter(.rollingBack, now: now)
-        return [.update(next)]
+        return .write([.update(next)])
     }
 
     /// Whether a newer deployment has changed one of its services, or a client without records has gone on with those
@@ -115,50 +179,40 @@ struct DeploymentEnding {
         }
     }
 
-    private func ended(_ outcome: String, isRolledBack: Bool = false) -> [Change] {
-        var next = deployment
-        (next.client, next.isRolledBack) = (.detached, isRolledBack)
-        next.finish(deployment.cause?.kind(DeploymentCause.self) ?? .other, "\(next.message)\n\(outcome)", now: now)
-        return [.update(next)]
-    }
-
     private func revision() throws(Failure) -> RevisionHistory.Entry {
         try RevisionHistory(of: .stack(deployment.stack), in: tables)
             .target(deployment.returnTo ?? 0, of: "stack \(deployment.stack)")
     }
 
-    private func rollback(random: inout SeededRandom) throws(Failure) -> [Change] {
-        guard !deployment.changes.isEmpty else { return ended("It had changed no service.") }
-        let (stack, target) = (deployment.stack, try revision())
-        let undo = DeploymentUndo(deployment, before: target.services, in: tables)
-        // A hook that runs is left to its end.
-        let wanted = undo.services.filter { spec in
-            !spec.isHook || tables.service(named: spec.name).map { !JobProgress($0, in: tables).isOver } ?? false
+    /// A renamed service must have stopped before its former self gets the volume back.
+    private func stopWriters(random: inout SeededRandom) throws(Failure) -> Move {
+        let changes = try DeploymentUndo.changes(undoing: deployment, in: tables, now: now, random: &random).services
+        // The whole rollback is judged before its first transaction.
+        _ = try rights.admitted(changes)
+        let restored = changes.compactMap(\.serviceWithNewSpec?.spec).filter {
+            tables.service(named: $0.name)?.spec.task != $0.task
         }
-        var changes = try StackRollback.changes(
-            of: stack, to: wanted, forgets: true, message: "rolled back to revision \(target.number) of stack \(stack)",
-            in: tables, now: now, id: { ServiceID(using: &random) })
-        changes = VolumeRivals(tables).marking(changes)
-        // A renamed service must have stopped before its former self gets the volume back.
-        let restored = wanted.filter { tables.service(named: $0.name)?.spec.task != $0.task }
         func sharesVolume(_ task: TaskSpec) -> Bool { restored.contains { !$0.task.stores(sharedWith: task).isEmpty } }
         let writers = changes.filter { change in
             guard case .delete(.service(let id), _) = change, let service = tables.services[id] else { return false }
             return sharesVolume(service.spec.task)
         }
-        // The whole rollback is judged before its first step, which may remove a service.
-        _ = try rights.admitted(changes)
-        if writers.isEmpty, stoppingTasks.contains(where: { sharesVolume($0.spec) }) { return [] }
-        var history = RevisionHistory(of: .stack(stack), in: tables)
-        if undo.forgets { history.forget(after: target.number) }
-        let revisions = changes.isEmpty ? history.changes(in: tables) { RevisionID(using: &random) } : []
-        let steps = StackRollback.steps(services: writers.isEmpty ? changes : writers, history: revisions, in: tables)
-        guard let step = steps.first else {
-            return ended("The stack was rolled back to revision \(target.number).", isRolledBack: true)
+        if writers.isEmpty, stoppingTasks.contains(where: { sharesVolume($0.spec) }) { return .write([]) }
+        return try write(writers, history: [], random: &random)
+    }
+
+    private func restoreServices(random: inout SeededRandom) throws(Failure) -> Move {
+        let (services, history) = try DeploymentUndo.changes(undoing: deployment, in: tables, now: now, random: &random)
+        return try write(services, history: services.isEmpty ? history : [], random: &random)
+    }
+
+    private func write(_ services: [Change], history: [Change], random: inout SeededRandom) throws(Failure) -> Move {
+        guard let step = StackRollback.steps(services: services, history: history, in: tables).first else {
+            return .done
         }
         var next = deployment
         next.client = .detached
-        return try rights.transaction(try rights.admitted(step), [.update(next)], random: &random)
+        return .write(try rights.transaction(try rights.admitted(step), [.update(next)], random: &random))
     }
 
     /// The tasks of removed services that may still run.

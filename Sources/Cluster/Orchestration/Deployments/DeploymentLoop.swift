@@ -106,8 +106,7 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
             defer { own.watch = watch }
             return watch.verdict(on: deployment, in: tables, now: now)
         }
-        let step = DeploymentEnding(deployment, in: tables, now: now).step(verdict: verdict, random: &random)
-        return PlanCleanup(deployment: deployment, tables: tables, now: now).completing(step, random: &random)
+        return DeploymentEnding(deployment, in: tables, now: now).step(verdict: verdict, random: &random)
     }
 
     private func execute(
@@ -130,11 +129,17 @@ public struct DeploymentLoop: ControlLoop, FencingLoop {
         return changes
     }
 
-    /// Deletes the expired deployments, and the plans that nothing can execute or retry.
+    /// Moves the expired deployments to the history, and deletes the plans that nothing can execute or retry.
     private static func trimming(_ all: [StoredDeployment], _ tables: ClusterTables, now: Timestamp) -> [Transaction] {
         var batch = ChangeBatch()
         let expired = expired(among: all, tables, now: now)
-        for old in expired where !batch.isFull { batch.add(.delete(.deployment(old.id), version: old.meta.version)) }
+        for old in expired where !batch.isFull {
+            let entry = HistoryEntry(old)
+            if tables.history[entry.id] == nil, StoredFeature.refusal(of: [.history], in: tables) == nil {
+                batch.add(.create(.history(entry)))
+            }
+            batch.add(.delete(.deployment(old.id), version: old.meta.version))
+        }
         for deployment in all where deployment.isFinished && !batch.isFull {
             let removals = tables.planRemovals(of: deployment.id)
             guard !removals.isEmpty, !expired.contains(where: { $0.id == deployment.id }),

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ClusterState
+import Deploying
 public import Primitives
 
 /// Decides which deployment of a stack may write its services. Pure; the API proposes the changes.
@@ -89,7 +90,8 @@ public struct DeploymentQueue: Sendable {
         deployment.turn = ahead(of: deployment) == nil ? .held : .queued
         guard deployment.turn == .held, deployment.returnTo == nil else { return [] }
         var changes: [Change] = []
-        for var former in older(than: deployment) where deployment.supersedes(former) {
+        for var former in older(than: deployment)
+        where deployment.supersedes(former) || undoes(former, repeatedBy: deployment, now: now) {
             // A plan between the two would take the inherited changes for newer ones, and stop half way.
             let isInterleaved = newer(than: former).prefix { $0.id != deployment.id }.contains {
                 $0.isExecuting && !deployment.supersedes($0) && !$0.services.isDisjoint(with: former.services)
@@ -103,6 +105,21 @@ public struct DeploymentQueue: Sendable {
             changes.append(.update(former))
         }
         return changes
+    }
+
+    /// A deployment that repeats one whose client is gone finds nothing to change. If the services fail, its rollback is
+    /// that of the former one.
+    private func undoes(_ former: StoredDeployment, repeatedBy heir: StoredDeployment, now: Timestamp) -> Bool {
+        guard heir.phase == .rollingBack, former.phase == .watching, former.rollsBack, former.client != .attached,
+            tables.plan(of: heir)?.services.contains(where: \.action.isChange) == false,
+            Set(former.changes.map(\.name)).isDisjoint(with: overtaken(former))
+        else { return false }
+        return former.changes.contains { change in
+            guard heir.services.contains(change.name), let service = tables.service(named: change.name) else {
+                return false
+            }
+            return tables.facts(of: service, for: former).isFailing(at: now)
+        }
     }
 
     /// Ends the watch of a detached deployment if the author is at the limit.
@@ -160,6 +177,10 @@ public struct DeploymentQueue: Sendable {
         let stack = deployment.stack
         for change in changes {
             guard var written = record(of: change, in: stack) else { continue }
+            // The leader may repeat a client's rollback, and would no longer see which services a user has scaled.
+            if deployment.phase == .rollingBack, deployment.changes.contains(where: { $0.name == written.name }) {
+                continue
+            }
             inheritRollbacks(over: written.name, in: &deployment)
             let present = tables.service(named: written.name)?.spec
             let own = deployment.changes.first { $0.name == written.name && $0.holds(for: present) }

@@ -38,6 +38,25 @@ public struct DeploymentUndo: Sendable {
             queue.newer(than: deployment).allSatisfy { $0.returnTo == nil }
             && !queue.all.contains { !$0.isFinished && ($0.returnTo ?? 0) > (deployment.returnTo ?? .max) }
     }
+
+    /// The changes of services and revisions that the rollback has yet to make.
+    public static func changes(
+        undoing deployment: StoredDeployment, in tables: ClusterTables, now: Timestamp, random: inout SeededRandom
+    ) throws(Failure) -> (services: [Change], history: [Change]) {
+        let stack = deployment.stack
+        var history = RevisionHistory(of: .stack(stack), in: tables)
+        let target = try history.target(deployment.returnTo ?? 0, of: "stack \(stack)")
+        let undo = DeploymentUndo(deployment, before: target.services, in: tables)
+        // A hook that runs is left to its end.
+        let wanted = undo.services.filter { spec in
+            !spec.isHook || tables.service(named: spec.name).map { !JobProgress($0, in: tables).isOver } ?? false
+        }
+        let services = try StackRollback.changes(
+            of: stack, to: wanted, forgets: true, message: "rolled back to revision \(target.number) of stack \(stack)",
+            in: tables, now: now, id: { ServiceID(using: &random) })
+        if undo.forgets { history.forget(after: target.number) }
+        return (VolumeRivals(tables).marking(services), history.changes(in: tables) { RevisionID(using: &random) })
+    }
 }
 
 extension DeploymentQueue {

@@ -2,8 +2,7 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Removes networks, secrets and configs when the leader ends a deployment: the surplus ones once all services are
-/// written for good, and the deployment's own after its rollback.
+/// Removes networks, secrets and configs when the leader ends a deployment.
 struct PlanCleanup {
     private struct Removal {
         var title: String
@@ -14,17 +13,18 @@ struct PlanCleanup {
     let tables: ClusterTables
     let now: Timestamp
 
-    /// Adds the removals to the step that ends the deployment. If they do not all fit, it ends in a later step.
-    func completing(_ step: [Change], random: inout SeededRandom) -> [Change] {
-        guard case .update(.deployment(var ended), _)? = step.last, ended.id == deployment.id, ended.isFinished,
-            case let keys = candidates(after: ended), !keys.isEmpty
-        else { return step }
+    /// The transaction that ends the deployment. If the removals do not all fit, it ends in a later one.
+    func transaction(
+        ending record: StoredDeployment, with others: [Change], removing keys: [ObjectKey], random: inout SeededRandom
+    ) -> [Change] {
+        var ended = record
+        let step = others + [.update(ended)]
+        if keys.isEmpty { return step }
         // The step's new revision may push out the last one that needs an object.
         var future = tables
         guard case .success = future.apply(Transaction(step, time: now), at: future.index + 1) else { return step }
         let unused = removals(of: keys, in: future, keepsHistory: !ended.isRolledBack)
         if unused.isEmpty { return step }
-        let others = Array(step.dropLast())
         do throws(Failure) {
             let queue = DeploymentQueue(ofStack: deployment.stack, in: tables)
             guard queue.newer(than: deployment).isEmpty, queue.ahead(of: deployment) == nil else {
@@ -43,13 +43,6 @@ struct PlanCleanup {
             ended.clip()
             return others + [.update(ended)]
         }
-    }
-
-    private func candidates(after ended: StoredDeployment) -> [ObjectKey] {
-        guard let plan = tables.plan(of: deployment) else { return [] }
-        if ended.isRolledBack { return plan.createdObjects }
-        let isWritten = deployment.phase == .watching && (ended.phase == .succeeded || !deployment.rollsBack)
-        return isWritten ? plan.surplusObjects : []
     }
 
     /// - Parameter keepsHistory: false if only the stacks' revisions count. The services' own have the undone version.

@@ -33,7 +33,11 @@ struct PlanExecution {
         queue = DeploymentQueue(ofStack: deployment.stack, in: tables)
     }
 
-    private var elapsed: Duration { max(.zero, now - deployment.meta.createdAt) }
+    /// Counts from `steadySince` after the clock was set far back, or no wait would end until it has caught up.
+    private var elapsed: Duration {
+        let created = deployment.meta.createdAt
+        return max(.zero, now - (created > now + DeploymentLimits.clientTimeout ? steadySince : created))
+    }
 
     /// Runs the machine up to its next effect or wait.
     ///
@@ -56,6 +60,7 @@ struct PlanExecution {
             replaced = replaced ?? tables.replacedServices(of: stored)
             return replaced ?? []
         }
+        seen.image = { tables.service(named: $0)?.spec.task.container.image }
         seen.formerWriter = { tables.formerWriter(for: plan, of: stored.stack) }
         var changes = advance(seen, random: &random) ?? []
         deployment.clip()
@@ -152,7 +157,7 @@ struct PlanExecution {
         }
         let admitted = try rights.admitted(changes)
         if effect == .write {
-            let written = admitted.compactMap(\.service).last { $0.spec.name == step.name }
+            let written = admitted.compactMap(\.serviceWithNewSpec).last { $0.spec.name == step.name }
             event.note(written ?? present)
             if written != nil, let present, step.overwritesOthers(in: present, besides: deployment) {
                 event.warnings.append(
@@ -276,7 +281,7 @@ extension DeploymentEvent {
 }
 
 extension Change {
-    fileprivate var service: Service? {
+    var serviceWithNewSpec: Service? {
         switch self {
         case .create(.service(let service)), .update(.service(let service), true): service
         default: nil

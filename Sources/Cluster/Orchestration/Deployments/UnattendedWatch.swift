@@ -1,11 +1,11 @@
-import ClusterModel
-import ClusterState
+package import ClusterModel
+package import ClusterState
 import Deploying
-import Primitives
+package import Primitives
 
 /// The leader's shell of the ``StackWatch``, for a deployment without a client. A new leader begins a new watch.
-struct UnattendedWatch: Sendable {
-    enum Verdict: Hashable {
+package struct UnattendedWatch: Sendable {
+    package enum Verdict: Hashable {
         case waiting
         case succeeded
         case failed(DeploymentCause, String)
@@ -19,10 +19,15 @@ struct UnattendedWatch: Sendable {
 
     /// - Parameter steadySince: the timeout counts from then at the earliest, because tasks need their time again after an
     ///   outage or a restore.
-    init(_ deployment: StoredDeployment, in tables: ClusterTables, now: Timestamp, steadySince: Timestamp) {
+    package init(_ deployment: StoredDeployment, in tables: ClusterTables, now: Timestamp, steadySince: Timestamp) {
         let plan = tables.plan(of: deployment) ?? DeploymentPlan(guessedFor: deployment, in: tables)
         let timeout = min(deployment.timeout ?? DeploymentLimits.watchTimeout, DeploymentLimits.watchTimeout)
-        watch = StackWatch(stack: deployment.stack, timeout: timeout, plan: plan)
+        let guests = plan.services.map(\.name).filter { name in
+            tables.service(named: name)?.spec.task.networks.contains {
+                tables.networks[$0.network]?.spec.labels[ClusterTask.stackLabel] != deployment.stack
+            } == true
+        }
+        watch = StackWatch(stack: deployment.stack, timeout: timeout, plan: plan, guests: Set(guests))
         // A deployment that may be rolled back also answers for the services that worked before it.
         unchanged = plan.services.filter { service in
             service.action != .remove && (service.spec != nil || deployment.rollsBack && !service.wasFailing)
@@ -31,7 +36,8 @@ struct UnattendedWatch: Sendable {
         start = min(now, max(deployment.since, steadySince))
     }
 
-    mutating func verdict(on deployment: StoredDeployment, in tables: ClusterTables, now: Timestamp) -> Verdict {
+    package mutating func verdict(on deployment: StoredDeployment, in tables: ClusterTables, now: Timestamp) -> Verdict
+    {
         guard now >= nextLook else { return .waiting }
         let replaced = tables.replacedServices(of: deployment)
         let overtaken = DeploymentQueue(ofStack: deployment.stack, in: tables).overtaken(deployment)
@@ -63,6 +69,10 @@ extension ClusterTables {
     func replacedServices(of deployment: StoredDeployment) -> [String] {
         deployment.changes.filter { change in
             let present = service(named: change.name)
+            // The deployment itself prunes a service that it has inherited.
+            if present == nil, deployment.steps.contains(where: { $0.kind == .removal && $0.subject == change.name }) {
+                return false
+            }
             return change.fingerprint != nil && !change.holds(for: present?.spec)
                 && present?.hasRolledBackByItself != true
         }.map(\.name)

@@ -29,6 +29,16 @@ public enum CertificateLimits {
     static let attemptsPerWindow: UInt64 = 5
     /// Certificates that last at most this long are renewed after half of their lifetime.
     public static let shortLifetime = Duration.seconds(10 * 86_400)
+    /// The interval between two questions for a renewal window, and the bounds of one that the authority asks for.
+    static let inquiryInterval = Duration.seconds(6 * 3600)
+    static let shortestInquiryInterval = Duration.seconds(60)
+    static let longestInquiryInterval = Duration.seconds(86_400)
+    /// The delay after such a question has failed.
+    static let inquiryRetry = Duration.seconds(3600)
+    /// Each further answer in a row that leads to a renewal within this time makes the shortest interval four times as long.
+    static let urgentRenewal = Duration.seconds(3600)
+    /// No window postpones a renewal into the last sixth of a certificate's lifetime.
+    static let reservedLifetimeDivisor = 6
     /// The longest time between two looks while a host needs a certificate, since the wall clock may jump.
     public static let longestSleep = Duration.seconds(60)
     /// The delay after a refused transaction.

@@ -76,7 +76,7 @@ public struct HostChecks: Hashable, Sendable {
 
 extension Duration {
     /// The delay after attempt number `count`, if this is the one after the first.
-    fileprivate func grown(by factor: Int, _ count: UInt64, upTo limit: Duration) -> Duration {
+    func grown(by factor: Int, _ count: UInt64, upTo limit: Duration) -> Duration {
         var (delay, rest) = (self, count)
         while rest > 1, delay < limit { (delay, rest) = (delay * factor, rest - 1) }
         return min(delay, limit)

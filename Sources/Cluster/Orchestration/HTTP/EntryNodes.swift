@@ -15,6 +15,10 @@ extension ClusterTables {
         return (chosen.isEmpty ? managers : chosen).sorted { $0.id < $1.id }
     }
 
+    public func maintenance(ofStack name: String?) -> StackMaintenance? {
+        name.flatMap { stack(named: $0)?.maintenance }
+    }
+
     /// The hosts that are served with a certificate from the ACME authority, sorted.
     public var automaticHosts: [HostName] {
         guard let settings = cluster?.frontDoor else { return [] }

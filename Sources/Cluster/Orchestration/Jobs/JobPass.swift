@@ -29,7 +29,7 @@ struct JobPass {
 
     mutating func run(_ random: inout SeededRandom) {
         let runs = JobRuns(service, tables, now: now, underWay: underWay)
-        if followSchedule(runs) { return }
+        if noteResults(runs) || followSchedule(runs) { return }
         underWay = Set([runs.newest?.version].compactMap { $0 })
         for run in runs.earlier {
             if mayGoOn(run) {
@@ -49,16 +49,43 @@ struct JobPass {
 
     // MARK: Schedule
 
+    /// Keeps the ``JobSetback`` current, and ends the newest run at its timeout.
+    ///
+    /// - Returns: whether the service is updated.
+    private mutating func noteResults(_ runs: JobRuns) -> Bool {
+        guard service.spec.schedule != nil, let newest = runs.newest, var job = service.job else { return false }
+        var updated = service
+        for run in runs.earlier + [newest] {
+            let isLate = isOverdue(run)
+            if isLate || run.hasFailedTask {
+                let former = job.setback ?? service.job?.setback
+                job.setback = JobSetback(
+                    since: former?.since ?? now, run: max(run.version, former?.run ?? 0),
+                    hasTimedOut: isLate || former?.hasTimedOut == true)
+            } else if let setback = job.setback, setback.run <= run.version, run.isOver(service, tables) {
+                job.setback = nil
+            }
+            if !isLate, let deadline = run.deadline(service, tables) { wake(at: deadline) }
+        }
+        // Without a newest run, the next pass stops all tasks.
+        if isOverdue(newest) { (updated.taskVersion, job.startedAt) = (ServiceUpdates.nextTaskVersion(service), nil) }
+        guard job != service.job, StoredFeature.refusal(of: [.jobTimeout], in: tables) == nil else { return false }
+        updated.job = job
+        batch.add(.update(.service(updated), bySpec: false))
+        return true
+    }
+
+    private func isOverdue(_ run: JobRun) -> Bool { run.deadline(service, tables).map { $0 <= now } ?? false }
+
     /// - Returns: whether the service is updated. The rest of the pass then waits until that is stored.
     private mutating func followSchedule(_ runs: JobRuns) -> Bool {
         guard let schedule = service.spec.schedule, let former = service.job else { return false }
         var updated = service
         var job = former
+        if tables.cluster?.isDrill == true { return false }
         if let zone = zones(schedule.timeZone) {
             job.obstacle = ""
-            // `decidedUntil` comes from a clock ahead of this one. No run would start until this clock caught up.
-            if job.decidedUntil > now + OrchestrationLimits.scheduleClockTolerance { job.decidedUntil = now }
-            if let due = schedule.times.next(after: job.decidedUntil, in: zone) {
+            if let due = schedule.times.next(after: job.startOfSchedule(at: now), in: zone) {
                 if due <= now {
                     // Start at most one run, however many were missed.
                     job.decidedUntil = now
@@ -92,7 +119,7 @@ struct JobPass {
     private func mayGoOn(_ run: JobRun) -> Bool {
         guard let schedule = service.spec.schedule, schedule.concurrency != .replace, service.job?.startedAt != nil
         else { return false }
-        return !run.isOver(service, tables)
+        return !run.isOver(service, tables) && !isOverdue(run)
     }
 
     // MARK: Runs

@@ -50,6 +50,18 @@ struct JobRun {
         }
     }
 
+    /// Whether a task has failed and has no successor yet.
+    var hasFailedTask: Bool { failure != nil || outcomes.values.contains(where: \.isRetried) }
+
+    /// The end of the schedule's timeout; nil without one, and once the run is over. In a global job it counts for each
+    /// node, because a node that was away does its part later.
+    func deadline(_ service: Service, _ tables: ClusterTables) -> Timestamp? {
+        guard let timeout = service.spec.schedule?.timeout, !isOver(service, tables), !isMutant("JOB_TIMEOUT_IGNORED")
+        else { return nil }
+        let keys = slots.keys.filter { service.spec.mode.kind != .globalJob || self[$0].isUnderWay }
+        return keys.compactMap { slots[$0].first?.meta.createdAt }.min().map { $0 + timeout }
+    }
+
     /// For a global job: the available nodes on which the run still needs a task. Nodes that joined after its start are
     /// excluded.
     func nodesToDo(_ service: Service, _ tables: ClusterTables) -> [NodeID] {
@@ -83,6 +95,7 @@ extension JobRun.Outcome {
         }
     }
 
+    fileprivate var isRetried: Bool { if case .retry = self { true } else { false } }
     fileprivate var isUnderWay: Bool { if case .underWay = self { true } else { false } }
 
     /// Whether the outcome is final.

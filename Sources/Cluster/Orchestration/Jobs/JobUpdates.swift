@@ -13,6 +13,18 @@ extension ClusterTables {
     }
 }
 
+extension JobStatus {
+    /// The time after which the next run is due.
+    ///
+    /// If ``decidedUntil`` lies in the future, either an earlier clock was fast, or this one is not set yet after a
+    /// boot. The schedule then follows this clock, but stores its time only with a run. Otherwise setting the clock
+    /// would look like a missed run.
+    func startOfSchedule(at now: Timestamp) -> Timestamp {
+        let isBehind = decidedUntil > now + OrchestrationLimits.scheduleClockTolerance
+        return isBehind ? now - OrchestrationLimits.scheduleWakeTolerance : decidedUntil
+    }
+}
+
 /// Spec changes of jobs. Jobs have no rolling updates: the whole job runs again.
 extension ServiceUpdates {
     /// A new service. A job starts immediately unless it has a schedule.
@@ -27,7 +39,8 @@ extension ServiceUpdates {
     public static func started(_ service: Service, now: Timestamp) -> Service {
         var result = service
         result.taskVersion = nextTaskVersion(service)
-        result.job = JobStatus(startedAt: now, decidedUntil: service.job?.decidedUntil ?? now)
+        result.job = JobStatus(
+            startedAt: now, decidedUntil: service.job?.decidedUntil ?? now, setback: service.job?.setback)
         return result
     }
 
@@ -39,7 +52,9 @@ extension ServiceUpdates {
         if spec != service.spec { (result.previousSpec, result.wasLastUpdateUnchanged) = (service.spec, false) }
         let (former, schedule) = (service.spec.schedule, spec.schedule)
         if former?.times != schedule?.times || former?.timeZone != schedule?.timeZone {
-            result.job = JobStatus(startedAt: service.job?.startedAt, decidedUntil: now)
+            result.job = JobStatus(
+                startedAt: service.job?.startedAt, decidedUntil: now,
+                setback: schedule == nil ? nil : service.job?.setback)
         }
         let isForced = spec.task.forceUpdate != service.spec.task.forceUpdate
         guard isForced || schedule == nil && !runsSame(service.spec, spec) else { return result }

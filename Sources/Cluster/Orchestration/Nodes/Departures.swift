@@ -98,6 +98,7 @@ struct Departures {
         else { return false }
         let slot = TaskSlot(of: task)
         let others = tables.tasks(in: slot).filter { $0.isActive && $0.mayTakeOver(from: task) }
+        if others.contains(where: { $0.status.cause == .folderUnavailable }) { return false }
         let successors =
             isFirstLook ? others.filter { $0.meta.createdAt > task.meta.createdAt }.map(\.startOfHandover) : []
         // The time limit begins anew while only the overlay keeps a successor from taking over.
@@ -108,8 +109,12 @@ struct Departures {
         where other.status.isServing && tables.isSuccessor(other, of: task) && !tables.isStranded(other) {
             end = min(end, other.status.timestamp.past(at: now) + service.spec.update.monitor)
         }
+        // A sidecar's node stops it together with its owner.
+        let isLed = task.ownerTask != nil
         for other in others where other.awaitsPredecessor {
-            if other.earliestStart(at: now) <= now, tables.canTakeOver(other, from: [task], now: now) { return false }
+            if !isLed, other.earliestStart(at: now) <= now, tables.canTakeOver(other, from: [task], now: now) {
+                return false
+            }
             // Allow time for an image pull.
             if !other.isUnassigned, !other.status.state.isTerminal { end = since + OrchestrationLimits.moveTimeout }
         }
@@ -120,7 +125,8 @@ struct Departures {
             // Write the old task unchanged so that its version is checked: another loop may have replaced it.
             let successor = TaskFactory.successor(
                 of: task, service, on: node,
-                desired: service.spec.update.order == .startFirst ? .running : .preparing, now: now, random: &random)
+                desired: service.spec.update.order == .startFirst && !tables.sharesNetwork(service)
+                    ? .running : .preparing, now: now, random: &random)
             batch.add(.update(task), .create(.task(successor)))
         }
         if others.contains(where: { tables.awaitsAddress($0, of: [task]) }) {
@@ -151,6 +157,6 @@ extension ClusterTask {
 extension ClusterTables {
     /// Whether `other` takes over from `task`. If `other` is leaving its node too, only if it is the newer one.
     func isSuccessor(_ other: ClusterTask, of task: ClusterTask) -> Bool {
-        !isLeaving(other) || (other.meta.createdAt, other.id) > (task.meta.createdAt, task.id)
+        !isLeaving(other) || other.creationOrder > task.creationOrder
     }
 }

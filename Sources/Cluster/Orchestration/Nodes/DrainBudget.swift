@@ -76,7 +76,7 @@ extension ClusterTables {
         func goesFirst(_ task: ClusterTask) -> Bool {
             guard task.awaitsPredecessor else { return false }
             guard let successor else { return true }
-            return (task.meta.createdAt, task.id) < (successor.meta.createdAt, successor.id)
+            return task.creationOrder < successor.creationOrder
         }
         var (count, isReturning) = (0, false)
         for member in members(with: service) where !member.isAsleep {
@@ -129,7 +129,8 @@ extension ClusterTables {
         return Set(slots.filter { $0.service == service }.map { .number($0.number) })
     }
 
-    fileprivate func isUp(_ task: ClusterTask) -> Bool {
+    /// Whether the task serves, is meant to, and its node is not down.
+    public func isUp(_ task: ClusterTask) -> Bool {
         task.isActive && task.status.isServing && task.nodeID.flatMap { nodes[$0] }?.status.state != .down
     }
 

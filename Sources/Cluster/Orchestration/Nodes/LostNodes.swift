@@ -16,6 +16,14 @@ extension ClusterTables {
     /// Whether a task keeps running and serving although its node is down, because no other node can replace it. Services
     /// that say what is to happen on a lost node follow their own rules. With a copy, it stays as long as its lease.
     public func staysOnLostNode(_ task: ClusterTask) -> Bool {
+        if staysForItsData(task) { return true }
+        guard hasSidecars, task.desiredState == .running, task.status.state == .running,
+            task.nodeID.flatMap({ nodes[$0] })?.status.isUnheard == true
+        else { return false }
+        return companions(of: task).contains(where: staysForItsData)
+    }
+
+    private func staysForItsData(_ task: ClusterTask) -> Bool {
         guard task.desiredState == .running, task.status.state == .running,
             let node = task.nodeID.flatMap({ nodes[$0] }), node.status.isUnheard, node.spec.availability != .drain,
             let spec = services[task.serviceID]?.spec, !spec.statesDisconnect, node.satisfies(spec.task.placement)

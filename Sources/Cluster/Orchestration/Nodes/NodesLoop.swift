@@ -48,6 +48,8 @@ public struct NodesLoop: HandoverLoop {
                 Departures(from: $0, tables, former: waiting[id] ?? [:], isFirstLook: changes == nil, now: now)
             }
             let isInService = node?.isInService ?? false
+            // A drain has its own handover.
+            if let node, isInService, node.isHandingOver { handOver(node, tables, now: now, &batch, &random) }
             for task in tables.tasks(on: id) where !task.status.state.isTerminal {
                 isOccupied = true
                 if isInService, !task.isActive || node?.satisfies(task.spec.placement) == true { continue }
@@ -94,6 +96,24 @@ public struct NodesLoop: HandoverLoop {
             if isOccupied, let orphaning, orphaning > now { agenda.wake(id, at: orphaning) }
         }
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: backlog.isEmpty ? agenda.nextWake : .zero)
+    }
+
+    private mutating func handOver(
+        _ node: Node, _ tables: ClusterTables, now: Timestamp, _ batch: inout ChangeBatch, _ random: inout SeededRandom
+    ) {
+        var handover = ShutdownHandover(of: node, tables, now: now)
+        for task in tables.tasks(on: node.id) where !batch.isFull {
+            switch handover.step(for: task) {
+            case .createSuccessor(let service):
+                let successor = TaskFactory.successor(
+                    of: task, service, on: node, desired: .running, now: now, random: &random)
+                // The old task is written unchanged, so that this fails if another loop has just replaced it.
+                batch.add(.update(task), .create(.task(successor)))
+            case .stop: batch.add(.update(task.desiring(.shutdown)))
+            case .wait, nil: break
+            }
+        }
+        agenda.wake(node.id, at: now + OrchestrationLimits.shutdownInterval)
     }
 
     private mutating func setWaiting(_ slots: [TaskSlot: Timestamp], on node: NodeID) {

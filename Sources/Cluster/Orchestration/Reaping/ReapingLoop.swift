@@ -79,7 +79,7 @@ public struct ReapingLoop: ControlLoop {
     private mutating func trim(
         _ slot: TaskSlot, _ tables: ClusterTables, _ now: Timestamp, _ batch: inout ChangeBatch
     ) -> Bool {
-        let tasks = tables.tasks(in: slot).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        let tasks = tables.tasks(in: slot).sorted { $0.creationOrder < $1.creationOrder }
         guard let service = tables.services[slot.service], tasks.contains(where: \.isActive) else { return false }
         let before = batch.count
         var wakeAt: Timestamp?
@@ -112,7 +112,7 @@ public struct ReapingLoop: ControlLoop {
                 !slots[key].contains(where: \.isActive) && !isWanted(key, service, activeSlots, tables)
             last += trim(slots[key], isClosed: isClosed, service, tables, now, &wakeAt, &batch)
         }
-        last.sort { ($0.meta.createdAt, $0.id) > ($1.meta.createdAt, $1.id) }
+        last.sort { $0.creationOrder > $1.creationOrder }
         for task in last.dropFirst(Int(clamping: tables.taskHistoryLimit)) { delete(task, &batch) }
         return wakeAt
     }

@@ -15,6 +15,7 @@ extension ReapingLoop {
         let runs = Dictionary(grouping: tasks, by: \.serviceVersion)
         let earlier = runs.keys.filter { $0 != service.taskVersion }.sorted(by: >)
         let limit = service.spec.schedule?.history ?? tables.taskHistoryLimit
+        let hasTimeout = service.spec.schedule?.timeout != nil
         let kept = Set(earlier.prefix(Int(clamping: limit)) + [service.taskVersion])
         for version in runs.keys.sorted() {
             let tasks = runs[version] ?? []
@@ -24,7 +25,9 @@ extension ReapingLoop {
             }
             let slots = SlotTable(tasks)
             for key in slots.keys {
-                let ended = slots[key].filter { !$0.isActive && $0.isGone }
+                // A timeout counts from the first task.
+                let first = hasTimeout && slots[key].contains(where: \.isActive) ? 1 : 0
+                let ended = slots[key].dropFirst(first).filter { !$0.isActive && $0.isGone }
                 var rest = history(of: slots[key], ended.count, service, tables, now, &wakeAt)
                 for task in ended.reversed() where task.status.state != .complete {
                     if rest == 0 || task.isUnassigned || task.desiredState == .remove {

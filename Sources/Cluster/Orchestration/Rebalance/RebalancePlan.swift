@@ -18,8 +18,9 @@ public struct RebalancePlan: Hashable, Sendable {
     public init(
         of service: Service, _ tables: ClusterTables, limit: Int, ignoresRoom: Bool = false, now: Timestamp
     ) {
-        // Tasks of a global service and tasks tied to their volumes cannot move.
-        let active = (tables.volumeTie(of: service) == .firm ? [] : tables.activeTasks(of: service.id))
+        // Tasks of a global service and tasks tied to their volumes or to each other cannot move.
+        let isTied = tables.volumeTie(of: service) == .firm || tables.sharesNetwork(service)
+        let active = (isTied ? [] : tables.activeTasks(of: service.id))
             .filter { $0.slot > 0 && !$0.status.state.isTerminal }
             .sorted { $0.id < $1.id }
         guard var example = active.last(where: { !$0.isUnassigned }) else {
@@ -49,7 +50,7 @@ public struct RebalancePlan: Hashable, Sendable {
         while moves.count < limit, let (from, to) = balance.nextMove {
             // The newest task has the least to lose.
             let candidates = tasks[nodes[from]] ?? []
-            guard let task = candidates.max(by: { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }) else {
+            guard let task = candidates.max(by: { $0.creationOrder < $1.creationOrder }) else {
                 break
             }
             tasks[nodes[from]]?.removeAll { $0.id == task.id }

@@ -174,6 +174,7 @@ private struct Pass {
     private lazy var formerVersion = FormerVersion(of: service, tables)
     private lazy var mayOverlap =
         service.spec.update.order == .startFirst && service.spec.volumeTie != .firm && !tables.handsOnVolumes(service)
+        && !tables.sharesNetwork(service)
     private lazy var taskSpec = service.spec.taskWithLabels
 
     init(tables: ClusterTables, service: Service, now: Timestamp, batch: consuming ChangeBatch) {
@@ -221,7 +222,7 @@ private struct Pass {
         var updated = service
         if !service.spec.isSticky { updated.homes = [:] }
         let held = service.spec.isSticky ? tables.tasks(of: service.id) : []
-        for task in held.sorted(by: { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) })
+        for task in held.sorted(by: { $0.creationOrder < $1.creationOrder })
         where task.slot > 0 && task.status.container != nil { updated.homes[task.slot] = task.nodeID }
         guard updated.homes != service.homes, StoredFeature.refusal(of: [.slotHome], in: tables) == nil else { return }
         batch.add(.update(.service(updated), bySpec: false))
@@ -255,7 +256,9 @@ private struct Pass {
         if let former = formerVersion?.task(forEmptySlot: others) {
             task = TaskFactory.again(former, of: service, slot: slot, now: now, random: &random)
         }
-        if tables.hasPredecessor(in: others, now: now) && !mayOverlap || tables.isVolumeInUse(for: task) {
+        if tables.hasPredecessor(in: others, now: now) && !mayOverlap || tables.isVolumeInUse(for: task)
+            || tables.awaitsDependency(task, in: others, now: now)
+        {
             task.desiredState = .ready
         }
         batch.add(.create(.task(task)))
@@ -284,8 +287,11 @@ private struct Pass {
             ranked.append((!isRunning(slot), rank, slot))
         }
         let bound = boundSlot.map(SlotKey.number)
+        // Sidecars and their owners keep the same numbers.
+        let isPaired = tables.sharesNetwork(service)
         ranked.sort { a, b in
             if (a.slot == bound) != (b.slot == bound) { return a.slot == bound }
+            if isPaired { return a.slot < b.slot }
             if a.isIdle != b.isIdle { return b.isIdle }
             if unreached.contains(a.slot) != unreached.contains(b.slot) { return unreached.contains(b.slot) }
             return (a.rank, a.slot) < (b.rank, b.slot)

@@ -11,7 +11,7 @@ extension ClusterTables {
         if tally(of: service.id).activeEnded == 0 { return [] }
         return activeTasks(of: service.id).filter { task in
             guard task.hasFailed, task.serviceVersion == service.taskVersion else { return false }
-            let slot = tasks(in: TaskSlot(of: task)).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+            let slot = tasks(in: TaskSlot(of: task)).sorted { $0.creationOrder < $1.creationOrder }
             return policy.covers(task) && RestartDecision.isExhausted(after: task, in: slot, policy: policy)
         }.map(\.id).sorted()
     }

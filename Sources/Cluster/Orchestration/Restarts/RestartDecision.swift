@@ -10,6 +10,11 @@ enum RestartDecision: Hashable {
 
     /// - Parameter slot: every task of the slot that is still known, the ended one included.
     init(for task: ClusterTask, in slot: [ClusterTask], policy: RestartPolicy, now: Timestamp) {
+        if task.endedWithItsOwner {
+            let earliest = task.meta.createdAt.past(at: now) + OrchestrationLimits.restartIntervalMinimum
+            self = .restart(notBefore: earliest > now ? earliest : nil)
+            return
+        }
         if task.lackedItsData {
             // The program never ran, so the policy does not apply. The successor waits once the node has reported.
             let repeats = min(max(0, slot.count(where: \.lackedItsData) - 1), OrchestrationLimits.backoffDoublings)
@@ -28,7 +33,7 @@ enum RestartDecision: Hashable {
 
     /// Whether the slot has used up its restarts. A task that ended with its machine needs none, and uses up none.
     static func isExhausted(after task: ClusterTask, in slot: [ClusterTask], policy: RestartPolicy) -> Bool {
-        policy.maxAttempts > 0 && !task.endedWithItsMachine && !task.lackedItsData
+        policy.maxAttempts > 0 && !task.endedWithItsMachine && !task.endedWithItsOwner && !task.lackedItsData
             && restarts(ended(like: task, in: slot), policy) >= policy.maxAttempts
     }
 
@@ -90,6 +95,9 @@ extension RestartPolicy {
 extension ClusterTask {
     /// Whether the node refused to start the task on other data than that of its bindings.
     fileprivate var lackedItsData: Bool { hasFailed && status.cause == .volumeMissing }
+
+    /// Whether a sidecar's task was stopped with its network. It follows the next one, whatever its policy.
+    fileprivate var endedWithItsOwner: Bool { status.state == .shutdown && status.cause == .networkEnded }
 
     /// A job needs a stated cause, so that an upgrade does not repeat a run that an older version gave up.
     fileprivate var endedWithItsMachine: Bool {

@@ -78,8 +78,11 @@ public struct RestartsLoop: CachingLoop {
         // A task that ended before it ran may have been waiting for a predecessor that is still there.
         var desired = notBefore == nil && !tables.hasPredecessor(in: slot, now: now) ? TaskState.running : .ready
         if task.awaitsPredecessor, !active.isEmpty { desired = .preparing }
-        let successor = TaskFactory.successor(
+        var successor = TaskFactory.successor(
             of: task, service, on: node, desired: desired, notBefore: notBefore, now: now, random: &random)
+        if desired == .running, tables.awaitsDependency(successor, in: slot, now: now) {
+            successor.desiredState = .ready
+        }
         batch.add(.update(task.desiring(.shutdown)), .create(.task(successor)))
     }
 
@@ -109,6 +112,10 @@ public struct RestartsLoop: CachingLoop {
         let earliest = task.earliestStart(at: now)
         if earliest > now {
             agenda.wake(TaskSlot(of: task), at: earliest)
+            return
+        }
+        if tables.awaitsDependency(task, in: slot, now: now) {
+            agenda.wake(TaskSlot(of: task), at: now + OrchestrationLimits.dependencyInterval)
             return
         }
         // An ended task is either restarted or relieved by a prepared one. Both retire it, so only one can happen.

@@ -28,6 +28,7 @@ public struct SoleManager: Sendable {
             // The new raft id is random, so it also serves as the new lineage.
             cluster.lineage = manager.raftID
             cluster.reopenLeases()
+            if tables.nodes[node.id] == nil { cluster.awaited = tables.awaitedAfterRestore }
             changes.append(.update(.cluster(cluster), bySpec: false))
         }
         if let stored = tables.nodes[node.id] {

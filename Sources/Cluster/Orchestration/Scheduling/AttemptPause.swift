@@ -15,7 +15,7 @@ struct AttemptPause {
         end = task.earliestStart(at: now)
         guard end > now else { return nil }
         let ended = tables.tasks(in: TaskSlot(of: task)).filter { $0.id != task.id && $0.status.state.isTerminal }
-        let last = ended.max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        let last = ended.max { $0.creationOrder < $1.creationOrder }
         guard let last, last.status.state == .rejected else { return nil }
         let reason = last.status.error.isEmpty ? "" : "; the last one failed: \(last.status.error)"
         text = "next attempt at \(end.clockTime(seenAt: now))\(reason)"

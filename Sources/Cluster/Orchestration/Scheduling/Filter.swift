@@ -2,7 +2,7 @@ import ClusterModel
 
 /// Why a node cannot take a task, in the order in which the checks run.
 public enum Filter: Int, CaseIterable, Comparable, Sendable {
-    case ready, resources, constraints, platforms, versions, hostPorts, maxReplicas, affinity, overlay
+    case ready, resources, constraints, platforms, versions, hostPorts, maxReplicas, affinity, overlay, paths
 
     public static func < (a: Filter, b: Filter) -> Bool { a.rawValue < b.rawValue }
 
@@ -10,7 +10,7 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
     var concernsLoad: Bool {
         switch self {
         case .ready, .constraints, .platforms, .versions: false
-        case .resources, .hostPorts, .maxReplicas, .affinity, .overlay: true
+        case .resources, .hostPorts, .maxReplicas, .affinity, .overlay, .paths: true
         }
     }
 
@@ -25,6 +25,7 @@ public enum Filter: Int, CaseIterable, Comparable, Sendable {
         case .versions: "too old a version of swarmd on \(plural)"
         case .hostPorts: "host-mode port already in use on \(plural)"
         case .maxReplicas: "max replicas per node limit exceed"
+        case .paths: "its files or devices are missing on \(plural)"
         case .affinity: "affinity to other services not satisfied on \(plural)"
         case .overlay: "\(plural) not reachable through the overlay network"
         }
@@ -58,6 +59,7 @@ struct Demand: Sendable {
     /// Like `obstacle(on:replicas:)`, with details.
     func reason(on load: NodeLoad, replicas: Int) -> PlacementObstacle? {
         if !load.node.isAvailable { return .unavailable(load.node.status.state, load.node.spec.availability) }
+        if load.node.isHandingOver { return .unavailable(.down, .active) }
         if let shortage = load.shortage(of: reservations) { return shortage }
         if isSelective, let mismatch = mismatch(with: load.node) { return mismatch }
         if let port = hostPorts.first(where: { !load.isFree($0) }) { return .hostPort(port.port, port.protocol) }

@@ -14,6 +14,8 @@ public enum PlacementObstacle: Hashable, Sendable {
     case version(before: EngineVersion)
     case hostPort(UInt16, PortProtocol)
     case replicaLimit(UInt64)
+    /// Another node has the source of a bind, or a device, and this one does not.
+    case lacksPath
     /// The node has no task of a service that an affinity requires.
     case lacksCompany(String)
     case unwantedCompany(String)
@@ -29,6 +31,7 @@ public enum PlacementObstacle: Hashable, Sendable {
         case .version: .versions
         case .hostPort: .hostPorts
         case .replicaLimit: .maxReplicas
+        case .lacksPath: .paths
         case .lacksCompany, .unwantedCompany: .affinity
         case .cutOff: .overlay
         }
@@ -54,6 +57,7 @@ extension PlacementObstacle: CustomStringConvertible {
         case .version(let needed): "runs a version of swarmd before \(needed), which the container needs"
         case .hostPort(let port, let kind): "has port \(port)/\(kind) in use"
         case .replicaLimit(let limit): "has \(limit) tasks of the service, the maximum per node"
+        case .lacksPath: "lacks its files or devices"
         case .lacksCompany(let service): "has no task of \(service)"
         case .unwantedCompany(let service): "has a task of \(service)"
         case .cutOff: "is not reachable through the overlay network"

@@ -9,7 +9,8 @@ struct Predecessors: Sendable {
     private(set) var pairs: [(successor: ClusterTask, former: [ClusterTask])] = []
 
     init(_ tables: ClusterTables) {
-        for task in tables.tasks(desiring: .preparing) {
+        // A successor that has ended is in no load, so sharing its room would free that of its predecessor.
+        for task in tables.tasks(desiring: .preparing) where task.takesResources {
             // Predecessors that were told to stop are waited for too.
             let former = tables.tasks(in: TaskSlot(of: task)).filter {
                 $0.id != task.id && !$0.isUnassigned && $0.takesResources && !$0.awaitsPredecessor

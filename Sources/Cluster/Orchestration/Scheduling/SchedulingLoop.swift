@@ -8,6 +8,7 @@ public import Primitives
 /// The one writer of `nodeID` in replicated services, of a task's generic resources, and of the step from pending to assigned.
 public struct SchedulingLoop: CachingLoop, FencingLoop {
     var steadySince = Timestamp.zero
+    var paths = PathSurvey()
     private var pending: Set<TaskID> = []
     private var loads = NodeLoads()
     private var rejections = RejectionMemory()
@@ -23,8 +24,8 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
     ) -> LoopOutput {
         loads.follow(changes)
         rejections.follow(changes, tables, now: now)
-        let mayHaveRoom = note(changes, tables)
-        if pending.isEmpty { nextAttempt = nil }
+        let mayHaveRoom = note(changes, tables) || paths.hasNews
+        if pending.isEmpty { nextAttempt = paths.endRound() }
         guard mayHaveRoom || isUnsettled || nextAttempt.map({ $0 <= now }) ?? false, !pending.isEmpty else {
             isUnsettled = false
             return LoopOutput(wakeAt: nextAttempt)
@@ -37,9 +38,12 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
             var round = SchedulingRound(
                 tables, loads.all(tables), for: due, rejections: rejections, now: now, batch: batch)
             round.steadySince = steadySince
+            round.paths = paths
             batch = round.run(due)
+            paths = round.paths
             nextAttempt = [nextAttempt, round.wakeAt].compactMap { $0 }.min()
         }
+        nextAttempt = [nextAttempt, paths.endRound()].compactMap { $0 }.min()
         isUnsettled = !batch.isEmpty
         return LoopOutput(transactions: batch.transactions(at: now), wakeAt: nextAttempt)
     }
@@ -59,6 +63,10 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
         return tasks.filter { task in
             // A removed service's task has no tie to its volumes any more, and would create empty ones elsewhere.
             if removed.contains(task.serviceID) { return false }
+            if let text = tables.recoveryWait(of: task) {
+                batch.explain(task, text, now: now)
+                return false
+            }
             if let text = release.delay(of: task) {
                 batch.explain(task, text, Cause(TaskCause.volumeInUse).storable(in: tables), now: now)
                 return false
@@ -92,6 +100,7 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
                 }
                 // A successor may use more nodes once its predecessor no longer serves.
                 if before.takesResources != after.takesResources || before.isActive != after.isActive
+                    || tables.hasSidecars && before.desiredState != after.desiredState
                     || after.isActive && before.status.isServing && !after.status.isServing
                 {
                     mayHaveRoom = true
@@ -102,14 +111,17 @@ public struct SchedulingLoop: CachingLoop, FencingLoop {
             case (.task(let task), nil):
                 pending.remove(task.id)
                 mayHaveRoom = true
+            case (.cluster(let before), .cluster(let after)) where before.recovery != after.recovery: mayHaveRoom = true
             case (.node, _), (_, .node), (.service, nil), (nil, .service), (.volume, _): mayHaveRoom = true
             case (.cluster(let before), .cluster(let after)):
                 if before.transfers != after.transfers || before.leases != after.leases { mayHaveRoom = true }
+                if before.awaited != after.awaited { mayHaveRoom = true }
             case (.service(let before), .service(let after)):
                 // These settings determine the tasks' affinities and their ties to volumes, and whether they start first.
                 if before.spec.labels != after.spec.labels || before.spec.localVolumeTie != after.spec.localVolumeTie
                     || before.spec.volumeTie != after.spec.volumeTie || before.volumeBindings != after.volumeBindings
                     || before.updateConfig.order != after.updateConfig.order
+                    || before.spec.backupLabels != after.spec.backupLabels
                 {
                     mayHaveRoom = true
                 }

@@ -4,18 +4,18 @@ import Primitives
 
 /// One scheduling pass over all pending tasks.
 struct SchedulingRound {
-    private let tables: ClusterTables
-    private var loads: LoadTable
+    let tables: ClusterTables
+    var loads: LoadTable
     /// For each version, a lower bound of its service's tasks on the nodes that may take it.
     private var floors: [ServiceVersion: Int] = [:]
-    private var companies: [ServiceID: Company] = [:]
+    var companies: [ServiceID: Company] = [:]
     /// The nodes that tasks must run on because their volumes are there.
-    private var homes: [TaskID: NodeID] = [:]
+    var homes: [TaskID: NodeID] = [:]
     private var slotData: [TaskID: SlotData] = [:]
     /// For tasks that continue with a standby copy: the moment that it shows.
     private var dataTimes: [TaskID: Timestamp] = [:]
     /// The nodes that tasks prefer because their volumes or binds are there.
-    private var preferredHomes: [TaskID: NodeID] = [:]
+    var preferredHomes: [TaskID: NodeID] = [:]
     /// The answers of ``isCovered(_:)``.
     private var covered: [ServiceID: Bool] = [:]
     /// Created for the first task that may share files.
@@ -23,16 +23,22 @@ struct SchedulingRound {
     /// The nodes of the tasks with mounts that this round has assigned.
     private var newPlaces: [ServiceID: NodeID] = [:]
     /// The nodes on which tasks assigned in this round will create their volumes.
-    private var comingVolumes: [String: NodeID] = [:]
+    var comingVolumes: [String: NodeID] = [:]
     private let predecessors: Predecessors
     private var sparePorts: SparePorts
     private let health: HealthSurvey
     /// Whether nodes that are cut off refuse tasks, as they do those that would replace a task that clients reach.
     var needsReach = false
+    /// The task of its owner while a sidecar's task is being placed.
+    var joined: ClusterTask?
+    /// By the ids of a sidecar and its owner.
+    var sidecarPairs: [[ServiceID]: [TaskSlot: TaskSlot]] = [:]
     /// Tasks that no longer count towards their service's tasks on a node.
     private var released: Set<TaskID> = []
-    private let now: Timestamp
-    private var batch: ChangeBatch
+    let now: Timestamp
+    var batch: ChangeBatch
+    var paths = PathSurvey()
+    var folders = RoundFolders()
     /// See ``SteadyClock``.
     var steadySince = Timestamp.zero
     /// When a task's wait for a former writer or for its node ends without any change.
@@ -68,7 +74,7 @@ struct SchedulingRound {
         }
     }
 
-    private mutating func findHomes(of tasks: [ClusterTask]) {
+    mutating func findHomes(of tasks: [ClusterTask]) {
         var untied: Set<ServiceID> = []
         var users: VolumeUsers?
         let hasTransfers = !tables.transfers.isEmpty
@@ -102,7 +108,9 @@ struct SchedulingRound {
 
     mutating func run(_ tasks: [ClusterTask]) -> ChangeBatch {
         findHomes(of: tasks)
-        placeAll(health.cutOff.isEmpty ? tasks : placeSuccessors(among: tasks))
+        let own = tasks.filter { $0.spec.networkOwner == nil }
+        for task in tasks where own.count < tasks.count && task.spec.networkOwner != nil { placeSidecar(task) }
+        placeAll(health.cutOff.isEmpty ? own : placeSuccessors(among: own))
         return batch
     }
 
@@ -122,7 +130,7 @@ struct SchedulingRound {
                 others.append(task)
             } else if loads.contains(where: { !health.cutOff.contains($0.id) && isOpen($0.id, to: task) }) {
                 guarded.append(task)
-            } else if !placeAtHome(task) {
+            } else if !placeByPaths(task, on: index), !placeAtHome(task) {
                 assign(task, to: index)
             }
         }
@@ -138,11 +146,13 @@ struct SchedulingRound {
         return obstacle(to: task, index) == nil && !candidate(ServiceVersion(of: task), index).isFailing
     }
 
-    private mutating func placeAll(_ tasks: [ClusterTask]) {
+    mutating func placeAll(_ tasks: [ClusterTask]) {
         var groups: [ServiceVersion: [ClusterTask]] = [:]
         for task in tasks {
+            preferReturnedData(for: task)
+            if awaitsPathsOfSidecars(task) || placeByPaths(task) { continue }
             if task.nodeID == nil {
-                if placeAtHome(task) || placePreferred(task) { continue }
+                if placeAtHome(task) || placePreferred(task) || placeWithSidecars(task) { continue }
                 groups[ServiceVersion(of: task), default: []].append(task)
             } else {
                 placeFixed(task)
@@ -221,6 +231,7 @@ struct SchedulingRound {
         }
         let note = task.spec.placement.avoidsManagers ? "; confined tasks do not run on managers" : ""
         return PlacementExplanation(refusals: refusals).description + (companies[task.serviceID]?.fault ?? "") + note
+            + noteOnOwner
     }
 
     /// A message suffix about the task's predecessor.
@@ -235,21 +246,23 @@ struct SchedulingRound {
     private func obstacle(to demand: Demand, of service: ServiceID, _ index: Int) -> PlacementObstacle? {
         let isLimited = demand.placement.maxReplicasPerNode > 0
         return demand.reason(on: loads[index], replicas: isLimited ? loads[index].replicas(of: service) : 0)
+            ?? lackOfOwner(index)
             ?? companies[service]?.obstacle(on: loads[index])
-            ?? (needsReach && health.cutOff.contains(loads[index].id) ? .cutOff : nil)
+            ?? (needsReach && health.cutOff.contains(loads[index].id) ? .cutOff : nil) ?? obstacleOfPaths(index)
     }
 
     /// The obstacle for a task, counting the resources of the predecessors it waits for as free.
-    private func obstacle(to task: ClusterTask, _ index: Int) -> PlacementObstacle? {
+    func obstacle(to task: ClusterTask, _ index: Int) -> PlacementObstacle? {
         let former = predecessors.of(task, on: loads[index].id)
         if former.isEmpty { return obstacle(to: Demand(task), of: task.serviceID, index) }
         let load = loads[index].without(former)
         return Demand(task).reason(on: load, replicas: load.replicas(of: task.serviceID))
-            ?? companies[task.serviceID]?.obstacle(on: load)
+            ?? lackOfOwner(index)
+            ?? companies[task.serviceID]?.obstacle(on: load) ?? obstacleOfPaths(index)
     }
 
     /// The obstacle on the one node that a task should run on, where it takes spare ports if necessary.
-    private func obstacle(to task: ClusterTask, boundTo index: Int) -> PlacementObstacle? {
+    func obstacle(to task: ClusterTask, boundTo index: Int) -> PlacementObstacle? {
         let found = obstacle(to: task, index)
         guard found?.filter == .hostPorts, sparePorts.mayRenumber(task) else { return found }
         return obstacle(to: tables.withoutOpenPorts(task), index)
@@ -267,7 +280,7 @@ struct SchedulingRound {
     }
 
     /// Places a global service's task, whose node was fixed at creation.
-    private mutating func placeFixed(_ task: ClusterTask) {
+    mutating func placeFixed(_ task: ClusterTask) {
         guard let index = loads.position(of: task.nodeID) else { return }
         if let obstacle = obstacle(to: task, boundTo: index) {
             let fault = obstacle.filter == .affinity ? companies[task.serviceID]?.fault ?? "" : ""
@@ -281,7 +294,7 @@ struct SchedulingRound {
 
     /// Assigns the task to the node with its volumes, or records why it waits. Returns false if the task has no home or
     /// that node was removed.
-    private mutating func placeAtHome(_ task: ClusterTask) -> Bool {
+    mutating func placeAtHome(_ task: ClusterTask) -> Bool {
         if let wait = slotData[task.id]?.wait {
             let cause = Cause(wait.cause, subject: wait.volume).storable(in: tables)
             batch.explain(task, wait.text + noteOnPredecessor(of: task), cause, now: now)
@@ -317,7 +330,7 @@ struct SchedulingRound {
 
     /// Assigns the task to its preferred node, or lets it wait for that node. Returns false if it has no such node or
     /// cannot use it, so that the task is placed normally.
-    private mutating func placePreferred(_ task: ClusterTask) -> Bool {
+    mutating func placePreferred(_ task: ClusterTask) -> Bool {
         guard let index = loads.position(of: task.preferredNode ?? preferredHomes[task.id]) else { return false }
         if let obstacle = obstacle(to: task, boundTo: index) {
             guard task.preferredNode == nil, let text = reasonToWait(task, forPreferred: index, obstacle) else {
@@ -363,9 +376,8 @@ struct SchedulingRound {
     }
 
     /// The node of the services with which the task shares files. The first of them gets a node that suits them all.
-    private mutating func placeOfGroup(of task: ClusterTask) -> Int? {
-        guard !task.spec.container.mounts.isEmpty, let service = tables.services[task.serviceID],
-            SharedFiles(of: service.spec) != nil
+    mutating func placeOfGroup(of task: ClusterTask) -> Int? {
+        guard let service = tables.services[task.serviceID], SharedFiles(of: service.spec) != nil
         else { return nil }
         let sharing = sharing ?? SharingServices(tables)
         self.sharing = sharing
@@ -383,7 +395,7 @@ struct SchedulingRound {
     }
 
     /// Whether the node lacks only room or ports that the slot's previous task may still hold there.
-    private func isHeldByPredecessor(_ index: Int, of task: ClusterTask, _ obstacle: PlacementObstacle) -> Bool {
+    func isHeldByPredecessor(_ index: Int, of task: ClusterTask, _ obstacle: PlacementObstacle) -> Bool {
         guard [.resources, .hostPorts, .maxReplicas].contains(obstacle.filter) else { return false }
         return tables.tasks(in: TaskSlot(of: task)).contains {
             $0.id != task.id && $0.nodeID == loads[index].id && !$0.isActive && $0.takesResources
@@ -394,7 +406,7 @@ struct SchedulingRound {
     ///   - limit: the maximum number of tasks to place.
     ///   - renumbers: whether the tasks take spare ports, because they found no node with their own.
     /// - Returns: the tasks left over at the limit.
-    private mutating func place(
+    mutating func place(
         _ group: ArraySlice<ClusterTask>, _ version: ServiceVersion, atMost limit: Int, renumbers: Bool = false
     ) -> ArraySlice<ClusterTask> {
         guard let first = group.first else { return [] }
@@ -487,7 +499,7 @@ struct SchedulingRound {
         }
     }
 
-    private func candidate(_ version: ServiceVersion, _ index: Int) -> Candidate {
+    func candidate(_ version: ServiceVersion, _ index: Int) -> Candidate {
         let (handicap, suspicion) = health.verdict(on: loads[index].id, for: version, now: now)
         return Candidate(
             isFailing: loads[index].failures(of: version, now: now) >= OrchestrationLimits.failuresPerNode,
@@ -497,7 +509,9 @@ struct SchedulingRound {
             totalTasks: loads[index].taskCount, node: loads[index].id, index: index)
     }
 
-    private mutating func assign(_ task: ClusterTask, to index: Int) {
+    mutating func assign(_ task: ClusterTask, to index: Int) {
+        let bindings = slotData[task.id]?.bindings ?? []
+        if awaitsBackup(task, on: index, bindings: bindings) { return }
         var task = task
         let former = predecessors.of(task, on: loads[index].id)
         guard let ports = task.ports.isEmpty ? [] : sparePorts.ports(of: task, on: loads[index].without(former)) else {
@@ -508,7 +522,6 @@ struct SchedulingRound {
         let generic = task.spec.reservations.generic
         let resources = generic.isEmpty ? [] : loads[index].without(former).share(for: generic)
         let dataTime = dataTimes[task.id]
-        let bindings = slotData[task.id]?.bindings ?? []
         task.change {
             $0.nodeID = loads[index].id
             $0.status.state = .assigned
@@ -520,6 +533,7 @@ struct SchedulingRound {
             $0.dataTime = dataTime
             $0.volumeBindings = bindings
             $0.ports = ports
+            $0.ownerTask = joined?.id
         }
         loads.change(at: index, for: task.serviceID) { $0.add(task) }
         if !former.isEmpty { shareRoom(of: task) }
@@ -527,7 +541,8 @@ struct SchedulingRound {
             newPlaces[task.serviceID] = loads[index].id
             if let name = mount.folderName { comingVolumes[name] = loads[index].id }
         }
-        batch.add(.update(task))
+        let records = claimFolders(of: &task, on: loads[index].id)
+        batch.add([.update(task)] + records)
     }
 }
 

@@ -78,8 +78,8 @@ extension ClusterTask {
 }
 
 extension [ClusterTask] {
-    fileprivate func latest(preferring isPreferred: (ClusterTask) -> Bool) -> ClusterTask? {
+    func latest(preferring isPreferred: (ClusterTask) -> Bool) -> ClusterTask? {
         let preferred = filter(isPreferred)
-        return (preferred.isEmpty ? self : preferred).max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        return (preferred.isEmpty ? self : preferred).max { $0.creationOrder < $1.creationOrder }
     }
 }

@@ -54,7 +54,9 @@ public struct TrialPlacement: Sendable {
                 .resourceExhausted,
                 "cannot preview the placement of \(count) new tasks: the limit is \(OrchestrationLimits.trialTasks)")
         }
-        var found = deployed.map { outcome(of: $0, $1) }
+        // Sidecars follow the tasks of their owners.
+        let early = deployed.map { $0.0.spec.task.networkOwner == nil ? outcome(of: $0.0, $0.1) : nil }
+        var found = zip(early, deployed).map { $0 ?? outcome(of: $1.0, $1.1) }
         for _ in 0..<OrchestrationLimits.trialPasses {
             guard placeCompanions(&found) else { break }
         }
@@ -95,7 +97,8 @@ public struct TrialPlacement: Sendable {
             let counts = obstacles?.counts ?? [:]
             // For these obstacles, the update stops the old tasks first.
             if counts[.hostPorts] == nil, counts[.maxReplicas] == nil, tie != .firm,
-                !tables.handsOnVolumes(service), !service.spec.stopsDatabaseFirst
+                !tables.handsOnVolumes(service), !service.spec.stopsDatabaseFirst,
+                service.spec.labels[UpdateOrder.fallbackLabel] == nil, !tables.sharesNetwork(service)
             {
                 outcome.obstaclesBesideOldTasks = TrialPlacement.sorted(obstacles)
             }

@@ -42,6 +42,33 @@ extension ServiceValidation {
         try checkLAN(spec, tables)
     }
 
+    /// A sidecar may be created before its owner. The scheduler then applies the same rules.
+    static func checkSidecars(_ spec: ServiceSpec, _ tables: ClusterTables) throws(Failure) {
+        func checkTraffic(of owner: ServiceSpec, sidecar: String) throws(Failure) {
+            guard owner.canary != nil || owner.sleepsAfter != nil || owner.isAutoscaled else { return }
+            throw refuse("\(owner.name) cannot sleep, autoscale or have a canary while \(sidecar) uses its network")
+        }
+        if let sidecar = tables.sidecars(of: spec).first { try checkTraffic(of: spec, sidecar: sidecar.spec.name) }
+        guard let name = spec.task.container.labels[Sidecar.ownerLabel] else { return }
+        let start = "\(spec.name) uses the network of \(name) (the container label \(Sidecar.ownerLabel))"
+        guard spec.task.networkOwner != nil else {
+            throw refuse("\(start), so its only network must be none: give networks to \(name)")
+        }
+        if let refusal = StoredFeature.refusal(of: [.sidecar], in: tables) { throw refusal }
+        let container = spec.task.container
+        let settings = [
+            ("ports", !spec.ports.isEmpty), ("routes", !spec.httpRoutes.isEmpty),
+            ("host names", !container.hosts.isEmpty || !container.hostname.isEmpty),
+            ("DNS settings", container.dns != DNSConfig()),
+            ("sysctls of the network", container.sysctls.keys.contains { $0.hasPrefix("net.") }),
+        ]
+        if let (setting, _) = settings.first(where: \.1) { throw refuse("\(start): give its \(setting) to \(name)") }
+        if spec.isAutoscaled { throw refuse("\(start), so it cannot autoscale: scale both together") }
+        guard let owner = name == spec.name ? spec : tables.service(named: name)?.spec else { return }
+        if let refusal = owner.refusal(ofSidecar: spec) { throw refuse(refusal) }
+        try checkTraffic(of: owner, sidecar: spec.name)
+    }
+
     /// The limits of DNS (RFC 1035 section 2.3.4) for a name and for each of its labels.
     private static let (nameBytes, labelBytes) = (253, 63)
 

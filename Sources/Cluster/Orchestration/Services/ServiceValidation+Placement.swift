@@ -100,6 +100,18 @@ extension ServiceValidation {
         throw refuse("the label \(label) is \"\(value)\": it may be \"\(StableNames.value)\", or left out")
     }
 
+    static func checkStartLabels(_ spec: ServiceSpec) throws(Failure) {
+        if let value = spec.labels[UpdateOrder.fallbackLabel], value != UpdateOrder.fallbackValue {
+            throw refuse("the label \(UpdateOrder.fallbackLabel) may be \"\(UpdateOrder.fallbackValue)\", or left out")
+        }
+        if let value = spec.labels[AwaitedData.label], Bool(value) == nil {
+            throw refuse("the label \(AwaitedData.label) is \"\(value)\": it may be \"true\" or \"false\"")
+        }
+        if let value = spec.task.container.labels[FirstAnswer.label], FirstAnswer(value) == nil {
+            throw refuse("the label \(FirstAnswer.label) is not HOST[:PORT]/PATH, such as shop.example.com:8000/")
+        }
+    }
+
     /// Rejects service labels that were put on the container by mistake; stack files call both `labels`.
     static func checkContainerLabels(_ spec: ServiceSpec, _ former: ServiceSpec?) throws(Failure) {
         let labels = spec.task.container.labels.keys.filter { name in

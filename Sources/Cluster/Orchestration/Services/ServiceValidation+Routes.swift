@@ -14,6 +14,11 @@ extension ServiceValidation {
         {
             throw Failure(refusal.code, "a route with allow or forward_auth cannot be served yet: \(refusal.message)")
         }
+        if spec.labels.keys.contains(where: HTTPRoute.isOptionLabel),
+            let refusal = StoredFeature.refusal(of: [.routeOption], in: tables)
+        {
+            throw refusal
+        }
         if spec.mode.isJob { throw refuse("a job cannot have a host name: it takes no clients") }
         guard spec.task.hasInterfaces else {
             throw refuse("the front door cannot reach tasks in the network host or none: use an overlay network")

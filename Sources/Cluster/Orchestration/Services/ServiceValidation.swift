@@ -28,7 +28,9 @@ public enum ServiceValidation {
         try checkMemberGroup(spec, existing?.spec)
         try checkNames(spec, existing?.spec)
         try checkAutoscaling(spec, existing?.spec, tables)
+        try checkStartLabels(spec)
         try checkContainerLabels(spec, existing?.spec)
+        try checkSidecars(spec, tables)
         try checkPorts(spec, existing, tables)
         try checkRoutes(spec, existing, tables)
         try checkTrafficRules(spec, existing)
@@ -128,6 +130,9 @@ public enum ServiceValidation {
     public static func checkChange(of service: Service, to spec: ServiceSpec) throws(Failure) {
         if spec.name != service.spec.name {
             throw Failure(.unimplemented, "renaming services is not supported")
+        }
+        if service.isCommand {
+            throw Failure(.invalidArgument, "\(spec.name) is the job of a command: it can only be removed")
         }
         if spec.mode.kind != service.spec.mode.kind {
             throw Failure(.unimplemented, "service mode change is not allowed")

@@ -33,7 +33,7 @@ public struct ServiceWrite: Sendable {
     /// The new service, before its rivals are known.
     public func service(_ id: ServiceID, in tables: ClusterTables, now: Timestamp) -> Service {
         var service = ServiceUpdates.created(id, spec, now: tables.startOfRun(of: spec, at: now))
-        bind(&service)
+        service.bind(bindings)
         return noted(in: service, replacing: nil)
     }
 
@@ -64,7 +64,7 @@ public struct ServiceWrite: Sendable {
         guard var service = try ServiceUpdates.accepted(spec, for: former, in: tables, now: now) else {
             return (former, [])
         }
-        bind(&service)
+        service.bind(bindings)
         service = noted(in: service, replacing: former.spec)
         let own = ServiceUpdates.changes(from: former, to: service, in: tables, now: now, id: revision)
         return (service, try releases(in: tables, now: now, revision) + rivals(in: tables).marking(own))
@@ -80,14 +80,15 @@ public struct ServiceWrite: Sendable {
             ServiceUpdates.changes(from: $0.former, to: $0.service, in: tables, now: now, id: id)
         }
     }
+}
 
+extension Service {
     /// A mount that has run on other data keeps its binding.
-    private func bind(_ service: inout Service) {
-        let added = bindings.filter { new in
-            !service.volumeBindings.contains { $0.slot == new.slot && $0.target == new.target }
+    public mutating func bind(_ bindings: [VolumeBinding]) {
+        let added = bindings.filter { new in !volumeBindings.contains { $0.slot == new.slot && $0.target == new.target }
         }
         if added.isEmpty { return }
-        service.volumeBindings = (service.volumeBindings + added).sorted { ($0.slot, $0.target) < ($1.slot, $1.target) }
+        volumeBindings = (volumeBindings + added).sorted { ($0.slot, $0.target) < ($1.slot, $1.target) }
     }
 }
 

@@ -30,7 +30,7 @@ struct FormerVersion {
         let last = tasks.filter { $0.desiredState != .remove && $0.status.state != .rejected && !$0.isCanary }.max(
             by: isOlder)
         guard let last else { return serving.max(by: isOlder) }
-        return isOutdated(last) ? current(last) : nil
+        return isOutdated(last) && !hasLostVolume(last, in: last.slotKey) ? current(last) : nil
     }
 
     /// The task to recreate in a slot where the new version failed; nil if none is known to work, or the slot's work is
@@ -41,7 +41,7 @@ struct FormerVersion {
         // A task that was told to stop was running until then.
         let worked = former.last { [.running, .shutdown].contains($0.status.state) && !$0.status.lacksPort }
         let found = worked.flatMap(current) ?? serving.max(by: isOlder) ?? previousTask(in: slot, &random)
-        guard var task = found else { return nil }
+        guard var task = found, !hasLostVolume(task, in: slot) else { return nil }
         var spec = service.spec
         spec.task = task.spec
         guard let usable = try? spec.withReferences(in: tables) else { return nil }
@@ -72,11 +72,25 @@ struct FormerVersion {
         return task
     }
 
+    /// Whether `volume use` has carried the slot's data to the new version's volume, so that this version would only wait.
+    private func hasLostVolume(_ task: ClusterTask, in slot: SlotKey) -> Bool {
+        service.volumeBindings.contains { binding in
+            guard slot == .number(binding.slot), binding.identity.generation > 0,
+                let new = service.spec.mount(of: binding),
+                let old = task.spec.container.mounts.first(where: { $0.bindingTarget == binding.target })?.folderName,
+                old != new.folderName
+            else { return false }
+            let node = NodeNames(binding.node, tables.nodes[binding.node]?.description)
+            let name = service.standIn(for: binding.slot, at: .zero).expanded(old, on: node)
+            return binding.choice?.source == name || tables.holders(ofVolume: name).isEmpty
+        }
+    }
+
     private func isOutdated(_ task: ClusterTask) -> Bool {
         service.isOutdated(task, on: task.nodeID.flatMap { tables.nodes[$0] })
     }
 
     private func isOlder(_ one: ClusterTask, _ other: ClusterTask) -> Bool {
-        (one.meta.createdAt, one.id) < (other.meta.createdAt, other.id)
+        one.creationOrder < other.creationOrder
     }
 }

@@ -16,7 +16,9 @@ extension ClusterTables {
         var waiting = dependencies(of: service)
         while let other = waiting.popLast() {
             guard seen.insert(other.id).inserted else { continue }
-            if other.update?.state == .rollbackStarted, !isBack(other) { return other }
+            // An owner may serve only through its sidecar.
+            let isOwner = other.spec.name == service.spec.task.networkOwner
+            if other.update?.state == .rollbackStarted, !isOwner, !isBack(other) { return other }
             // Follow indirect dependencies: a migration between this service and its database is not rerun and has
             // nothing to roll back.
             waiting += dependencies(of: other)

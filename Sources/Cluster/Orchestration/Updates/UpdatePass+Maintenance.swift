@@ -33,7 +33,9 @@ extension UpdateProgress.Slot {
 
 extension ClusterTask {
     fileprivate var listensNowhere: Bool {
-        status.lacksPort && status.causeSubject == TaskCause.nowhere && !status.isUnready && !status.state.isTerminal
+        let isUnreachable =
+            status.causeSubject == TaskCause.nowhere || status.statedCause?.listenerFault == .otherLocalPort
+        return status.lacksPort && isUnreachable && !status.isUnready && !status.state.isTerminal
     }
 }
 

@@ -57,7 +57,7 @@ struct UpdatePass {
         {
             return
         }
-        if vacateHomes(&random) { return }
+        if vacateHomes(&random) || fallBackToStopFirst(&random) { return }
         relievePredecessors()
         finishTransitions(&reach, toleratingFailures: true, keepingFailed: isTooMuch(failures.count))
         if let task = awaitingMembers { return awaitMembers(since: task.meta.createdAt) }
@@ -400,6 +400,10 @@ struct UpdatePass {
     /// replica limits. These slots fall back to stop-first.
     private func startFirstObstruction() -> [SlotKey: String] {
         guard config.order == .startFirst else { return [:] }
+        if tables.sharesNetwork(service) {
+            let reason = "tasks are stopped first, because they share their network with another service"
+            return Dictionary(uniqueKeysWithValues: progress.slots.map { ($0.key, reason) })
+        }
         // A new task started alongside the old one would get an empty volume.
         let isUnnamed = service.spec.localVolumeTie == .firm && service.spec.task.container.hasUnnamedDatabase
         if tables.handsOnVolumes(service) || service.spec.stopsDatabaseFirst || isUnnamed {

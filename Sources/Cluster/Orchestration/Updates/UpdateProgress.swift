@@ -171,7 +171,8 @@ struct UpdateProgress {
                 }
             } else if let since = memory.seenUnready[task.id] {
                 // An unready task keeps running, so without a deadline the update would wait forever.
-                let deadline = max(since, startedAt) + service.spec.startTimeout
+                let deadline =
+                    max(since, startedAt) + (service.isLostToLoopback(task) ? .zero : service.spec.startTimeout)
                 let why =
                     task.status.error.isEmpty
                     ? "the start period ended while \(task.status.message)" : task.status.error
@@ -205,7 +206,7 @@ struct UpdateProgress {
             !slot.current.contains(where: \.status.isFullyServing)
         {
             let proven = tasks.last { memory.survivors.contains($0.id) }
-            slot.isGivenBack = proven.map { $0.meta.createdAt < failed.meta.createdAt } ?? true
+            slot.isGivenBack = proven.map { $0.creationOrder < failed.creationOrder } ?? true
         }
     }
 
@@ -246,6 +247,17 @@ extension ClusterTask {
 }
 
 extension Service {
+    /// Whether the task fails without the rest of its start period. Images of databases listen on loopback while they set up
+    /// their data, so a published port counts only after a change of the command, and a stated start period always holds.
+    fileprivate func isLostToLoopback(_ task: ClusterTask) -> Bool {
+        guard task.status.lacksPort, task.status.statedCause?.listenerFault == .loopback,
+            spec.labels[Readiness.Label.startPeriod.rawValue] == nil, !isRollingBack,
+            let old = previousSpec?.task.container
+        else { return false }
+        let new = spec.task.container
+        return spec.hasRoutes || old.command != new.command || old.arguments != new.arguments
+    }
+
     /// Whether this update has stopped the task to change a volume's options. Its successor was not prepared then, so
     /// the slot may be empty because the new version fits nowhere.
     fileprivate func hasStoppedForVolume(_ task: ClusterTask) -> Bool {

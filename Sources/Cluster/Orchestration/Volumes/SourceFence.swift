@@ -137,5 +137,5 @@ extension TransferPass {
 }
 
 extension ServiceSpec {
-    var statesDisconnect: Bool { Disconnect.allCases.contains { $0.duration(in: labels) != nil } }
+    public var statesDisconnect: Bool { Disconnect.allCases.contains { $0.duration(in: labels) != nil } }
 }

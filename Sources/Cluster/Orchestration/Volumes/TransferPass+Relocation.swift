@@ -1,5 +1,5 @@
-import ClusterModel
-import ClusterState
+public import ClusterModel
+public import ClusterState
 import Primitives
 
 /// Moves a standby copy from a manager without which there is no majority to a worker. While the copy is on that
@@ -50,7 +50,7 @@ extension TransferPass {
 }
 
 extension ClusterTables {
-    func isNeededForMajority(_ node: Node) -> Bool {
+    public func isNeededForMajority(_ node: Node) -> Bool {
         node.manager != nil && roster.managers.count - 1 <= roster.managers.count / 2
     }
 }

@@ -198,6 +198,12 @@ struct TransferPass {
             if transfer.keepsCopy {
                 // The source of a move has yet to turn its volumes into this copy.
                 if transfers.contains(where: { $0.keptAs?.transfer == transfer.id }) { return transfer }
+                // It may have done so since its last report, and that copy may have joined this transfer.
+                let isBecomingCopy = transfers.contains { other in
+                    other.keptAs != nil && other.source == target.id
+                        && other.volumes.contains(where: transfer.volumes.contains)
+                }
+                if isOwner, isBecomingCopy { return transfer }
                 // An order to delete would hit a complete copy that has joined this transfer since the last report.
                 let hasBase = transfer.volumes.contains { target.volumes.named($0)?.copy?.dataTime != nil }
                 if hasBase, !target.hasAnyCopy(for: transfer) { return isLeft ? transfer : remembered(transfer) }

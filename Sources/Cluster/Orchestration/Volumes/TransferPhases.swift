@@ -182,6 +182,12 @@ extension TransferPass {
             let start = "\(failed.serviceName) cannot start on node \(target.hostname): "
             return transfer.entering(.cancelled, at: now).with(failed.status.quotingError.prefixed(start))
         }
+        if let held = tasks.first(where: { $0.isSchedulable && $0.status.cause == .folderUnavailable }),
+            source.status.state == .ready, transfer.volumes.allSatisfy(source.hasOriginal)
+        {
+            return transfer.cancelled(
+                "\(held.serviceName) binds a folder whose files node \(target.hostname) lacks: copy it first", at: now)
+        }
         if let fault = reasonToGiveUp(transfer, from: source, to: target, tasks) {
             return transfer.cancelled(fault, at: now)
         }

@@ -38,6 +38,8 @@ struct Residents {
     private let own: Set<String>
     /// The volumes of each slot that has no task here, by its bindings. Its next task needs them on one node.
     private var idle: [[String]] = []
+    /// The tasks of each shared network namespace, with the volumes of them all. They change nodes together.
+    private var joined: [(tasks: [ClusterTask], volumes: [String])] = []
 
     init(of node: Node, _ tables: ClusterTables) {
         let own = Set(tables.ownVolumes(of: node).filter { $0.copy == nil }.map(\.name))
@@ -60,6 +62,13 @@ struct Residents {
                 tasks.append((task, names))
             }
         }
+        if tables.hasSidecars {
+            let namespaces = Dictionary(grouping: users.filter { !$0.isOfJob }, by: tables.networkSlot)
+            for (_, members) in namespaces.sorted(by: { $0.key < $1.key }) {
+                joined.append((members, tasks.filter { members.contains($0.task) }.flatMap(\.volumes)))
+            }
+            joined.removeAll { $0.tasks.allSatisfy { $0.spec.networkOwner == nil } }
+        }
         let present = Set(tasks.map { VolumeTransfer.Slot(of: $0.task) })
         tables.services.forEachUnordered { service in
             guard service.volumeBindings.count > 1, service.spec.localVolumeTie == .firm else { return }
@@ -75,11 +84,13 @@ struct Residents {
     func group(around names: [String]) -> VolumeGroup? {
         var volumes = own.intersection(names)
         if volumes.isEmpty { return nil }
-        let ties = tasks.filter { !$0.task.isOfJob }.map(\.volumes) + idle
+        let ties = tasks.filter { !$0.task.isOfJob }.map(\.volumes) + idle + joined.map(\.volumes)
         while let tie = ties.first(where: { !volumes.isDisjoint(with: $0) && !volumes.isSuperset(of: $0) }) {
             volumes.formUnion(tie)
         }
-        let all = tasks.filter { !volumes.isDisjoint(with: $0.volumes) }.map(\.task)
+        let users = tasks.filter { !volumes.isDisjoint(with: $0.volumes) }.map(\.task)
+        let companions = joined.filter { !volumes.isDisjoint(with: $0.volumes) }.flatMap(\.tasks)
+        let all = users + companions.filter { !users.contains($0) }
         return VolumeGroup(
             volumes: volumes.sorted(), tasks: all.filter { !$0.isOfJob },
             job: all.first { $0.isOfJob && !$0.status.state.isTerminal })

@@ -128,7 +128,8 @@ extension ClusterTables {
             let mounts = other.spec.task.container.mounts
             guard other.id != task.serviceID, mounts.contains(where: { $0.folderName.map(names.contains) ?? false })
             else { return }
-            for task in activeTasks(of: other.id) where task.status.container == nil && !task.isUnassigned {
+            for task in activeTasks(of: other.id)
+            where task.status.container == nil && !task.isUnassigned && !task.hasEndedUnstarted {
                 if let node = task.nodeID { places.append(node) }
             }
         }
@@ -154,8 +155,17 @@ extension ClusterTables {
 
     /// A node that has lost a task's record in a power cut reports the loss of its container, and no longer names it.
     func lastContainer(in slot: TaskSlot) -> ClusterTask? {
-        tasks(in: slot).filter { $0.status.container != nil || $0.status.cause == .containerLost }
-            .max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        let all = tasks(in: slot).filter { $0.status.container != nil || $0.status.cause == .containerLost }
+        guard let newest = all.max(by: { $0.creationOrder < $1.creationOrder }) else { return nil }
+        guard newest.status.state == .shutdown, !newest.isActive,
+            services[newest.serviceID]?.spec.hasReplicaVolumes == true
+        else { return newest }
+        // A task that an update has prepared is older than the restart that it then relieves.
+        let later = all.filter { (task: ClusterTask) -> Bool in
+            task.meta.version > newest.meta.version && task.serviceVersion > newest.serviceVersion
+                && task.status.state >= .running && task.status.state != .orphaned
+        }
+        return later.max { $0.creationOrder < $1.creationOrder } ?? newest
     }
 
     /// - Parameter users: nil if the service has no other task, so that all volumes with these names belong to this
@@ -173,7 +183,8 @@ extension ClusterTables {
             place.isFormer = node.id == former?.nodeID
             if let volumes = node.description?.volumes {
                 let names = hasTemplates ? task.expanded(names, on: node) : names
-                for volume in names.compactMap(volumes.named) where isOwn(volume, of: node.id) {
+                for volume in names.compactMap(volumes.named)
+                where isOwn(volume, of: node.id) && !isLeftByFailure(volume, on: node) {
                     place.count += 1
                     place.usedAt = max(place.usedAt, volume.usedAt)
                     if volume.usedBy == slotName { place.isOwn = true }

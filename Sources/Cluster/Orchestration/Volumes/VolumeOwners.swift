@@ -65,6 +65,12 @@ extension ClusterTables {
     func transfer(leading task: ClusterTask) -> VolumeTransfer? {
         let slot = VolumeTransfer.Slot(of: task)
         return transfers.last { transfer in
+            // A task goes along with the volumes of the others in its network namespace.
+            if transfer.phase == .switching, transfer.slots.contains(slot),
+                services[task.serviceID].map(sharesNetwork) == true
+            {
+                return true
+            }
             guard transfer.slots.contains(slot), let target = nodes[transfer.target],
                 volumeNames(of: task, on: target).contains(where: transfer.volumes.contains)
             else { return false }
@@ -111,8 +117,10 @@ extension ClusterTables {
             let group = Residents(of: node, self).group(around: volumeNames(of: task, on: node))
         else { return false }
         let specs = group.slots.compactMap { services[$0.service]?.spec }
+        let isOneReplica = Set(group.tasks.map(networkSlot)).count == 1
         return group.obstacle == nil
-            && (group.slots.count == 1 || specs.allSatisfy { !$0.isSticky && $0.localVolumeTie == .firm })
+            && (group.slots.count == 1
+                || specs.allSatisfy { !$0.isSticky && (isOneReplica || $0.localVolumeTie == .firm) })
     }
 }
 

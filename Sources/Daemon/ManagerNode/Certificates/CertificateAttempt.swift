@@ -39,7 +39,7 @@ final class CertificateAttempt {
         record.beginAttempt(with: settings, at: Clock.wallTime)
         try await save()
         do {
-            let chain = try await ACMEClient.using(settings, proxy: proxy()) { client in
+            let chain = try await ACMEClient.using(settings, proxy: Self.proxy(for: settings)) { client in
                 for await _ in registration.rings {
                     defer { registration.ring() }
                     try await client.register()
@@ -70,7 +70,7 @@ final class CertificateAttempt {
     }
 
     /// The daemon's proxy for the authority.
-    private func proxy() throws -> HTTPClient.Configuration.Proxy? {
+    static func proxy(for settings: ACMESettings) throws -> HTTPClient.Configuration.Proxy? {
         let proxies = try ProxySettings { ProcessInfo.processInfo.environment[$0] }
         guard let proxy = proxies.server(for: settings.directoryURL) else { return nil }
         return .server(
@@ -85,7 +85,8 @@ final class CertificateAttempt {
 
     private func obtain(_ client: ACMEClient) async throws -> IssuedChain {
         if record.orderURL.isEmpty {
-            record.orderURL = try await client.newOrder(for: host)
+            let present = record.directory == settings.directoryURL ? record.pem : nil
+            record.orderURL = try await client.newOrder(for: host, replacing: present)
             try await save()
         }
         do {

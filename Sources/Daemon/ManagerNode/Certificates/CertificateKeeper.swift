@@ -58,6 +58,8 @@ actor CertificateKeeper {
     private var checks: [HostName: HostChecks] = [:]
     /// ``ACMESettings/digest`` of the settings for which ``checks`` hold.
     private var digest: UInt64?
+    private var inquiries = RenewalInquiries()
+    private var isInquiring = false
 
     init(store: CertificateStore, log: Logger) {
         self.store = store
@@ -79,10 +81,15 @@ actor CertificateKeeper {
         await withDiscardingTaskGroup { group in
             for await _ in bell.rings where !Task.isCancelled {
                 let (plan, cluster) = plan()
-                guard let cluster else { continue }
+                guard let cluster, !cluster.isDrill else { continue }
                 for host in plan.starts {
                     running.insert(host)
                     group.addTask { await self.attempt(host, cluster.frontDoor.acme) }
+                }
+                let asked = isInquiring ? [] : inquiries.begin(store.replica.tables, now: Clock.wallTime)
+                if !asked.isEmpty {
+                    isInquiring = true
+                    group.addTask { await self.inquire(about: asked, cluster.frontDoor.acme) }
                 }
                 var delay = plan.nextLook.map { $0 - Clock.wallTime }
                 do {
@@ -109,6 +116,7 @@ actor CertificateKeeper {
             let hosts = Set(present == digest ? tables.certifiedHosts : [])
             checks = checks.filter { hosts.contains($0.key) }
         }
+        if digest != present { inquiries = RenewalInquiries() }
         digest = present
         return (CertificatePlan(tables, running: running, checks: checks, now: Clock.wallTime), tables.cluster)
     }
@@ -123,6 +131,46 @@ actor CertificateKeeper {
         }
         for deletion in plan.deletions { try await store.write([deletion]) }
         for (host, fault) in plan.faults { try await store.note(fault, of: host) }
+    }
+
+    /// Asks for the hosts' renewal windows. A failure is no fault of a host, whose renewal then stays as planned.
+    private nonisolated func inquire(about hosts: [HostName], _ settings: ACMESettings) async {
+        do {
+            try await ACMEClient.using(settings, proxy: CertificateAttempt.proxy(for: settings)) { client in
+                try await client.readDirectory()
+                for host in hosts where !Task.isCancelled {
+                    let record = store.record(of: host)
+                    do {
+                        let information = try await client.renewalInformation(of: record.pem)
+                        try await follow(information, for: host, record)
+                    } catch {
+                        log.info("certificate for \(host): no renewal window: \(error)")
+                    }
+                }
+            }
+        } catch {
+            log.info("certificates: no renewal windows: \(error)")
+        }
+        await endInquiry()
+    }
+
+    private func follow(_ information: RenewalInformation?, for host: HostName, _ stored: HostCertificate) async throws
+    {
+        var record = stored
+        if let information, !running.contains(host) {
+            record.scheduleRenewal(in: information.window, share: Double.random(in: 0..<1), at: Clock.wallTime)
+        }
+        if record != stored {
+            try await store.save(record)
+            let reason = information?.explanation.map { ": see \($0)" } ?? ""
+            log.info("certificate for \(host): the authority moves its renewal to \(record.renewAt.rfc3339)\(reason)")
+        }
+        inquiries.finish(host, renewAt: record.renewAt, retryAfter: information?.retryAfter, now: Clock.wallTime)
+    }
+
+    private func endInquiry() {
+        isInquiring = false
+        bell.ring()
     }
 
     private func attempt(_ host: HostName, _ settings: ACMESettings) async {

@@ -27,6 +27,8 @@ actor Leader {
     private var observer: UInt64?
     private var registrations = RegistrationQueue<CheckedContinuation<Void, Never>>()
     private var isRegistering = false
+    /// The time of the earliest tick that is under way.
+    private var tickAt = Instant(nanoseconds: 0)
     /// Callers that wait until the control loops have finished their present step.
     private var scheduleWaiters: [CheckedContinuation<Void, Never>] = []
     private var traffic: [(id: SessionID, report: DoorTraffic)] = []
@@ -35,6 +37,8 @@ actor Leader {
     enum SessionEvent: Sendable {
         case heartbeatAnswer
         case reachQuestion(UInt64)
+        case handover(awaited: [String])
+        case paths(PathInquiry)
         case assignments(AssignmentMessage)
         case end(reason: String, isFenced: Bool = false)
     }
@@ -70,7 +74,7 @@ actor Leader {
         await withDiscardingTaskGroup { group in
             group.addTask { [mailbox] in
                 while !Task.isCancelled {
-                    try? await Task.sleep(for: LeaderLimits.tick)
+                    try? await PollTimer.wait(LeaderLimits.idleTick)
                     await self.letGoIfStuck()
                     mailbox.knock()
                 }
@@ -118,6 +122,21 @@ actor Leader {
             for (id, number) in duties.takeReachQuestions(wallClock: Clock.wallTime) {
                 sessions[id]?.yield(.reachQuestion(number))
             }
+            for (id, inquiry) in duties.takePathInquiries() { sessions[id]?.yield(.paths(inquiry)) }
+            scheduleTick()
+        }
+    }
+
+    private func scheduleTick() {
+        let now = Clock.now
+        guard let delay = replica.look({ duties.nextTick($0, now: now, wallClock: Clock.wallTime) }),
+            tickAt <= now || now + delay < tickAt
+        else { return }
+        tickAt = now + delay
+        // The task needs no handle: it ends after the delay.
+        Task { [mailbox] in
+            try? await Task.sleep(for: delay)
+            mailbox.knock()
         }
     }
 
@@ -202,6 +221,13 @@ actor Leader {
         perform(replica.look { duties.onConditions(id, conditions, $0, wallClock: Clock.wallTime) })
     }
 
+    func backups(_ id: SessionID, _ report: NodeBackups) { perform(replica.look { duties.onBackups(id, report, $0) }) }
+
+    func paths(_ id: SessionID, _ answer: PathInquiry) {
+        duties.onPaths(id, answer)
+        mailbox.knock()
+    }
+
     func reachAnswer(_ id: SessionID, number: UInt64) {
         duties.onReachAnswer(id, number: number)
         mailbox.knock()
@@ -235,6 +261,12 @@ actor Leader {
 
     /// Handles a node that leaves the cluster.
     func leave(_ node: NodeID) { perform(duties.onLeave(node, replica.tables, wallClock: Clock.wallTime)) }
+
+    func handOver(_ id: SessionID) {
+        let (directives, awaited) = duties.onHandover(id, replica.tables, wallClock: Clock.wallTime)
+        perform(directives)
+        sessions[id]?.yield(.handover(awaited: awaited))
+    }
 
     /// Handles an agent whose machine shuts down.
     func shutDown(_ id: SessionID) { perform(duties.onShutdown(id, replica.tables, wallClock: Clock.wallTime)) }

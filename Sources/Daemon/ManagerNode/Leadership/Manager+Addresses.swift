@@ -116,7 +116,7 @@ extension Manager {
                     log.debug("the address of node \(node.id) is not written yet: \(error)")
                 }
             }
-            try? await Task.sleep(for: isLeader && moved != nil ? LeaderLimits.tick : ManagerLimits.introductionPeriod)
+            try? await PollTimer.wait(isLeader && moved != nil ? LeaderLimits.tick : ManagerLimits.introductionPeriod)
         }
     }
 

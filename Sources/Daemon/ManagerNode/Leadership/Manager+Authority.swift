@@ -42,7 +42,7 @@ extension Manager {
                     log.debug("roots: not settled yet: \(error)")
                 }
             }
-            try? await Task.sleep(for: ManagerLimits.rootLook)
+            try? await PollTimer.wait(ManagerLimits.rootLook)
         }
     }
 

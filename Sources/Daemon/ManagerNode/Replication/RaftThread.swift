@@ -82,6 +82,7 @@ struct RaftLoop<Storage: RaftStorage> {
     private var published = KnownPeers()
     private var crowd = SchedulingLoad()
     private var nextTick = Clock.now
+    private var lastWrite = Clock.now
     /// The end of the batching delay for the next proposals.
     private var nextProposals = Clock.now
 
@@ -104,7 +105,12 @@ struct RaftLoop<Storage: RaftStorage> {
         self.warn = warn
     }
 
-    /// - Parameter onTurn: called at the start of each iteration.
+    private func isIdleAndAlone(at now: Instant) -> Bool {
+        now > lastWrite + LeaderLimits.idleDelay && snapshotJob == nil && receivedJob == nil && crowd.policy == .normal
+            && member.node.status.role == .leader && member.node.membership.members.count == 1
+    }
+
+    /// - Parameter onTurn: called with the start of each iteration, and with the end of an idle wait before it begins.
     mutating func run(_ queue: InputQueue, onTurn: (Instant) -> Void) {
         do {
             while true {
@@ -123,7 +129,11 @@ struct RaftLoop<Storage: RaftStorage> {
                 }
                 let isBehind = try performSome()
                 if let company { nextProposals = begun + company }
-                let end = isBehind ? begun : nextTick
+                var end = isBehind ? begun : nextTick
+                if !isBehind, isIdleAndAlone(at: begun) {
+                    end = begun + MemberLimits.idleTick
+                    onTurn(end)
+                }
                 waiting = queue.take(until: end, proposalsFrom: nextProposals, orWith: crowd.company)[...]
             }
             end(Failure(.unavailable, "this manager is shutting down"), queue)
@@ -203,6 +213,7 @@ struct RaftLoop<Storage: RaftStorage> {
             }
             let begun = Clock.now
             try storage.persist([request])
+            lastWrite = Clock.now
             figures.syncs.note(Clock.now - begun)
             member.onPersisted(request.number)
         case .sendSnapshot(let transfer):

@@ -1,5 +1,6 @@
 import ClusterMessages
 import ClusterModel
+import ClusterState
 import ClusterWire
 import GRPCCore
 import LinuxSystem
@@ -72,6 +73,8 @@ private final class AgentSession: Sendable {
             case .assignments(let message):
                 try await response.write(.assignments(message, isBehindNAT: isBehindNAT.load(ordering: .acquiring)))
             case .heartbeatAnswer: try await response.write(.heartbeatAnswer)
+            case .handover(let awaited): try await response.write(IfKnown(.handover(awaited: awaited)))
+            case .paths(let inquiry): try await response.write(IfKnown(.paths(inquiry)))
             case .reachQuestion(let number): try await response.write(IfKnown(.reachQuestion(number: number)))
             case .end(let reason, let isFenced):
                 return try await response.write(.end(SessionEnd(message: reason, isFenced: isFenced)))
@@ -105,7 +108,14 @@ private final class AgentSession: Sendable {
             try await response.write(.parted(from: manager.settings.address))
             return nil
         }
-        let hello = try AgentHello(message, node: node, address: caller.host, caller.certificate)
+        // A manager without its address calls itself on loopback, which must not change what `node.ip` matches.
+        var address = caller.host
+        if address == "127.0.0.1", let known = manager.roster.nodes[node], !known.status.address.isEmpty,
+            known.manager?.address == manager.settings.address
+        {
+            address = known.status.address
+        }
+        let hello = try AgentHello(message, node: node, address: address, caller.certificate)
         if let refusal = manager.refusal(of: hello.description) {
             try await response.write(.keptOut(refusal.description))
             return nil
@@ -135,6 +145,9 @@ private final class AgentSession: Sendable {
             if let status = heartbeat.frontDoor { await leader.doorStatus(id, status) }
             if let traffic = heartbeat.traffic { await leader.traffic(id, traffic) }
             if let conditions = heartbeat.conditions { await leader.conditions(id, conditions) }
+            if heartbeat.asksForHandover { await leader.handOver(id) }
+            if let report = heartbeat.backups { await leader.backups(id, report) }
+            if let paths = heartbeat.paths { await leader.paths(id, paths) }
             if heartbeat.reachAnswer != 0 { await leader.reachAnswer(id, number: heartbeat.reachAnswer) }
             // A full buffer drops this answer. That is harmless: the queued messages also show that the leader is
             // alive.

@@ -6,6 +6,7 @@ import Consensus
 import GRPCCore
 import LinuxSystem
 import Logging
+import Orchestration
 import Primitives
 import X509
 
@@ -72,8 +73,9 @@ struct IdentityService: RegistrableRPCService {
         description?.resources.generic = []
         description?.routes = nil
         description?.otherAddresses = []
+        let labels = manager.roster.labels(ofLost: description?.hostname ?? "", at: now).merging(request.labels) { $1 }
         let node = Node(
-            id: id, spec: NodeSpec(labels: request.labels, role: role, availability: request.availability),
+            id: id, spec: NodeSpec(labels: labels, role: role, availability: request.availability),
             description: description,
             status: NodeStatus(state: .unknown, message: "joined, not heard from yet", since: now),
             manager: raftID.map { ManagerStatus(raftID: $0, address: request.advertisedAddress) })

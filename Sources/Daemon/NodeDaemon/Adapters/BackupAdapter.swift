@@ -14,6 +14,7 @@ import WorkerNode
 /// Runs restic on this manager for repositories, and calls the volumes' nodes for their data.
 struct BackupAdapter: BackupPort {
     let daemon: Daemon
+    var needsAllSnapshots = false
 
     /// Maximum size of a cluster's backup, which is held in memory until it is complete.
     private static let clusterBackupBytes = 1 << 30
@@ -21,8 +22,9 @@ struct BackupAdapter: BackupPort {
     private static let sizes = Mutex<[String: UInt64]>([:])
     private static let cachedSizes = 10_000
 
-    private func restic(_ repository: BackupRepository) throws -> Restic {
-        try Restic(repository, node: try runtime().id, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
+    func restic(_ repository: BackupRepository) throws -> Restic {
+        try Restic(
+            repository, node: daemon.runtime?.id, stateFolder: daemon.folder.path, runFolder: daemon.settings.run)
     }
 
     func open(_ repository: BackupRepository, usesMachineRole: Bool) async throws {
@@ -32,8 +34,19 @@ struct BackupAdapter: BackupPort {
 
     func create(_ repository: BackupRepository) async throws { try await restic(repository).create() }
 
+    func sharesDisk(_ repository: BackupRepository) async throws -> Bool {
+        guard repository.name.hasPrefix("/") else { return false }
+        let (state, folder) = (daemon.folder.path, repository.name)
+        return try await OwnThread.run("repository") {
+            func device(_ path: String) throws -> UInt64 { try FileIdentity(try File.open(path, File.pathOnly)).device }
+            return try device(folder) == device(File.exists(state + "/volumes") ? state + "/volumes" : state)
+        }
+    }
+
     func backups(in repository: BackupRepository) async throws -> [StoredBackup] {
-        try await restic(repository).snapshots().map { snapshot in
+        var restic = try restic(repository)
+        restic.needsAllSnapshots = needsAllSnapshots
+        return try await restic.snapshots().map { snapshot in
             let tags = snapshot.tags
             var backup = StoredBackup(
                 id: snapshot.id, repository: repository.name, volume: tags.volume, host: snapshot.host,
@@ -41,7 +54,8 @@ struct BackupAdapter: BackupPort {
             (backup.isScheduled, backup.isLive, backup.labels) = (tags.isScheduled, tags.isLive, tags.labels)
             (backup.created, backup.identity, backup.node) = (tags.created, tags.identity, tags.node)
             (backup.sequence, backup.moment, backup.companions) = (tags.sequence, tags.moment, tags.companions)
-            backup.restoredLineage = tags.origin?.lineage
+            (backup.restoredLineage, backup.incarnation) = (tags.origin?.lineage, tags.incarnation)
+            backup.isOfKit = tags.isOfKit
             backup.bytes = tags.bytes ?? Self.sizes.withLock { $0[snapshot.id] }
             return backup
         }
@@ -61,6 +75,10 @@ struct BackupAdapter: BackupPort {
         try await restic.open()
         return try await restic.check(round: round)
     }
+
+    func saveState() async throws -> (snapshot: String, manifest: KitManifest) { try await daemon.stateSaver.save() }
+
+    func verify(_ kit: KitFile) async throws -> KitManifest { try await KitStore(kit, daemon).verify() }
 
     func store(clusterBackup: UploadBody, in repository: BackupRepository) async throws -> String {
         let content = SharedDescriptor(try File.inMemory(named: "cluster.backup", []))
@@ -93,7 +111,7 @@ struct BackupAdapter: BackupPort {
         var order = RestoreOrder(
             volume: restore.name, repository: restore.repository, snapshot: restore.backup.id, bytes: restore.bytes,
             labels: restore.labels)
-        order.replacesCopy = restore.replacesCopy
+        (order.replacesCopy, order.usedBy) = (restore.replacesCopy, restore.usedBy)
         return try await ask(NodeCalls.restoreVolume, order, of: restore.node, progress)
     }
 

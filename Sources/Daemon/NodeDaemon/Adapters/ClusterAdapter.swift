@@ -11,6 +11,7 @@ import ManagerNode
 import NIOCore
 import Orchestration
 import Primitives
+import Problems
 import Synchronization
 import WorkerNode
 

@@ -10,6 +10,25 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
     let daemon: Daemon
 
     func survey(_ node: Node, measures: Bool, timeout: Duration) async throws -> [VolumeReading] {
+        try await ask(NodeCalls.surveyVolumes, ValueMessage(measures), of: node, timeout: timeout).elements.map {
+            VolumeReading(
+                name: $0.name, bytes: $0.bytes, users: $0.users, copiedBytes: $0.copiedBytes,
+                totalBytes: $0.totalBytes)
+        }
+    }
+
+    func states(of paths: [String], on node: Node, timeout: Duration) async throws -> [PathState] {
+        try await ask(NodeCalls.surveyPaths, PathInquiry(paths: paths), of: node, timeout: timeout).states
+    }
+
+    func estimates(of names: [String], on node: Node, timeout: Duration) async throws -> [BackupEstimate] {
+        let asked = ListMessage(names.map { BackupEstimate(name: $0) })
+        return try await ask(NodeCalls.estimateBackups, asked, of: node, timeout: timeout).elements
+    }
+
+    private func ask<Request, Answer>(
+        _ call: NodeCall<Request, Answer>, _ request: Request, of node: Node, timeout: Duration
+    ) async throws -> Answer {
         guard let runtime = daemon.runtime else { throw Failure(.unavailable, "this node is no longer a manager") }
         guard let contact = node.contact else { throw Failure(.unavailable, "its address is unknown") }
         var options = CallOptions.defaults
@@ -17,12 +36,7 @@ struct ClusterVolumeAdapter: ClusterVolumePort {
         options.waitForReady = false
         do {
             let client = try runtime.connections.client(to: contact)
-            return try await client.ask(NodeCalls.surveyVolumes, ValueMessage(measures), options: options).elements.map
-            {
-                VolumeReading(
-                    name: $0.name, bytes: $0.bytes, users: $0.users, copiedBytes: $0.copiedBytes,
-                    totalBytes: $0.totalBytes)
-            }
+            return try await client.ask(call, request, options: options)
         } catch let error as RPCError {
             throw error.code == .unimplemented ? Failure(.unimplemented, "it runs an earlier version") : error.failure
         }

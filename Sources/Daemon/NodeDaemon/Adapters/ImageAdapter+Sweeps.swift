@@ -24,6 +24,13 @@ extension ImageAdapter {
         return try await store.sweep(sweep, needs: needs, users: users)
     }
 
+    func survivorsOfPrune() async throws -> Set<String> {
+        let store = try store()
+        var needs = ImageNeeds.unanswered
+        if let ask = cleaning.withLock({ $0 })?.needs { needs = await ask(await store.keys) }
+        return Set(await store.survivorsOfPrune(needs: needs, users: users).map(\.description))
+    }
+
     /// See ``DiskCollector/check(isFull:)``. Uploads call it first, because the daemon cannot repeat them.
     func makeRoom(isFull: Bool = false) async { await cleaning.withLock { $0 }?.collector.check(isFull: isFull) }
 

@@ -36,7 +36,8 @@ struct MetricsAdapter: MetricsPort {
         await node.responses().map { route in
             RouteResponses(
                 host: route.host, path: route.path, service: route.service,
-                responses: route.counts.values.reduce(0, &+), errors: route.counts["5xx"] ?? 0)
+                responses: route.counts.values.reduce(0, &+), errors: route.counts["5xx"] ?? 0,
+                abandoned: route.abandoned)
         }
     }
 

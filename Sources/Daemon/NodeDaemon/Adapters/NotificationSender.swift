@@ -10,6 +10,7 @@ import NIOHTTP1
 import NIOPosix
 import NIOSSL
 import Primitives
+import Problems
 
 /// Sends notifications, pings and the notices of `git follow --notify`, through swarmd's HTTP proxy if it has one.
 struct NotificationSender: NotificationPort {

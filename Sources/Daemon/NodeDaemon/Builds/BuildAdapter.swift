@@ -10,16 +10,19 @@ import Logging
 import NIOCore
 import Primitives
 import Synchronization
+import WorkerNode
 
 /// The API's view of this node's builds.
 final class BuildAdapter: BuildPort {
     private let opened = Mutex<ImageBuilder?>(nil)
     private let maker: ContainerMaker
+    private let keptLogs: KeptLogs
     private let events: EventHub
     private let log: Logger
 
-    init(maker: ContainerMaker, events: EventHub, log: Logger) {
+    init(maker: ContainerMaker, keptLogs: KeptLogs, events: EventHub, log: Logger) {
         self.maker = maker
+        self.keptLogs = keptLogs
         self.events = events
         self.log = log
     }
@@ -65,15 +68,20 @@ final class BuildAdapter: BuildPort {
         request.leavesOutOwnFiles = !order.hasPreface && order.remote == nil
         request.credentials = order.client.map { ClientCredentials(client: $0) } ?? given
         if let remote = order.remote {
+            request.upload = source
             source = try await builder.fetch(remote, for: request)
             hasNames = false
         }
         do {
             let prepared = try await builder.prepare(request, source, hasNames: hasNames)
+            let hidden: [String] = order.hiddenArguments.compactMap { order.options.arguments[$0] }
             return Ready(
                 build: prepared,
                 runner: BuildContainers(maker: maker, host: order.host, isConfined: order.confinement != nil, log: log),
-                events: events)
+                events: events,
+                kept: order.stack.map {
+                    KeptBuildLog(stack: $0, image: order.options.names.first ?? "build", hiding: hidden, in: keptLogs)
+                })
         } catch let error as DockerfileError {
             throw Failure(.invalidArgument, "dockerfile parse error: \(error)")
         }
@@ -83,17 +91,24 @@ final class BuildAdapter: BuildPort {
         let build: PreparedBuild
         let runner: BuildContainers
         let events: EventHub
+        let kept: KeptBuildLog?
 
         var plan: BuildPlan? { build.plan }
 
         func run(_ report: @escaping @Sendable (BuildEvent) -> Void) async throws -> (id: String, names: [String]) {
             do {
-                let image = try await build.run(runner, report: report)
+                let image = try await build.run(runner) { [kept] event in
+                    kept?.add(BuildTranscript().text(of: event))
+                    report(event)
+                }
+                await kept?.end(nil)
                 // As in Docker, the events of a built image carry its id.
                 publish("create", of: image.id, as: image.id)
                 for name in image.names { publish("tag", of: image.id, as: name) }
                 return (image.id, image.names)
-            } catch let failure as CommandFailed {
+            } catch {
+                await kept?.end(error)
+                guard let failure = error as? CommandFailed else { throw error }
                 throw BuildCommandFailure(exitCode: failure.exitCode, description: failure.description)
             }
         }
@@ -182,6 +197,8 @@ extension BuildRequest {
         for (name, address) in preface.Contexts ?? [:] {
             if address.hasPrefix(Docker.BuildPreface.uploadScheme) {
                 contexts[name] = .uploaded(String(address.dropFirst(Docker.BuildPreface.uploadScheme.count)))
+            } else if let (folder, reference) = LayoutAddress.parts(of: address) {
+                contexts[name] = .layout(folder, reference: reference)
             } else if address.hasPrefix(Docker.BuildPreface.imageScheme) {
                 contexts[name] = .image(String(address.dropFirst(Docker.BuildPreface.imageScheme.count)))
             } else {

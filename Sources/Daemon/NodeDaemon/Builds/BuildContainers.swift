@@ -24,9 +24,7 @@ struct BuildContainers: CommandRunner {
 
     func run(_ command: BuildStepCommand, said: @escaping @Sendable (String) -> Void) async throws -> EndedCommand {
         var random = SystemRandomNumberGenerator()
-        let id = ContainerID(
-            high: UInt128(random.next()) << 64 | UInt128(random.next()),
-            low: UInt128(random.next()) << 64 | UInt128(random.next()))
+        let id = ContainerID(using: &random)
         let kept = try container(id, command)
         do {
             let end = try await run(kept, command, said)
@@ -54,6 +52,7 @@ struct BuildContainers: CommandRunner {
         // Auto-remove marks the container as transient: its files are read once after it exits, and need not survive a
         // power failure.
         definition.HostConfig?.AutoRemove = true
+        if command.isPrivileged { definition.HostConfig?.Privileged = true }
         switch command.network {
         case .standard: break
         case .none: definition.HostConfig?.NetworkMode = "none"

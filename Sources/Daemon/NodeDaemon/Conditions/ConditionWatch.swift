@@ -1,5 +1,6 @@
 import AgentCore
 import ClusterModel
+import ImageStore
 import LinuxSystem
 import Logging
 import NodeNetwork
@@ -12,13 +13,15 @@ final class ConditionWatch: Sendable {
     private let folder: String
     private let memory: MemoryProbe
     private let network: NodeNetwork
+    private let images: LocalImages
     private let log: Logger
     private let present = Mutex<[NodeCondition]?>(nil)
 
-    init(folder: String, cgroup: Cgroup, network: NodeNetwork, log: Logger) {
+    init(folder: String, cgroup: Cgroup, network: NodeNetwork, images: LocalImages, log: Logger) {
         self.folder = folder
         memory = MemoryProbe(cgroup: cgroup)
         self.network = network
+        self.images = images
         self.log = log
     }
 
@@ -42,6 +45,9 @@ final class ConditionWatch: Sendable {
             samples.merge(disk.sample()) { $1 }
             samples[.memory] = .memory(memory.supplies())
             samples[.clock] = worker.clockSample
+            samples[.address] = keeper.record.value.absenceWarning.map { .sick($0) } ?? .well
+            samples[.moved] = MoveAnnouncement.warning(keeper.record.value, keeper.slot).map { .sick($0) } ?? .well
+            if images.wasDamaged { samples[.images] = await images.damageWarning.map { .sick($0) } ?? .well }
             // The figures may show room although the log has none, as under a quota.
             if keeper.suspension != nil, let inodes = samples[.inodes] {
                 samples[inodes.isSick ? .inodes : .disk] = .sick("the manager is suspended until \(folder) has room")
@@ -56,7 +62,7 @@ final class ConditionWatch: Sendable {
 
     /// Waits for the next sample. A peer's return ends the wait, or the managers would blame this node for its silence.
     private func rest(isCutOff: Bool) async throws {
-        guard isCutOff else { return try await Task.sleep(for: ConditionLimits.sampleInterval) }
+        guard isCutOff else { return try await PollTimer.wait(ConditionLimits.sampleInterval) }
         let end = Clock.now + ConditionLimits.sampleInterval
         repeat {
             try await Task.sleep(for: ConditionLimits.cutOffInterval)

@@ -10,7 +10,9 @@ struct MemoryProbe: Sendable {
 
     /// The machine, and each cgroup from the root to the containers' parent that has a lower limit.
     func supplies() -> [MemorySupply] {
-        let sizes = MachineFigures.sizes(in: read("/proc/meminfo") ?? "")
+        // Both figures are among the first three of over fifty lines.
+        let lines = (read("/proc/meminfo") ?? "").split(separator: "\n", maxSplits: 3).prefix(3)
+        let sizes = MachineFigures.sizes(in: lines.joined(separator: "\n"))
         guard let total = sizes["MemTotal"], let available = sizes["MemAvailable"] else { return [] }
         let names = cgroup.path.split(separator: "/")
         return [MemorySupply(name: "the machine", availableBytes: available, totalBytes: total)]

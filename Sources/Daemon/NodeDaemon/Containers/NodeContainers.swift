@@ -207,11 +207,11 @@ struct NodeContainers: ContainerPort {
         case .plain(let id): return try await plain.attach(id, request)
         case .task(let container):
             let spec = container.record.task.spec.container
-            let process = try container.process()
+            let process = try await container.attachable()
             await publish("attach", of: container)
-            return .socket(
-                try await process.attach(input: request.input, output: request.output, error: request.error),
-                isTerminal: spec.terminal)
+            let socket = try await process.attach(input: request.input, output: request.output, error: request.error)
+            container.tasks.release(container.record.task)
+            return .socket(socket, isTerminal: spec.terminal)
         }
     }
 
@@ -221,7 +221,11 @@ struct NodeContainers: ContainerPort {
     }
 
     func resize(_ name: String, columns: UInt16, rows: UInt16) async throws {
-        let process = try await process(name)
+        let process: Container
+        switch try await find(name) {
+        case .plain(let id): process = try await plain.process(id)
+        case .task(let container): process = try await container.attachable()
+        }
         // Clients send a resize even if the container has no terminal.
         if try await hasTerminal(name) { try await process.resize(columns: columns, rows: rows) }
         guard let id = ContainerID(process.id) else { return }

@@ -15,9 +15,7 @@ extension PlainContainers {
     /// Validates as much as is possible without a process, and records the container.
     func create(_ request: ContainerRequest) async throws -> (id: String, warnings: [String]) {
         var random = SystemRandomNumberGenerator()
-        let id = ContainerID(
-            high: UInt128(random.next()) << 64 | UInt128(random.next()),
-            low: UInt128(random.next()) << 64 | UInt128(random.next()))
+        let id = ContainerID(using: &random)
         var definition = request.definition
         let image = try await image(named: definition.config.Image ?? "")
         do {

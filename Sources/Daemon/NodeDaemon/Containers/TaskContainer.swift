@@ -33,6 +33,12 @@ struct TaskContainer: Sendable {
         return container
     }
 
+    /// Like ``process()``, but also returns the container of a command that waits for its client.
+    func attachable() async throws -> Container {
+        if let held = try await tasks.heldContainer(of: task) { return held }
+        return try process()
+    }
+
     var run: ContainerRun { (try? process()).map { .running($0) } ?? .resting }
 
     var isRunning: Bool { record.isRunning }
@@ -53,6 +59,10 @@ struct TaskContainer: Sendable {
         var definition = Docker.ContainerCreate(shown, labels: labels)
         // Errors are ignored: an invalid definition was rejected before the container ran.
         if let image { try? definition.complete(with: image) }
+        if let owner = task.ownerTask {
+            definition.HostConfig?.NetworkMode = "container:" + ContainerTasks.containerID(of: owner)
+        }
+        if task.isOfCommand { definition.config.StdinOnce = true }
         definition.nameHiddenPaths()
         let times = tasks.times(of: task.id)
         // An assigned task does not carry the managers' timestamps.
@@ -116,7 +126,7 @@ struct TaskContainer: Sendable {
     private func addNetworks(to details: inout ContainerDetails) {
         // A program may inspect its own container before the agent has recorded the start.
         let isAttached = isRunning || record.phase == .starting
-        if let predefined = task.spec.predefinedNetwork {
+        if let predefined = task.spec.predefinedNetwork, task.ownerTask == nil {
             var endpoint = Docker.EndpointSettings()
             endpoint.NetworkID = NetworkDefinition.predefinedID(predefined.rawValue)
             endpoint.EndpointID = isAttached ? ContainerDetails.endpointID(of: id, in: endpoint.NetworkID ?? "") : ""

@@ -1,21 +1,32 @@
+import AgentCore
+import ClusterModel
+import ContainerFiles
 import EngineAPI
 import ImageStore
 import LinuxSystem
 import Logging
 import Primitives
+import WorkerNode
 
-/// Removes unneeded images and build cache when the disk fills up, and enforces `--image-limit`. ``ImageSweep`` decides
-/// which images may go.
+/// Removes ended tasks' containers, unneeded images, build cache and kept logs when the disk fills up, and enforces
+/// `--image-limit`. ``ImageSweep`` decides which images may go.
 actor DiskCollector {
     private static let checkInterval = Duration.seconds(5)
     /// The pause between passes, unless the disk or the images have grown.
     private static let passInterval = Duration.seconds(30)
     /// The cache of recent builds stays for this long, unless a write has found no room.
     private static let cacheGracePeriod = Duration.seconds(600)
+    /// An ended task's container with less files and log stays: the kept end of its log would take much of that again.
+    private static let smallContainerBytes: Int64 = 2 << 20
 
-    private let images: ImageAdapter
-    private let builds: BuildAdapter
+    private let machine: Machine
+    private var images: ImageAdapter { machine.images }
+    private var builds: BuildAdapter { machine.builds }
+    /// The ended containers that were measured and stay.
+    private var smallContainers: Set<String> = []
     private let folder: String
+    /// Containers and logs are here, which may be another disk than that of the images.
+    private let stateFolder: String
     private let isOn: Bool
     private let limitBytes: Int64?
     private let log: Logger
@@ -23,11 +34,11 @@ actor DiskCollector {
     private var lastPass: (time: Instant, usedBytes: UInt64)?
     private var lastLimiting: (time: Instant, bytes: Int64)?
 
-    init(images: ImageAdapter, builds: BuildAdapter, settings: DaemonSettings, log: Logger) {
-        self.images = images
-        self.builds = builds
+    init(machine: Machine, settings: DaemonSettings, log: Logger) {
+        self.machine = machine
         self.log = log
         folder = "\(settings.state)/images"
+        stateFolder = settings.state
         isOn = settings.collects
         limitBytes = settings.imageLimitBytes
     }
@@ -38,8 +49,9 @@ actor DiskCollector {
             do { try await enforceLimit() } catch {
                 if !Task.isCancelled { log.warning("images may exceed --image-limit: \(error)") }
             }
+            machine.keptLogs.trim()
             await check()
-            try await Task.sleep(for: Self.checkInterval)
+            try await PollTimer.wait(Self.checkInterval)
         }
     }
 
@@ -73,6 +85,44 @@ actor DiskCollector {
     private func excessBytes() throws -> Int64 { DiskPressure(try DiskRoom(at: folder)).excessBytes }
 
     private func collect(isFull: Bool) async throws {
+        // The containers' files are deleted in the background, so only the next pass sees the room.
+        let excess = try excessBytes()
+        if await removeEndedTasks(bytes: DiskPressure(try DiskRoom(at: stateFolder)).excessBytes) > excess, !isFull {
+            return
+        }
+        try await collectImages(isFull: isFull)
+        let room = try DiskRoom(at: stateFolder)
+        guard DiskPressure(room).isHigh else { return }
+        machine.keptLogs.trim(
+            toBytes: room.usableBytes == 0 ? KeptLogLimits.fullDiskBytes : KeptLogLimits.tightDiskBytes)
+    }
+
+    /// Removes the oldest first.
+    ///
+    /// - Returns: the size of the removed containers.
+    private func removeEndedTasks(bytes wanted: Int64) async -> Int64 {
+        let ended = machine.taskContainers.filter { $0.record.phase == .ended }
+        smallContainers.formIntersection(ended.map(\.id))
+        var freed: Int64 = 0
+        for container in ended.sorted(by: { $0.record.status.timestamp < $1.record.status.timestamp })
+        where freed < wanted && !smallContainers.contains(container.id) {
+            let name = container.record.task.name
+            do {
+                let folder = container.tasks.folder(of: container.record.task.id)
+                let size = try await OwnThread.run("task-size") { try TreeSize.bytes(below: folder) }
+                guard size > Self.smallContainerBytes else {
+                    smallContainers.insert(container.id)
+                    continue
+                }
+                try await container.remove(isForced: false)
+                freed += size
+                log.info("the container of ended task \(name) was removed: the disk is nearly full")
+            } catch { log.warning("the collector cannot remove the container of ended task \(name): \(error)") }
+        }
+        return freed
+    }
+
+    private func collectImages(isFull: Bool) async throws {
         let store = try images.store()
         // The files of removed images stay until the pulls and builds under way have ended, so the disk looks too full.
         if !isFull, await store.isGarbagePending { return }

@@ -31,7 +31,7 @@ struct ImageKeeper {
             if runtime.membership.raftID != 0, manager == nil || manager !== followed {
                 images.markKeptOutdated()
                 guard (try? await manager?.freshTables()) != nil else {
-                    try? await Task.sleep(for: ClusterImageLimits.look)
+                    try? await PollTimer.wait(ClusterImageLimits.look)
                     continue
                 }
                 followed = manager
@@ -68,7 +68,7 @@ struct ImageKeeper {
                     resting[image] = Clock.now + ClusterImageLimits.retry
                 }
             }
-            try? await Task.sleep(for: ClusterImageLimits.look)
+            try? await PollTimer.wait(ClusterImageLimits.look)
         }
     }
 }

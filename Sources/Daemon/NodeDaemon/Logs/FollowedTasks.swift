@@ -48,11 +48,17 @@ struct FollowedTasks: Sendable {
         var found: [NodeID: [TaskID]] = [:]
         for (id, part) in parts.sorted(by: { $0.key < $1.key }) {
             guard let node = tables.tasks[id]?.nodeID else {
-                // The task was removed, and its log with it.
+                // The managers have forgotten the task.
                 if part != .reading { parts[id] = nil }
                 continue
             }
             guard case .waiting(let time) = part, time <= now else { continue }
+            // A sidecar gets another container at its start, with another log.
+            if scope != nil, let task = tables.tasks[id], task.ownerTask != nil, task.desiredState <= .running,
+                task.status.state < .running, task.status.container?.health != .starting
+            {
+                continue
+            }
             parts[id] = .reading
             found[node, default: []].append(id)
         }

@@ -10,7 +10,10 @@ struct NodeLogAnswer {
     private typealias Search = LogSearch<TaskID, LogLine>
 
     private let node: NodeID
-    private let tasks: Set<TaskID>
+    private var tasks: Set<TaskID>
+    private var keptLogs = 0
+    /// Whether the node may add a kept log of this task.
+    var mayAdd: @Sendable (TaskID) -> Bool = { _ in false }
     private var search: Search?
 
     /// - Parameters:
@@ -27,11 +30,18 @@ struct NodeLogAnswer {
     var keptBytes: Int { search?.keptBytes ?? 0 }
 
     mutating func add(_ frames: LogFrames) throws -> [LogLine] {
+        for frame in frames.frames where !frame.keptName.isEmpty && !tasks.contains(frame.task) {
+            guard keptLogs < TaskLogLimits.keptLogsPerNode, mayAdd(frame.task) else { continue }
+            tasks.insert(frame.task)
+            keptLogs += 1
+        }
         let lines = frames.frames.filter { tasks.contains($0.task) }.map { frame in
-            LogLine(
+            var line = LogLine(
                 task: frame.task, node: node,
                 stream: frame.isNotice ? .notice : frame.stream == .stderr ? .stderr : .stdout,
                 time: frame.timestamp, text: frame.data)
+            line.keptName = frame.keptName
+            return line
         }
         guard search != nil else { return lines }
         var found = try lines.compactMap { line -> LogLine? in
@@ -59,10 +69,13 @@ extension LogsRequest {
         // The newest N lines overall are among the newest N of each task.
         let count = resumed == nil ? [options.tail, options.newest].compactMap(\.self).min() : nil
         let last = count.map { UInt64(clamping: $0) }
+        // A node counts `tail` from the end of a log, as Docker does, whereas `newest` counts back from `until`.
+        let hasTail = options.grep == nil && (options.until == nil || options.newest == nil)
         self.init(
             tasks: tasks, stdout: options.stdout, stderr: options.stderr, follow: options.follow,
-            tail: options.grep == nil ? last : nil, since: [resumed, options.since].compactMap(\.self).max(),
+            tail: hasTail ? last : nil, since: [resumed, options.since].compactMap(\.self).max(),
             until: options.until,
             grep: options.grep?.text, lastMatches: options.grep == nil ? nil : last)
+        if resumed == nil { kept = options.kept?.selection }
     }
 }

@@ -10,6 +10,8 @@ enum TaskLogLimits {
     static let unfinishedTimeout = Duration.seconds(10)
     /// It also gets it after this many empty messages of the node without a further piece.
     static let unfinishedTicks = 3
+    /// Kept logs that one answer may add, which is more than a node keeps.
+    static let keptLogsPerNode = 10_000
     /// Polling interval for new tasks of a followed service.
     static let look = Duration.seconds(1)
     /// Delay before reconnecting to a node whose stream broke.

@@ -52,6 +52,7 @@ struct TaskLogReader: Sendable {
         let marks = SharedMarks(ReadMarks(tailed: hasTail ? tasks : [], at: Clock.wallTime))
         var unread: Set<TaskID> = []
         var count = 0
+        var ended = 0
         var named: Set<NodeID> = []
         var isLimitNamed = false
         await withTaskGroup(of: Event.self) { group in
@@ -68,21 +69,26 @@ struct TaskLogReader: Sendable {
                     exchange.add(notice: notice(leftOut: followed.leftOut, limit: limit))
                 }
             }
-            begin(followed.take(in: manager.tables, now: Clock.now), isFirst: true)
+            var first = followed.take(in: manager.tables, now: Clock.now)
+            for node in options.kept?.nodes ?? [] where first[node] == nil { first[node] = [] }
+            begin(first, isFirst: true)
             exchange.begin()
             if options.follow { group.addTask { await pause() } }
             while let event = await group.next(), !Task.isCancelled {
                 switch event {
                 case .look:
                     let tables = manager.tables
+                    if let until = options.until, until < Clock.wallTime, ended == count { return group.cancelAll() }
                     begin(followed.take(in: tables, now: Clock.now))
-                    if followed.isOver(in: tables, now: Clock.now) { return group.cancelAll() }
+                    if followed.isOver(in: tables, now: Clock.now), ended == count { return group.cancelAll() }
                     group.addTask { await pause() }
                 case .end(let node, let ids):
+                    ended += 1
                     followed.onEnd(of: ids)
                     named.remove(node)
                     unread.subtract(ids)
                 case .failure(let node, let ids, let error):
+                    ended += 1
                     let cut = error is AbsentNode ? ids.filter(unread.contains) : ids
                     unread.subtract(ids)
                     unread.formUnion(cut.filter { scope == nil || !isWrittenOff($0, on: node) })
@@ -134,7 +140,8 @@ struct TaskLogReader: Sendable {
             let request = LogsRequest(tasks, options, resumingAt: resumed)
             let last = isLive ? nil : request.lastMatches.map { Int(clamping: $0) }
             try await client.ask(NodeCalls.logs, request) { answers in
-                let answer = NodeLogAnswer(of: id, tasks: tasks, grep: options.grep, last: last)
+                var answer = NodeLogAnswer(of: id, tasks: tasks, grep: options.grep, last: last)
+                if request.kept != nil { answer.mayAdd = { [manager] in manager.tables.tasks[$0]?.nodeID ?? id == id } }
                 try await pass(answers, answer, marks, into: exchange, as: source)
             }
             return .end(id, tasks)

@@ -24,12 +24,13 @@ final class Machine: NodePort {
     private let runtime: ContainerRuntime
     let images: ImageAdapter
     let volumes: VolumeAdapter
-    private let nodeVolumes: NodeVolumes
+    let nodeVolumes: NodeVolumes
     var unsentVolumes: [NodeVolume] { nodeVolumes.unsent }
     private let network: NodeNetwork
     /// The networks of plain containers.
     let networks: LocalNetworks
     private let tasks = RunningTasks()
+    var taskContainers: [TaskContainer] { tasks.containers }
     private let events: EventHub
     private let plain: PlainContainers
     var allContainers: NodeContainers { NodeContainers(plain: plain, tasks: tasks, images: images, execs: execs) }
@@ -38,6 +39,7 @@ final class Machine: NodePort {
     /// The cgroup limits that the kernel lacks. Cached, because the kernel does not change while the daemon runs.
     private let missingLimits = Mutex<Set<String>?>(nil)
     let builds: BuildAdapter
+    let keptLogs: KeptLogs
     var containerFiles: ContainerFileAdapter {
         ContainerFileAdapter(
             files: fileWork, containers: allContainers, images: images, plain: plain,
@@ -74,7 +76,8 @@ final class Machine: NodePort {
             settings: settings, images: images, volumes: nodeVolumes, networks: networks, tasks: tasks, events: events,
             appArmor: appArmor, log: log)
         engineID = Machine.engineID(folder: "\(settings.state)/engine", log)
-        builds = BuildAdapter(maker: plain.maker, events: events, log: log)
+        keptLogs = try KeptLogs(folder: "\(settings.state)/logs", log: log)
+        builds = BuildAdapter(maker: plain.maker, keptLogs: keptLogs, events: events, log: log)
         tasks.set(plain)
     }
 
@@ -98,7 +101,8 @@ final class Machine: NodePort {
         let store = try await LocalImages.open(
             folder: "\(settings.state)/images", insecureRegistries: settings.insecureRegistries,
             proxies: try ProxySettings { name in getenv(name).map { String(cString: $0) } },
-            mirrors: settings.mirrors, makesLayerImages: settings.makesLayerImages)
+            mirrors: settings.mirrors, makesLayerImages: settings.makesLayerImages,
+            warn: { [log] in log.warning("\($0)") })
         if settings.makesLayerImages, !store.makesLayerImages {
             log.warning("layers become folders in spite of --layer-images: this kernel has no EROFS below overlays")
         }
@@ -145,14 +149,14 @@ final class Machine: NodePort {
         let network = ClusterNetwork(
             network,
             .init(
-                cluster: identity.cluster, node: identity.node, underlayAddress: membership.dataPathAddress,
+                cluster: identity.cluster, node: identity.node, underlayAddress: membership.boundDataPath,
                 dataPathPort: membership.dataPathPort, keys: overlayKeys))
         let endpoint = HostPort.join(membership.dataPathAddress, Int(membership.dataPathPort))
         let names = NodeNames(identity.node, try await description())
         let tasks = try ContainerTasks(
             runtime: runtime, images: try images.store(), volumes: nodeVolumes,
             recordsFolder: "\(settings.state)/records", network: network,
-            identity: names, sockets: settings.sockets, logs: settings.logs, log: log,
+            identity: names, sockets: settings.sockets, logs: settings.logs, keptLogs: keptLogs, log: log,
             tell: { [events] task, notice in
                 for event in NodeEvent.all(notice, of: task) { events.publish(event) }
             },
@@ -180,10 +184,13 @@ final class Machine: NodePort {
     func conditionWatch() throws -> ConditionWatch {
         ConditionWatch(
             folder: settings.state, cgroup: try Cgroup(layout: .ofThisNode(), path: settings.cgroupParent),
-            network: network, log: log)
+            network: network, images: try images.store(), log: log)
     }
 
-    func forgetTasks() { removeTree("\(settings.state)/records") }
+    func forgetTasks() {
+        removeTree("\(settings.state)/records")
+        keptLogs.trim(toBytes: 0)
+    }
 
     /// Removes the overlay key, so that the next cluster gets a new one.
     func forgetOverlayKey() {

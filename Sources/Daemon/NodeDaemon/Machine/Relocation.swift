@@ -1,13 +1,18 @@
 import ClusterWire
 import Glibc
+import LinuxSystem
 import Logging
 import Primitives
 
 /// Updates a node's addresses after its machine's address has changed.
 ///
 /// An advertised address that belonged to a local interface is replaced once no interface has it. A host name or NAT
-/// address never belonged to one, and is kept.
+/// address never belonged to one, and is kept. A replaced address is taken again when it returns, as that of a VPN does
+/// late in a boot.
 struct Relocation {
+    /// The most earlier addresses that a node remembers.
+    fileprivate static let rememberedAddresses = 8
+
     /// The value of `swarmd --advertise-addr`: ADDRESS|INTERFACE[:PORT].
     var told: String?
     var interfaces: [Interfaces.Address]
@@ -21,6 +26,10 @@ struct Relocation {
         if settled.advertiseAddress != membership.advertiseAddress {
             log.notice("this node's address is \(settled.advertiseAddress) now, it was \(membership.advertiseAddress)")
         }
+        if settled.dataPathAddress != membership.dataPathAddress, settled.dataPathAddress != settled.host {
+            log.notice(
+                "this node's data path address is \(settled.dataPathAddress) now, it was \(membership.dataPathAddress)")
+        }
         if settled.text != membership.text { try folder.write(settled.text, to: "identity/node.conf") }
         return settled
     }
@@ -29,24 +38,14 @@ struct Relocation {
     func look(at membership: NodeMembership) -> (settled: NodeMembership, complaint: String?) {
         var settled = membership
         var complaint: String?
-        let told: (host: String, port: Int?)?
-        do {
-            told = try self.told.map(read)
-        } catch {
-            return (membership, "--advertise-addr: \(error). This node stays at \(membership.host)")
-        }
-        if let told, if_nametoindex(told.host) != 0, !interfaces.contains(where: { $0.name == told.host }) {
-            complaint =
-                "the interface \(told.host) of --advertise-addr has no address yet: this node stays at \(membership.host)"
-        } else if let told {
-            let host = interfaces.first { $0.name == told.host }?.address.description ?? told.host
-            let own = interfaces.map(\.address.description)
-            settled.move(to: host, port: told.port, rebinds: own.contains(host) || !own.contains(membership.host))
-            settled.interface = interfaces.first { $0.address.description == host }?.name ?? ""
-        } else if let own = interfaces.first(where: { $0.address.description == membership.host }) {
-            settled.interface = own.name
+        if let told {
+            settled.replacedHosts = []
+            do { complaint = obey(try read(told), &settled) } catch {
+                complaint = "--advertise-addr: \(error). This node stays at \(membership.host)"
+            }
         } else if !membership.interface.isEmpty {
-            if let host = successor(of: membership) {
+            let next = successor(of: membership.host, on: membership.interface)
+            if let host = follow(membership.host, to: next, &settled.replacedHosts) {
                 settled.move(to: host, port: nil, rebinds: true)
             } else {
                 complaint =
@@ -54,7 +53,76 @@ struct Relocation {
                     + "--advertise-addr where other nodes reach it"
             }
         }
-        return (settled, complaint)
+        followDataPath(&settled)
+        return (notingInterfaces(of: settled), complaint)
+    }
+
+    /// Records which interfaces have the node's addresses, so that a later change can be followed.
+    func notingInterfaces(of membership: NodeMembership) -> NodeMembership {
+        var noted = membership
+        noted.interface = interface(of: noted.host) ?? noted.interface
+        noted.dataPathInterface =
+            noted.dataPathAddress == noted.host ? "" : interface(of: noted.dataPathAddress) ?? noted.dataPathInterface
+        return noted
+    }
+
+    /// The node's own addresses that no socket can bind. An IPv6 address is listed before it can be bound.
+    static func absentAddresses(of membership: NodeMembership) -> [String] {
+        let own =
+            [membership.listenHost, membership.dataPathAddress]
+            + (membership.interface.isEmpty ? [] : [membership.host])
+        return Set(own).subtracting(["0.0.0.0", "::"]).sorted().filter(isAbsent)
+    }
+
+    static func isAbsent(_ address: String) -> Bool {
+        do throws(Errno) { _ = try InternetSocket.bindUDP(address, port: 0) } catch {
+            return error.rawValue == EADDRNOTAVAIL
+        }
+        return false
+    }
+
+    private func interface(of host: String) -> String? { interfaces.first { $0.address.description == host }?.name }
+
+    /// - Returns: a warning if the node stays at its address.
+    private func obey(_ told: (host: String, port: Int?), _ membership: inout NodeMembership) -> String? {
+        let named = interfaces.filter { $0.name == told.host }
+        // A link-local address appears before the one that DHCP assigns.
+        let usable = named.first { $0.isShared || $0.name == "lo" || $0.address.description == membership.host }
+        let exists = if_nametoindex(told.host) != 0 || !named.isEmpty
+        if usable == nil, exists || told.host == membership.interface {
+            return
+                "the interface \(told.host) of --advertise-addr has no address yet: this node stays at \(membership.host)"
+        }
+        let host = usable?.address.description ?? told.host
+        if host != membership.host { membership.interface = interface(of: host) ?? "" }
+        let mayBeLate = IPAddress(host) != nil && interface(of: membership.host) == nil
+        membership.move(to: host, port: told.port, rebinds: interface(of: host) != nil || mayBeLate)
+        return nil
+    }
+
+    /// Follows a data path address that does not move with the advertised one, such as the private one behind NAT.
+    private func followDataPath(_ membership: inout NodeMembership) {
+        let old = membership.dataPathAddress
+        guard old != membership.host || membership.interface.isEmpty || !membership.replacedDataPaths.isEmpty else {
+            return
+        }
+        let isToldOwn = told != nil && interface(of: membership.host) != nil
+        let next = successor(of: old, on: membership.dataPathInterface) ?? (isToldOwn ? membership.host : nil)
+        guard let new = follow(old, to: next, &membership.replacedDataPaths) else { return }
+        membership.dataPathAddress = new
+        if interface(of: old) == nil || old != membership.host { membership.moveListener(from: old, to: new) }
+    }
+
+    /// The address to use: a replaced one that has returned, or else the present one, or else its successor.
+    private func follow(_ address: String, to successor: String?, _ replaced: inout [String]) -> String? {
+        let outer = interfaces.filter { !$0.isInner }.map(\.address.description)
+        if let index = replaced.firstIndex(where: { outer.contains($0) }) {
+            defer { replaced.removeSubrange(index...) }
+            return replaced[index]
+        }
+        if interface(of: address) != nil { return address }
+        if successor != nil { replaced = Array((replaced + [address]).suffix(Relocation.rememberedAddresses)) }
+        return successor
     }
 
     private func read(_ text: String) throws -> (host: String, port: Int?) {
@@ -65,15 +133,15 @@ struct Relocation {
     /// The replacement address: the first one of the same interface or, if that interface no longer exists, the
     /// machine's only address. Nil while the interface exists without an address. Other nodes rely on the address
     /// family, so it never changes.
-    private func successor(of membership: NodeMembership) -> String? {
-        let isIPv6 = IPv6Address(membership.host) != nil
+    private func successor(of address: String, on name: String) -> String? {
+        let isIPv6 = IPv6Address(address) != nil
         let usable = interfaces.filter { entry in
             let isSameKind = if case .v6 = entry.address { isIPv6 } else { !isIPv6 }
             return isSameKind && entry.isShared
         }
-        if let same = usable.first(where: { $0.name == membership.interface }) { return same.address.description }
+        if let same = usable.first(where: { $0.name == name }) { return same.address.description }
         let outer = usable.filter { !$0.isInner }
-        return if_nametoindex(membership.interface) == 0 && outer.count == 1 ? outer[0].address.description : nil
+        return if_nametoindex(name) == 0 && outer.count == 1 ? outer[0].address.description : nil
     }
 }
 
@@ -85,9 +153,16 @@ extension NodeMembership {
         let (oldHost, old) = (host, advertiseAddress)
         advertiseAddress = HostPort.join(newHost, newPort ?? (try? HostPort.split(old))?.port ?? HostPort.usualPort)
         if rebinds, dataPathAddress == oldHost { dataPathAddress = newHost }
-        if rebinds, let listened = try? HostPort.split(listenAddress), listened.host == oldHost {
-            listenAddress = HostPort.join(newHost, listened.port)
+        if rebinds { moveListener(from: oldHost, to: newHost) }
+        if raftID != 0, advertiseAddress != old {
+            let earlier = (movedFrom + [old]).filter { $0 != advertiseAddress }
+            movedFrom = Array(earlier.suffix(Relocation.rememberedAddresses))
         }
         managers = managers.map { $0 == old ? advertiseAddress : $0 }
+    }
+
+    fileprivate mutating func moveListener(from old: String, to new: String) {
+        guard let listened = try? HostPort.split(listenAddress), listened.host == old else { return }
+        listenAddress = HostPort.join(new, listened.port)
     }
 }

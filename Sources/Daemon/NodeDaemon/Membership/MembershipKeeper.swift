@@ -123,7 +123,7 @@ actor MembershipKeeper {
         startSession()
         let ticker = Task { [waker] in
             while !Task.isCancelled {
-                try? await Task.sleep(for: MembershipKeeper.period)
+                try? await PollTimer.wait(MembershipKeeper.period)
                 waker.yield()
             }
         }

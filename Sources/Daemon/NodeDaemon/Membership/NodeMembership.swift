@@ -18,8 +18,36 @@ struct NodeMembership: Sendable {
     var interface = ""
     /// ``Cluster/lineage`` of this manager's state, for use when the log is unreadable. Nil if not known yet.
     var lineage: UInt64?
+    /// The interface that had the data path address, if that is not the advertised one.
+    var dataPathInterface = ""
+    /// Addresses that ``Relocation`` has replaced by itself, oldest first. They may only have been late.
+    var replacedHosts: [String] = []
+    var replacedDataPaths: [String] = []
+    /// This manager's earlier `HOST:PORT`s, until every worker knows the present one.
+    var movedFrom: [String] = []
+    /// The addresses that the machine lacked when the node started, sorted. They are not persisted.
+    var absent: [String] = []
 
     var host: String { (try? HostPort.split(advertiseAddress))?.host ?? advertiseAddress }
+
+    var listenHost: String { (try? HostPort.split(listenAddress))?.host ?? listenAddress }
+
+    /// Loopback stands in for an absent address, so that the node runs its tasks meanwhile.
+    var boundDataPath: String { absent.contains(dataPathAddress) ? "127.0.0.1" : dataPathAddress }
+
+    var boundListener: String {
+        guard absent.contains(listenHost), let listened = try? HostPort.split(listenAddress) else {
+            return listenAddress
+        }
+        return HostPort.join("127.0.0.1", listened.port)
+    }
+
+    var absenceWarning: String? {
+        if absent.isEmpty { return nil }
+        return
+            "the machine does not have \(absent.joined(separator: " and ")), where other nodes reach it; swarmd waits "
+            + "for it, or takes another address with --advertise-addr"
+    }
 
     /// The managers including this node. A founder's stored list stays empty until the managers change.
     var knownManagers: [String] {
@@ -34,10 +62,9 @@ struct NodeMembership: Sendable {
 
     /// The advertised and the local address of this node; nil if the machine has the advertised one.
     func translatedContact(of node: NodeID, _ interfaces: [Interfaces.Address]) -> NodeContact? {
-        guard host != dataPathAddress, !interfaces.contains(where: { $0.address == IPAddress(host) }) else {
-            return nil
-        }
-        let local = HostPort.replacingWildcard(in: listenAddress, with: dataPathAddress)
+        let isTranslated = host != dataPathAddress && !interfaces.contains { $0.address == IPAddress(host) }
+        guard isTranslated || !absent.isEmpty else { return nil }
+        let local = HostPort.replacingWildcard(in: boundListener, with: boundDataPath)
         return NodeContact(node: node, address: advertiseAddress, privateAddress: local)
     }
 
@@ -53,7 +80,15 @@ struct NodeMembership: Sendable {
         interface=\(interface)
         lineage=\(lineage.map { "\($0)" } ?? "")
 
-        """
+        """ + optionalLines
+    }
+
+    private var optionalLines: String {
+        let lists = [
+            ("data-path-interface", [dataPathInterface]), ("replaced", replacedHosts),
+            ("replaced-data-paths", replacedDataPaths), ("moved-from", movedFrom),
+        ]
+        return lists.map { "\($0.0)=\($0.1.joined(separator: ","))\n" }.filter { !$0.hasSuffix("=\n") }.joined()
     }
 
     /// - Throws: ``Failure`` `dataLoss` naming what is missing.
@@ -78,6 +113,10 @@ struct NodeMembership: Sendable {
             peers: NodeMembership.peers(values["peers"] ?? ""))
         interface = values["interface"] ?? ""
         lineage = values["lineage"].flatMap { UInt64($0) }
+        func list(_ key: String) -> [String] { (values[key] ?? "").split(separator: ",").map(String.init) }
+        dataPathInterface = values["data-path-interface"] ?? ""
+        (replacedHosts, replacedDataPaths) = (list("replaced"), list("replaced-data-paths"))
+        movedFrom = list("moved-from")
     }
 
     init(

@@ -1,4 +1,5 @@
 import ClusterModel
+import LinuxSystem
 import Logging
 import NodeNetwork
 import Primitives
@@ -34,7 +35,7 @@ extension LocalNetworks {
     func exchangeRoutes(through worker: Worker, onLearning: @Sendable ([IPv4Network]) -> Void) async {
         defer { clusterRoutes = [] }
         var interval = Duration.zero
-        while (try? await Task.sleep(for: interval)) != nil {
+        while (try? await PollTimer.wait(interval)) != nil {
             let own = Self.readRoutes(log)
             if let own { await worker.report(routes: routeReport(of: own)) }
             clusterRoutes = await worker.clusterRoutes

@@ -7,6 +7,7 @@ import Glibc
 import LinuxSystem
 import Logging
 import Primitives
+import Problems
 import SourceSchema
 
 /// Carries out the polls, deployments, removals and notices that a ``Follower`` asks for.

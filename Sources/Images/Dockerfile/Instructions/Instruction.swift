@@ -67,6 +67,8 @@ public struct RunInstruction: Hashable, Sendable {
     public var mounts: [MountOption] = []
     /// Nil means the build's network.
     public var network: Network?
+    /// `--security=insecure`
+    public var isInsecure = false
 }
 
 /// COPY or ADD.

@@ -269,9 +269,10 @@ extension InstructionParser {
             }
         }
         if let security = try value("security"), security.text != "sandbox" {
-            throw error(
-                "--security=\(security.text) is not supported: commands run as confined as containers do",
-                at: security.place)
+            guard security.text == "insecure" else {
+                throw error("--security=\(security.text) is not one of sandbox, insecure", at: security.place)
+            }
+            run.isInsecure = true
         }
         return run
     }

@@ -15,6 +15,10 @@ public struct BuildOptions: Hashable, Sendable {
     public var dockerfile = "Dockerfile"
     /// Runs steps again even if they are cached.
     public var ignoresCache = false
+    /// The names of the stages whose steps run again even if they are cached.
+    public var uncachedStages: [String] = []
+    /// Lets commands with `--security=insecure` run in privileged containers.
+    public var allowsInsecure = false
     /// Always pulls base images from their registries.
     public var pulls = false
     /// The names of additional contexts. A context overrides a stage of the same name.
@@ -25,6 +29,10 @@ public struct BuildOptions: Hashable, Sendable {
     public var cacheTargets: [CacheLocation] = []
 
     public init() {}
+
+    public func ignoresCache(of stage: BuildPlan.Stage) -> Bool {
+        ignoresCache || uncachedStages.contains { $0.lowercased() == stage.title.lowercased() }
+    }
 
     /// Overrides the Dockerfile's selection of checks.
     public var checks: String? { arguments["BUILDKIT_DOCKERFILE_CHECK"].flatMap { $0.isEmpty ? nil : $0 } }

@@ -240,6 +240,7 @@ extension StageScope {
         var work = RunStep(
             arguments: [], environment: environment, proxies: proxies, user: user, workingDirectory: workingDirectory,
             mounts: [], network: run.network ?? network, hostname: given("BUILDKIT_SANDBOX_HOSTNAME"))
+        work.isInsecure = run.isInsecure
         try budget.spend(environment: work.environment, at: step.instruction.place)
         try budget.spend(bytes: run.mounts.count * workingDirectory.utf8.count, at: step.instruction.place)
         switch run.command {

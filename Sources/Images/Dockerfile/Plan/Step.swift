@@ -52,6 +52,7 @@ public struct RunStep: Hashable, Sendable {
     public var hostname: String?
     /// A heredoc script with a shebang line, provided at ``scriptPath``.
     public var script: String?
+    public var isInsecure = false
 
     public static let scriptPath = "/dev/pipes/EOF"
 }

@@ -52,6 +52,17 @@ extension LocalImages {
         return swept
     }
 
+    /// The ids of the images that a prune of all would leave.
+    public func survivorsOfPrune(needs: ImageNeeds, users: Users) async -> Set<ContentDigest> {
+        let used = await users()
+        let kept = index.sorted.filter { image in
+            var facts = candidate(image, now: Clock.wallTime)
+            facts.hasUser = (digests(of: image) + [image.config.digest]).contains { used[$0] != nil }
+            return !ImageSweep.prune(ids: [facts.id], all: true).mayTake(facts, needs)
+        }
+        return Set(kept.map(\.config.digest))
+    }
+
     private func candidate(_ image: StoredImage, now: Timestamp) -> ImageSweep.Candidate {
         let (manifest, digests) = (image.manifest.digest, digests(of: image))
         return ImageSweep.Candidate(

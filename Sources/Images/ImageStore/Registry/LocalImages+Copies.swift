@@ -18,8 +18,8 @@ extension LocalImages {
     }
 
     /// Fetches the missing content from other nodes.
-    public func keepCopy(of image: ImageReference) async throws {
-        guard let digest = image.digest, let peers, let found = await peers.find(image) else {
+    public func keepCopy(of image: ImageReference, from source: (any ImagePeers)? = nil) async throws {
+        guard let digest = image.digest, let peers = source ?? peers, let found = await peers.find(image) else {
             throw Failure(.notFound, "cannot copy \(image.familiar): the managers do not know it")
         }
         do {
@@ -74,7 +74,7 @@ extension LocalImages {
     }
 
     /// Fetches a manifest as a blob, because nodes serve all content in the same way.
-    private func manifest(_ digest: ContentDigest, _ target: RegistryClient.Target) async throws -> [UInt8] {
+    func manifest(_ digest: ContentDigest, _ target: RegistryClient.Target) async throws -> [UInt8] {
         try await registry.configuration(ContentDescriptor(mediaType: "", digest: digest, size: 0), of: target)
     }
 
@@ -103,7 +103,7 @@ extension LocalImages {
         }
         var parts = Set(links.manifests.map(\.digest))
         for blob in links.blobs where !parts.contains(blob.digest) {
-            do { try await copy(blob, target) } catch let error as RegistryError
+            do { try await copy(blob, target, into: blobs) } catch let error as RegistryError
                 where error.code == .notFound && MediaType.isForeign(blob.mediaType)
             { continue }
             parts.insert(blob.digest)
@@ -113,9 +113,9 @@ extension LocalImages {
         index.keep(KeptManifest(manifest: manifest, parts: parts, repositories: [repository]))
     }
 
-    private func copy(_ blob: ContentDescriptor, _ target: RegistryClient.Target) async throws {
+    func copy(_ blob: ContentDescriptor, _ target: RegistryClient.Target, into blobs: BlobStore) async throws {
         if blobs.contains(blob.digest) { return }
-        let writer = try await blocking { [blobs] in try blobs.writer() }
+        let writer = try await blocking { try blobs.writer() }
         try await registry.blob(blob, of: target, into: writer) { _ in }
         _ = try await blocking { try writer.commit(expecting: blob.digest) }
     }

@@ -87,7 +87,9 @@ struct DataplaneWorker: ~Copyable {
         let wait = max(Duration.zero, (watch.isWaiting ? min(nextTick, nextWatch) : nextTick) - Clock.now)
         // Rounded up: a wait of zero milliseconds would spin until the tick is due.
         let milliseconds = Int32(clamping: (wait.wholeNanoseconds + 999_999) / 1_000_000)
-        let count = overlay_poll_wait(poll, tokens.baseAddress, Int32(tokens.count), milliseconds)
+        // Ticks serve only peers, and a new peer arrives through the mailbox.
+        let isAlone = path.instance.peerCount == 0 && watch.silentPeers.isEmpty && shared.peers().isEmpty
+        let count = overlay_poll_wait(poll, tokens.baseAddress, Int32(tokens.count), isAlone ? -1 : milliseconds)
         let now = Clock.now
         for index in 0..<Int(max(0, count)) {
             switch tokens[index] {

@@ -10,6 +10,8 @@ public struct ResponseCounts: Sendable {
     public let service: String
     /// By class, such as `2xx`.
     public let counts: [String: UInt64]
+    /// The requests whose client gave up before an answer, since the start of swarmd.
+    public let abandoned: UInt64
 }
 
 extension ClusterNetwork {
@@ -69,7 +71,7 @@ extension NodeNetwork {
         await proxy.responses().map { route, counts in
             ResponseCounts(
                 host: route.settings.hosts[0].description, path: route.settings.path, service: route.service,
-                counts: counts)
+                counts: counts, abandoned: proxy.abandonedRequests[route.backend] ?? 0)
         }
     }
 

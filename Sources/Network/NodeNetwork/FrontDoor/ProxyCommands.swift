@@ -1,3 +1,4 @@
+import ClusterModel
 import Primitives
 
 /// Commands that bring a running proxy's servers and relay addresses to those of a plan (HAProxy's Runtime API).
@@ -33,11 +34,15 @@ enum ProxyCommands {
             isEnabled[name] = fields[6] == "0"
             if fields[6] != "0", Int(fields[9]) ?? 0 >= ProxyLimits.deletionSeconds { retired.insert(name) }
         }
+        let sticky = Set(
+            plan.routes.filter { $0.settings.sticky != nil }.flatMap { $0.stableBackends + $0.canaryBackends })
         for (backend, servers) in plan.serversWithTwins.sorted(by: { $0.key < $1.key }) {
             for server in servers {
                 let name = "\(backend)/\(server)"
                 let known = isEnabled.removeValue(forKey: name)
                 if known == nil { needed.append("add server \(name) \(server) \(server.options)") }
+                // HAProxy 2.6 computes no cookie for a server that is added.
+                if known != true, sticky.contains(backend) { needed.append("enable dynamic-cookie backend \(backend)") }
                 if known != true { needed.append("enable server \(name)") }
             }
         }

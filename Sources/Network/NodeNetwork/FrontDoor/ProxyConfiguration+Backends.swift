@@ -12,12 +12,11 @@ extension ProxyConfiguration {
             let choice =
                 "use_backend \(backend) if { var(txn.backend) -m str \(route.backend) } \(condition) "
                 + "{ be_conn_free(\(backend)) lt 0 }"
-            var share = "{ rand(100) lt \(rule.percent) }"
-            if let header = rule.header {
-                add("\(choice) { req.hdr(\(header)) -i always }")
-                share += " !{ req.hdr(\(header)) -i never }"
+            if let header = rule.header { add("\(choice) { req.hdr(\(header)) -i always }") }
+            let consent: String = rule.header.map { " !{ req.hdr(\($0)) -i never }" } ?? ""
+            for share in Self.shareConditions(of: route, rule) where rule.percent > 0 {
+                add("\(choice) \(share)\(consent)")
             }
-            if rule.percent > 0 { add("\(choice) \(share)") }
         }
     }
 
@@ -52,6 +51,7 @@ extension ProxyConfiguration {
         if settings.redirectedHosts.isEmpty { return }
         section("backend \(route.backend).redirect")
         add("http-request redirect prefix %[\(scheme)]://\(settings.hosts[0]) code 308")
+        addHeaders(settings.responseHeaders, by: "http-after-response")
     }
 
     private mutating func addBackend(of route: ProxyPlan.Route, isCanary: Bool, isTwin: Bool) {
@@ -62,6 +62,8 @@ extension ProxyConfiguration {
         let hold = "server \(Self.holdServer) \(holdAddress(of: route))\(reuse) backup"
         section("backend \(name)")
         addEndingRules(of: route, isTwin: isTwin)
+        addCompression(of: route)
+        addCookie(of: route)
         if isCanary {
             // A request whose canary has vanished reaches the other tasks this way.
             add("\(hold) maxconn \(ProxyLimits.descriptors)")
@@ -72,19 +74,21 @@ extension ProxyConfiguration {
         if name == route.backend, let rate = route.settings.rate {
             add(
                 "stick-table type ipv6 size \(ProxyLimits.ratedClients) expire \(2 * rate.seconds)s "
-                    + "store gpc0_rate(\(rate.seconds)s)")
+                    + "store gpt0,gpc0")
         }
-        addRules(of: route)
+        addRules(of: route, isTwin: isTwin)
         if route.settings.usesHTTP2, !isTwin { addSlotRules(of: route) }
         lines.append(.servers(name))
     }
 
-    private mutating func addRules(of route: ProxyPlan.Route) {
+    private mutating func addRules(of route: ProxyPlan.Route, isTwin: Bool) {
         let settings = route.settings
         confinePath(to: route)
         addSlashRule(of: route)
         confineTargetHeaders(to: route)
         addGuards(of: route)
+        addBodyLimit(of: route, isTwin: isTwin)
+        addRedirects(of: route)
         addUpgradeRules(of: route)
         if route.canary != nil { countFailedCalls() }
         if settings.stripsPath {
@@ -94,12 +98,15 @@ extension ProxyConfiguration {
             add("http-request replace-path '^\(route.pathPattern)\(slash)*(.*)' '/\\1'")
             add("http-request set-header x-forwarded-prefix %[req.fhdr(x-forwarded-prefix),rtrim(/)]\(settings.path)")
         }
-        for (action, headers) in [
-            ("http-request", settings.requestHeaders), ("http-response", settings.responseHeaders),
-        ] {
-            for header in headers {
-                add("\(action) \(header.value.isEmpty ? "del" : "set")-header \(header.name) \(literal(header.value))")
-            }
+        addHeaders(settings.requestHeaders, by: "http-request")
+        addHeaders(settings.responseHeaders, by: "http-response")
+    }
+
+    mutating func addHeaders(_ headers: [HTTPRoute.Header], by keyword: String, if condition: String? = nil) {
+        let suffix: String = condition.map { " if " + $0 } ?? ""
+        for header in headers {
+            let verb = header.value.isEmpty ? "del" : "set"
+            add("\(keyword) \(verb)-header \(header.name) \(literal(header.value))\(suffix)")
         }
     }
 }

@@ -25,6 +25,8 @@ extension ProxyConfiguration {
     /// coroutine that has created its filter.
     private static let endingsScript = """
         local streams, running = setmetatable({}, { __mode = "kv" }), coroutine.running
+        local html = { ["content-type"] = { "text/html; charset=utf-8" } }
+        local too_large = "<html><body><h1>413 Payload Too Large</h1></body></html>"
         local Watch = { id = "watch", flags = filter.FLT_CFG_FL_HTX }
         collectgarbage("setpause", \(ProxyLimits.scriptHeapPercent))
 
@@ -111,8 +113,36 @@ extension ProxyConfiguration {
           if not has_client then return act.CONTINUE end
           -- Only a call without a reply ends the request's side too.
           pcall(txn.done, txn)
-          txn:done({ status = 502, headers = { ["content-type"] = { "text/html; charset=utf-8" } }, body = page })
+          pcall(txn.done, txn, { status = 502, headers = html, body = page })
+          -- HAProxy counts this result as a failure of the task.
+          return act.INVALID
         end)
+
+        -- HAProxy calls only the methods that a filter's class has, so routes without `max_body` do not pay for these.
+        local Limit = { id = "limit", flags = Watch.flags, new = Watch.new, end_analyze = Watch.end_analyze }
+
+        function Limit:http_headers(_, message)
+          if not message:is_resp() then filter.register_data_filter(self, message.channel) end
+        end
+
+        -- The bytes that exceed the limit never reach the task, which sees a cut upload.
+        function Limit:http_payload(txn, message)
+          self.room = self.room - #(message:body() or "")
+          if self.room >= 0 then return end
+          self.end_analyze = nil
+          local has_answer = txn.f:capture_res_ver()
+          pcall(txn.done, txn)
+          if not has_answer then pcall(txn.done, txn, { status = 413, headers = html, body = too_large }) end
+          return 0
+        end
+
+        core.register_filter("limit", Limit, function(class) return class end)
+        core.register_action("limit_body", { "http-req" }, function(_, bytes)
+          local stream = streams[running()]
+          if not stream then return act.ERROR end
+          stream.room, stream.http_headers, stream.http_payload = tonumber(bytes), Limit.http_headers, Limit.http_payload
+          return act.CONTINUE
+        end, 1)
         """
 
     mutating func loadEndingsScript() {
@@ -127,13 +157,16 @@ extension ProxyConfiguration {
 
     /// The condition under which a request goes to the twin.
     static func twinCondition(of route: ProxyPlan.Route) -> String {
-        route.settings.usesHTTP2 ? "!has_safe_end" : "is_http2"
+        if route.settings.usesHTTP2 { return "!has_safe_end" }
+        return route.settings.maxBodyBytes == nil ? "is_http2" : "may_lack_length"
     }
 
     mutating func addTwinConditions() {
         add(
             """
             acl is_http2 fc_http_major 2
+            acl may_lack_length fc_http_major 2
+            acl may_lack_length req.fhdr(transfer-encoding) -m found
             .if version_before(\(Self.resettingVersion))
             acl has_safe_end internal.htx.has_eom
             acl has_safe_end req.fhdr(content-length) -m found
@@ -144,28 +177,62 @@ extension ProxyConfiguration {
     }
 
     mutating func addTwinChoice() {
-        for usesHTTP2 in [false, true] {
-            let routes = plan.routes.filter { $0.settings.usesHTTP2 == usesHTTP2 }
-            guard let condition = routes.first.map(Self.twinCondition) else { continue }
-            let list = file(usesHTTP2 ? "http2.list" : "http1.list", routes.map(\.backend))
+        for (condition, routes) in Dictionary(grouping: plan.routes, by: Self.twinCondition).sorted(by: {
+            $0.key > $1.key
+        }) {
+            let list = file("\(routes[0].backend).twins.list", routes.map(\.backend))
             let isAmong = "{ var(txn.backend) -m str -f \(list) }"
             // A connection on its way to the splitter has no request to look at.
-            let conditions = usesHTTP2 ? "\(isAmong) \(condition)" : "\(condition) \(isAmong)"
+            let conditions = condition != "is_http2" ? "\(isAmong) \(condition)" : "\(condition) \(isAmong)"
             add("use_backend \(ProxyPlan.twin(of: "%[var(txn.backend)]")) if \(conditions)")
         }
+    }
+
+    /// Ends a request with 502 once two tasks have left it unanswered, because it may be what crashes them. `retries`
+    /// would also count refused connections, and a silent end would make the client repeat the request.
+    ///
+    /// HAProxy evaluates these rules for each connection that a task accepts. Their wait ends before the task's timeout,
+    /// which keeps its status 504.
+    private mutating func addAttemptRules() {
+        add(
+            """
+            tcp-response inspect-delay \(ProxyLimits.taskSilenceSeconds - 1)s
+            tcp-response content lua.await_answer if { var(txn.sent,0),add(1),set-var(txn.sent) -m int gt 1 }
+            """)
+    }
+
+    /// The list in which the proxy notes the backends whose responses it has cut.
+    static let cutBackendsFile = "cut.list"
+    /// The first version of which all releases are taken to keep an interim answer's end apart from the response's.
+    private static let hintingVersion = "3.4"
+
+    /// Notes a response that is marked as ended although its body is incomplete, while an interim answer is still in the
+    /// buffer (https://github.com/haproxy/haproxy/issues/3209).
+    private mutating func addHintRule() {
+        let list = file(Self.cutBackendsFile, [])
+        add(
+            """
+            acl lacks_body res.fhdr(transfer-encoding) -m found
+            acl lacks_body res.body_size,sub(txn.arrived) gt 0
+            http-response add-acl(\(list)) %[be_name] if { internal.htx_blk.start_line(head) -m beg 'HTTP/1.1 10' } \
+            { internal.htx.has_eom } { res.body_len,set-var(txn.arrived) -m found } lacks_body !{ method HEAD } \
+            !{ status 101 204 304 } !{ internal.htx_blk.type(tail) -m str HTX_BLK_EOT } !{ be_name -f \(list) }
+            """, before: Self.hintingVersion)
     }
 
     /// Adds a backend's first rules, which a request that was held passes too.
     mutating func addEndingRules(of route: ProxyPlan.Route, isTwin: Bool) {
         let usesHTTP2 = route.settings.usesHTTP2
+        addAttemptRules()
+        addHintRule()
         guard isTwin || usesHTTP2 else { return }
         let isHTTP2 = usesHTTP2 ? "{ fc_http_major 2 } " : ""
-        // The wait ends before the task's timeout, which keeps its status 504.
-        add(
-            """
-            tcp-response inspect-delay \(ProxyLimits.taskSilenceSeconds - 1)s
-            tcp-response content lua.await_answer if \(isHTTP2)!{ method GET HEAD OPTIONS }
-            """)
+        add("tcp-response content lua.await_answer if \(isHTTP2)!{ method GET HEAD OPTIONS }")
+        if route.settings.maxBodyBytes == nil {
+            add("filter lua.watch", before: Self.resettingVersion)
+        } else {
+            add("filter lua.limit")
+        }
         var isWatched = "!{ internal.htx.has_eom } \(isHTTP2){ status ge 200 }"
         if !usesHTTP2 {
             // Any other body ends with its connection.
@@ -176,7 +243,6 @@ extension ProxyConfiguration {
         }
         add(
             """
-            filter lua.watch
             http-request lua.watch_upload unless { internal.htx.has_eom }
             http-response lua.watch_body if \(isWatched)
             http-response track-sc1 rand table \(Self.cutsTable) if \(isWatched) !{ res.fhdr(grpc-status) -m found }

@@ -49,6 +49,7 @@ extension ProxyConfiguration {
         removeForwardedHeaders()
         addTunnelRules()
         addTwinConditions()
+        addMaintenanceChoice()
         for route in plan.routes { addCanaryChoice(of: route) }
         addTwinChoice()
         add("use_backend %[var(txn.backend)]")
@@ -84,6 +85,8 @@ extension ProxyConfiguration {
             names[pem] = path
             list.append("\(path) \(host)")
         }
+        // HTTP/2 could pass the splitter, after which no rule sees the name in the handshake.
+        list += plan.placeholderHosts.map { "\(PlaceholderCertificate.file) [alpn http/1.1] \($0)" }
         return file("certificates.list", list)
     }
 
@@ -165,7 +168,7 @@ extension ProxyConfiguration {
     /// trusted proxy's requests all have special headers.
     private mutating func addDirectHosts(_ backends: Backends) {
         if hasProxies { return }
-        let strict = Set(ambiguity.strictHosts)
+        let strict = Set(ambiguity.strictHosts).union(plan.placeholderHosts)
         let hasTLS = plan.hasHTTP2Tasks ? "{ var(sess.scheme) -m str https }" : "{ ssl_fc }"
         for (port, condition) in zip(FrontDoor.ports, ["!" + hasTLS, hasTLS]) {
             let lines = backends.flatMap { host, paths -> [String] in
@@ -255,6 +258,11 @@ extension ProxyConfiguration {
         }
         if !waiting.isEmpty {
             add("http-request return status 503 content-type text/plain string \(notice) if \(isPlain) \(isWaiting)")
+        }
+        let uncertified = plan.placeholderHosts.map(\.description)
+        if !uncertified.isEmpty {
+            let hasPlaceholder = "{ ssl_fc_sni,lower -m str -f \(file("placeholder.list", uncertified)) }"
+            add("http-request return status 503 content-type text/plain string \(notice) if \(hasPlaceholder)")
         }
     }
 }

@@ -38,7 +38,6 @@ extension ProxyConfiguration {
         for (other, condition) in others where other.users != nil && other.service != route.service {
             if route.users == nil { addRule("del-header authorization", if: condition) }
         }
-        addBodyLimit(of: route)
     }
 
     mutating func addRule(_ action: String, if conditions: String?...) {
@@ -56,29 +55,41 @@ extension ProxyConfiguration {
         guard let rate = route.settings.rate else { return }
         // An IPv6 client usually has a whole /64.
         addRule("track-sc\(counter) \(client),ipmask(32,64) table \(route.backend)", if: condition)
-        // Only admitted requests count. HAProxy keeps a count of 1 for a second period, so that one is doubled.
-        let weight: UInt32 = rate.requests == 1 ? 2 : 1
-        addRule("deny deny_status 429", if: condition, "{ sc_gpc0_rate(\(counter)) ge \(rate.requests * weight) }")
-        for _ in 0..<weight { addRule("sc-inc-gpc0(\(counter))", if: condition) }
+        // A client's period begins with its first request after the last period. HAProxy's own rates are estimates,
+        // which refuse a part of a burst that follows another by a whole period. `gpt0` has 32 bits.
+        let skew = ProxyLimits.clockSkewMilliseconds
+        let period: Int = Int(rate.seconds) * 1000 - ProxyLimits.rateJitterMilliseconds
+        let age = "sc_get_gpt0(\(counter)),neg,add(txn.now),add(\(skew)),and(\(UInt32.max))"
+        addRule(
+            "sc-set-gpt0(\(counter)) var(txn.now)", if: condition,
+            "{ date(0,ms),and(\(UInt32.max)),set-var(txn.now) -m found }", "{ \(age) ge \(period + skew) }",
+            "{ sc_clr_gpc0(\(counter)) ge 0 }")
+        addRule("deny deny_status 429", if: condition, "{ sc_inc_gpc0(\(counter)) gt \(rate.requests) }")
     }
 
     private mutating func addLogin(of route: ProxyPlan.Route, if condition: String?) {
         if let list = route.users.flatMap({ userLists[$0] }) {
-            addRule("auth realm login", if: condition, "!{ http_auth(\(list)) }")
+            // The worker keeps a digest of each user's verified password in memory. A changed file starts a new worker.
+            let known = file("\(list).logins.map", [])
+            let isNew = "!{ http_auth_user,map_str(\(known)),secure_memcmp(txn.password) -m bool }"
+            addRule("set-var(txn.password) http_auth_pass,sha2,hex", if: condition)
+            addRule("auth realm login", if: condition, isNew, "!{ http_auth(\(list)) }")
+            addRule("set-map(\(known)) %[http_auth_user] %[var(txn.password)]", if: condition, isNew)
         } else if route.settings.auth != nil {
             addRule("deny deny_status 503", if: condition)
         }
     }
 
-    private mutating func addBodyLimit(of route: ProxyPlan.Route) {
+    /// Bodies of unknown length all go to the twin, whose filter counts them. A WebSocket over HTTP/2 is no body.
+    mutating func addBodyLimit(of route: ProxyPlan.Route, isTwin: Bool) {
         guard let bytes = route.settings.maxBodyBytes else { return }
-        let hasLength = "{ req.hdr(content-length) -m found }"
+        add("http-request deny deny_status 413 if { req.hdr_val(content-length) gt \(bytes) }")
+        guard isTwin else { return }
         add(
             """
-            http-request deny deny_status 413 if { req.hdr_val(content-length) gt \(bytes) }
-            http-request wait-for-body time \(ProxyLimits.headSeconds)s at-least 1 unless \(hasLength)
-            http-request return status 411 content-type text/plain string \(literal("Content-Length is required.\n")) \
-            if !\(hasLength) { req.body_len gt 0 }
+            http-request deny deny_status 413 if { req.body_len gt \(bytes) }
+            http-request lua.limit_body \(bytes) unless { internal.htx.has_eom } || \
+            { req.fhdr(content-length) -m found } || { fc_http_major 2 } { req.fhdr(upgrade) -m found }
             """)
     }
 }

@@ -44,6 +44,7 @@ struct ProxyConfiguration: Sendable {
         }
         addFrontend()
         addHoldFrontends()
+        addMaintenanceBackends()
         addAuthListeners()
         addFailedCalls()
         addSlotTable()
@@ -119,6 +120,7 @@ struct ProxyConfiguration: Sendable {
         if plan.door.isEntry {
             load("hold.lua", Self.holdScript)
             loadEndingsScript()
+            loadStreamScript()
             addStreamSettings()
         }
         if plan.routes.contains(where: { $0.settings.forwardAuth != nil }) {

@@ -31,9 +31,15 @@ final class ProxyControl: Sendable {
     private let work = Mutex(Work())
     private let current = Mutex(DoorStatus.off)
     private let latestHealth = Mutex(ProcessHealth())
+    private let routeHealth = Mutex(RouteHealth())
 
     private var splitter: SplitterProcess { SplitterProcess(proxy: process) }
-    var status: DoorStatus { current.withLock { $0 } }
+    var status: DoorStatus {
+        var status = current.withLock { $0 }
+        if status.isServing { status.failingRoutes = routeHealth.withLock { $0.faults } }
+        return status
+    }
+    var abandonedRequests: [String: UInt64] { routeHealth.withLock { $0.abandoned } }
     var health: ProcessHealth { latestHealth.withLock { $0 } }
 
     init(runFolder: String, cgroup: Cgroup?, report: @escaping @Sendable (String) -> Void) {
@@ -87,7 +93,7 @@ final class ProxyControl: Sendable {
     /// may be waiting for that proxy.
     func watchForHangs() async {
         var watchdog = ProxyWatchdog(process)
-        while (try? await Task.sleep(for: .milliseconds(HangDetector.intervalMilliseconds))) != nil {
+        while (try? await PollTimer.wait(.milliseconds(HangDetector.intervalMilliseconds))) != nil {
             if watchdog.sample(now: Clock.now) { report("front door: the proxy is started again: it hangs") }
             let health = watchdog.health
             latestHealth.withLock { $0 = health }
@@ -130,6 +136,26 @@ final class ProxyControl: Sendable {
     func responses() async -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
         guard let plan = entryPlan else { return [] }
         return await read { $0.statistics(ProxyCommands.showProxies) }?.responses(of: plan.routes) ?? []
+    }
+
+    /// Keeps the failing routes of ``status`` current, until the task is cancelled.
+    func watchRoutes() async {
+        var meter = TrafficMeter()
+        while (try? await PollTimer.wait(RouteHealth.pollInterval)) != nil {
+            guard let plan = entryPlan else {
+                routeHealth.withLock { $0 = RouteHealth() }
+                continue
+            }
+            guard routeHealth.withLock({ $0.isDue(plan, now: Clock.now) }),
+                let workers = await read({ $0.serverCounters() })
+            else { continue }
+            _ = meter.take(workers, held: nil, plan, now: Clock.now)
+            var cut: Set<String> = []
+            if meter.outcomes.values.contains(where: \.hasInterimAnswer) {
+                cut = await read { $0.takeCutBackends() } ?? []
+            }
+            routeHealth.withLock { $0.take(meter.outcomes, cut: cut, plan, at: Clock.wallTime, now: Clock.now) }
+        }
     }
 
     var isMeasuring: Bool { entryPlan?.measured.isEmpty == false }
@@ -199,6 +225,9 @@ final class ProxyControl: Sendable {
         let used = Set(plan.certificates.values.compactMap { $0 })
         work.refusedCertificates = work.refusedCertificates.filter { used.contains($0.key) }
         plan.leaveOut(work.refusedCertificates)
+        if !plan.placeholderHosts.isEmpty, !File.exists("\(process.folder)/\(PlaceholderCertificate.file)") {
+            try write(try PlaceholderCertificate.generate(), to: PlaceholderCertificate.file)
+        }
         let name = try ProxyControl.name(of: plan, haproxy)
         let configuration = ProxyConfiguration(plan, name: name)
         let isRunning = process.runningName == name

@@ -26,7 +26,7 @@ enum ProxyLimits {
     static let reloadsOfOldWorker = 50
 
     static let connectSeconds = 1
-    /// Further attempts at other tasks or entry nodes.
+    /// Further attempts at other tasks or entry nodes. At most two of all attempts reach a task.
     static let retries = 2
     /// A server stays disabled this long before it is deleted: HAProxy 2.6 crashes if a request is still being retried
     /// there (https://github.com/haproxy/haproxy/issues/2298).
@@ -50,6 +50,8 @@ enum ProxyLimits {
     static let closingSeconds = 30
     static let taskSilenceSeconds = 3600
     static let tunnelSilenceSeconds = 24 * 3600
+    /// The `Retry-After` of a maintenance page.
+    static let maintenanceRetrySeconds = 60
     /// How long a request waits for a service without a task.
     static let holdSeconds = 30
     /// A waiting request's poll interval grows from the first to the second, which shortens the wake-up of a service.
@@ -68,6 +70,12 @@ enum ProxyLimits {
     static let trustedHops = 3
     /// The clients whose rate a route remembers.
     static let ratedClients = 100_000
+    /// A rate's period ends this much early, because requests that are sent at a steady pace do not arrive at one.
+    static let rateJitterMilliseconds = 20
+    /// The time by which one thread's clock may be behind another's without beginning a new period.
+    static let clockSkewMilliseconds = 60_000
+    /// Text of unknown length whose first piece is smaller than this is taken for a stream.
+    static let streamPieceBytes = 1024
     /// How long a route's `forward_auth` service may take to answer.
     static let authSeconds = 10
     /// The answers with a status of 1xx that may precede it.

@@ -15,6 +15,7 @@ struct ProxyPlan: Hashable, Sendable {
         var otherLogins: [HTTPRoute] = []
         /// The service's stack, if that is confined.
         var confinedStack: String?
+        var maintenance: StackMaintenance?
 
         var isGuarded: Bool { settings.hasLogin || !settings.allowed.isEmpty || settings.rate != nil }
         var backend: String { "\(service).\(settings.number)" }
@@ -51,6 +52,8 @@ struct ProxyPlan: Hashable, Sendable {
     private(set) var nodes: [IPv4Address] = []
     /// The canary tasks, by their address.
     private(set) var canaries: [IPv4Address: TaskID] = [:]
+    /// The tasks that get requests, by the name of their service.
+    private(set) var tasks: [String: Set<TaskID>] = [:]
     /// The names of the services whose traffic the leader wants.
     private(set) var measured: Set<String> = []
     private(set) var hasSleepingService = false
@@ -155,6 +158,7 @@ struct ProxyPlan: Hashable, Sendable {
         do throws(Failure) { canary = try CanaryRule(labels: site.labels) } catch {
             faults.append("service \(site.name): \(error.message)")
         }
+        tasks[site.name] = Set(endpoints.map(\.task))
         if site.isMeasured { measured.insert(site.name) }
         if site.isAsleep { hasSleepingService = true }
         for settings in all {
@@ -166,7 +170,8 @@ struct ProxyPlan: Hashable, Sendable {
             }
             let route = Route(
                 service: site.name, settings: settings, users: users, holds: !site.isStopped, canary: canary,
-                otherLogins: otherLogins, confinedStack: site.labels[ClusterTask.stackLabel])
+                otherLogins: otherLogins, confinedStack: site.labels[ClusterTask.stackLabel],
+                maintenance: site.maintenance)
             routes.append(route)
             if let name = settings.auth, users == nil {
                 faults.append("\(settings.hosts[0]) refuses all requests: the secret \(name) is no password file")

@@ -46,6 +46,15 @@ struct ProxyProcess: Sendable {
         (try? ask([ProxyCommands.showHold])).map { ProxyStatistics.counters(inTable: $0).values.first ?? 0 }
     }
 
+    /// The backends with responses that were cut after early hints since the last call. If the proxy does not answer,
+    /// it keeps them for the next one.
+    func takeCutBackends() -> Set<String> {
+        guard let list = runningName.map({ "\($0)/\(ProxyConfiguration.cutBackendsFile)" }),
+            let answer = try? ask(["show acl \(list)", "clear acl \(list)"])
+        else { return [] }
+        return Set(answer.split(whereSeparator: \.isWhitespace).map { String($0) })
+    }
+
     var hasKeeper: Bool { keeper?.isAlive == true }
 
     /// A proxy that has lost its keeper is left running.

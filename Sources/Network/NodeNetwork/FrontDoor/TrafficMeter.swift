@@ -18,6 +18,8 @@ struct TrafficMeter: Sendable {
         var unanswered: UInt64
     }
 
+    /// The outcomes in the last sample for all routes, measured or not, by ``ProxyPlan/Route/backend``.
+    private(set) var outcomes: [String: RouteHealth.Outcomes] = [:]
     private var readings: [Key: Reading] = [:]
     /// Each worker's ``ProxyStatistics/failedCalls``, which outlast a server's deletion.
     private var failedCalls: [Int32: [String: UInt64]] = [:]
@@ -46,7 +48,8 @@ struct TrafficMeter: Sendable {
         let earlier = exchange(&readings, with: [:])
         let earlierCalls = exchange(&failedCalls, with: workers.mapValues(\.failedCalls))
         var routes: [String: ProxyPlan.Route] = [:]
-        for route in plan.routes where plan.measured.contains(route.service) {
+        outcomes = [:]
+        for route in plan.routes {
             for backend in route.stableBackends + route.canaryBackends { routes[backend] = route }
         }
         var services: [String: ServiceTraffic] = [:]
@@ -62,6 +65,11 @@ struct TrafficMeter: Sendable {
                 readings[key] = reading
                 guard let route = routes[key.backend] else { continue }
                 let isHold = key.server == ProxyConfiguration.holdServer
+                if !isHold, !row.isDisabled {
+                    outcomes[route.backend, default: .init()].add(
+                        row, since: before?.row, unanswered: reading.unanswered - known)
+                }
+                guard plan.measured.contains(route.service) else { continue }
                 var counts = isHold ? .blank : row.counts(since: before?.row, unanswered: reading.unanswered - known)
                 let name = "\(key.backend)/\(key.server)"
                 let failed = statistics.failedCalls[name] ?? 0
@@ -85,6 +93,24 @@ struct TrafficMeter: Sendable {
         guard let since = exchange(&readAt, with: now) else { return nil }
         reportedHeld = held
         return DoorTraffic(period: now - since, services: services.values.sorted { $0.name < $1.name })
+    }
+}
+
+extension RouteHealth.Outcomes {
+    fileprivate mutating func add(_ row: ProxyStatistics.Row, since before: ProxyStatistics.Row?, unanswered: UInt64) {
+        func new(_ column: Substring) -> UInt64 { row.growth(of: column, since: before) }
+        // A visitor does not notice an attempt that the proxy has repeated. HAProxy counts some retries twice, so the
+        // failures are added up instead. They include streams that were cut after their answer.
+        let lost = min(unanswered, new("econ") + new("eresp") + new("cli_abrt"))
+        let refused = min(new("req_tot"), new("hrsp_5xx"))
+        good += new("req_tot") - refused
+        bad += refused
+        if new("hrsp_1xx") > 0 { hasInterimAnswer = true }
+        silent += lost
+        let left = min(lost, new("cli_abrt"))
+        abandoned += left
+        // More requests have ended than begun. The open connections would also count streams.
+        if left > 0, new("req_tot") + lost > new("stot") { hasWaited = true }
     }
 }
 

@@ -18,7 +18,7 @@ struct HangDetector: Sendable {
         case probe, wait, replace
     }
 
-    /// The least time between two calls of ``onSample(now:threads:)``.
+    /// The interval between two calls of ``onSample(now:threads:)``.
     static let intervalMilliseconds: Int64 = 2_000
     /// The stall at which a program is hung.
     static let hungMilliseconds: Int64 = 20_000

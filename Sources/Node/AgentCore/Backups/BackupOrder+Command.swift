@@ -16,6 +16,7 @@ extension BackupOrder {
         func hasCommand(_ order: BackupOrder) -> Bool {
             order.labels[BackupPolicy.Label.before.rawValue]?.isEmpty == false
         }
+        if isOfKit != earlier.isOfKit { return earlier.isOfKit }
         return !hasCommand(earlier) || earlier.isCommandWithheld && hasCommand(self) && !isCommandWithheld
     }
 }

@@ -86,14 +86,16 @@ public struct BackupSchedule: Sendable {
     }
 
     /// The plans whose volumes are backed up at the same moment as this one, sorted by volume. Volumes that are never
-    /// frozen show no moment.
+    /// frozen show no moment. The kit keeps apart from `x-backup`, whose limits it must not change.
     ///
     /// - Parameter neighbors: the volumes that its running containers mount; nil if none runs. Only due backups join
     ///   it then, because a user may be restoring one volume after the other.
     public func companions(of plan: Plan, neighbors: Set<String>?, time: Timestamp) -> [Plan] {
         entries.values.filter { entry in
             let (order, policy) = (entry.plan.order, entry.plan.policy)
-            guard order.volume != plan.order.volume, policy.freeze != .zero, plan.policy.freeze != .zero else {
+            guard order.volume != plan.order.volume, policy.freeze != .zero, plan.policy.freeze != .zero,
+                order.kit == plan.order.kit
+            else {
                 return false
             }
             let isDue = entry.dueAt.map { $0 <= time } ?? false

@@ -5,7 +5,7 @@ public enum ConditionLimits {
     public static let sampleInterval = Duration.seconds(2)
     /// How often a node that is cut off looks for a peer's answer between two samples.
     public static let cutOffInterval = Duration.milliseconds(100)
-    /// Only every so many samples write to a healthy disk, which spares flash memory.
+    /// Only every so many samples write to a healthy disk, and only if it is busy anyway.
     public static let samplesPerWrite = 4
     /// Samples for which a probe of the disk may stay unanswered. Unlike time, they stand still with a paused machine.
     public static let hungDiskSamples = 6
@@ -41,7 +41,7 @@ public enum ConditionLimits {
     static func onset(of kind: NodeCondition.Kind) -> Duration {
         switch kind {
         case .disk, .inodes: .seconds(4)
-        case .memory: .seconds(10)
+        case .memory, .moved: .seconds(10)
         default: .zero
         }
     }

@@ -13,6 +13,15 @@ public struct ContainerID: Hashable, Comparable, Sendable, CustomStringConvertib
         rest = Identifier(value: low)
     }
 
+    /// A fresh id whose short form can be a host name.
+    public init(using random: inout some RandomNumberGenerator) {
+        var id: ContainerID
+        repeat {
+            id = ContainerID(high: TaskID(using: &random).value, low: TaskID(using: &random).value)
+        } while id.description.prefix(12).allSatisfy({ $0.isNumber })
+        self = id
+    }
+
     /// Nil unless it is 64 hexadecimal digits in lower case.
     public init?(_ description: String) {
         guard description.utf8.count == 64 else { return nil }

@@ -9,28 +9,64 @@ struct PortMonitor: Sendable {
     /// Added to all waiting times, so that a task that served before swarmd restarted does not wait again.
     private let waited: Duration
     private var open: Set<UInt16>
+    /// See ``PortMismatch/local``; nil until the first scan of a task that has already waited.
+    private var local: [UInt16: String]?
+    private var onLoopbackSince: Instant?
+    var firstAnswer: FirstAnswerMonitor?
     private var firstEntryPortAt: Instant?
     private var verdict = ServingRule.Verdict.serves
     /// Whether the task has passed the rule. It keeps its clients from then on, whichever ports it closes.
     private(set) var hasPassed: Bool
+    /// Set while the task has left its clients to others, because its sidecar has closed all entry ports.
+    private var hasYielded = false
 
+    /// - Parameter owner: for a sidecar. Its new version has to keep the owner's entry ports open.
     /// - Returns: nil for a task to which the cluster leads no clients, or that is a job's and has no entry port.
-    init?(_ record: TaskRecord, now: Instant) {
+    init?(_ record: TaskRecord, owner: TaskRecord? = nil, now: Instant) {
         let (task, status) = (record.task, record.status)
         routed = Set(task.httpPorts(in: status.container).values)
-        entry = task.entryPorts(in: status.container)
-        if task.networks.isEmpty && routed.isEmpty || task.isOfJob && entry.isEmpty { return nil }
+        if let owner, let former = task.predecessorPorts, former.taskVersion != task.serviceVersion {
+            entry = owner.task.entryPorts(in: owner.status.container).intersection(former.ports)
+        } else {
+            entry = task.entryPorts(in: status.container)
+        }
+        if task.networks.isEmpty && routed.isEmpty && task.ownerTask == nil || task.isOfJob && entry.isEmpty {
+            return nil
+        }
         startedAt = now
         waited = status.isServing || status.isInMaintenance ? AgentLimits.listenTimeout : .zero
         open = Set(status.container?.listeningPorts ?? [])
         hasPassed =
             status.state == .running && !status.isUnready && !status.lacksPort
             && status.statedCause?.name != TaskCause.awaitingListener.rawValue
+        if waited == .zero { local = [:] }
+        if !hasPassed { firstAnswer = FirstAnswerMonitor(record, now: now) }
     }
 
-    mutating func onScan(_ ports: Set<UInt16>, now: Instant) {
+    mutating func onScan(_ ports: Set<UInt16>, local: [UInt16: String], now: Instant) {
         open = ports
+        self.local = local
+        onLoopbackSince = mismatch(entry.subtracting(ports)).isOnLoopback ? onLoopbackSince ?? now : nil
         if firstEntryPortAt == nil, !entry.isDisjoint(with: ports) { firstEntryPortAt = now }
+    }
+
+    /// The request for the task's first answer, if one is due.
+    mutating func dueProbe(now: Instant) -> Readiness? {
+        hasPassed || unansweredPort == nil ? nil : firstAnswer?.dueProbe(now: now)
+    }
+
+    private var unansweredPort: UInt16? {
+        firstAnswer.flatMap { !$0.isAnswered && open.contains($0.port) ? $0.port : nil }
+    }
+
+    private func mismatch(_ closed: Set<UInt16>) -> PortMismatch {
+        PortMismatch(closed: closed, routed: routed, open: open, local: local ?? [:])
+    }
+
+    /// A sidecar's server ends without the task that has its ports, so that task has to pass the rule again.
+    mutating func followSidecars(otherServes: Bool) {
+        hasYielded = firstEntryPortAt != nil && entry.isDisjoint(with: open) && (hasYielded || otherServes)
+        if hasYielded { hasPassed = false }
     }
 
     /// The delay of the next scan. It grows with the task's age, since most programs open their ports at the start.
@@ -57,14 +93,22 @@ struct PortMonitor: Sendable {
             let isChecked = status.container.map { $0.health != .none || $0.isReady != nil } ?? false
             let rule = ServingRule(
                 routed: routed, entry: entry, predecessor: record.task.predecessorPorts, isChecked: isChecked,
-                version: record.task.serviceVersion)
+                version: record.task.serviceVersion, isOnLoopback: onLoopbackSince != nil)
             let age = (now - startedAt) + waited
             verdict = rule.verdict(
                 open: open, age: age, openFor: (now - (firstEntryPortAt ?? now)) + waited, otherServes: otherServes)
+            if verdict == .serves, let port = unansweredPort {
+                let hasPredecessor = record.task.predecessorPorts != nil
+                verdict = ServingRule.Verdict(takesClients: false, awaited: [port], failsUpdate: hasPredecessor)
+            }
+            if hasYielded, entry.isDisjoint(with: open) { verdict = .init(takesClients: false, awaited: entry) }
             if status.isServing {
                 hasPassed = verdict == .serves
-                if !hasPassed { restrict(&status, after: record.status, age: age) }
+                if !hasPassed { restrict(&status, after: record.status, age: age, now: now) }
             }
+        }
+        if status.statedCause == nil, status.isServing || now - startedAt >= AgentLimits.listenTimeout {
+            noteUnusedPorts(in: &status)
         }
         // Managers use only the ports of serving tasks, and each change costs them a write.
         if status.isServing {
@@ -74,7 +118,15 @@ struct PortMonitor: Sendable {
         return status
     }
 
-    private func restrict(_ status: inout TaskStatus, after former: TaskStatus, age: Duration) {
+    /// Names closed routes, and published ports if all are closed, of a program that listens elsewhere.
+    private func noteUnusedPorts(in status: inout TaskStatus) {
+        let found = mismatch(entry.isDisjoint(with: open) ? entry : routed.subtracting(open))
+        if found.closed.isEmpty || found.listensNowhere { return }
+        status.message = found.text
+        status.cause = .portUnused
+    }
+
+    private func restrict(_ status: inout TaskStatus, after former: TaskStatus, age: Duration, now: Instant) {
         if !verdict.takesClients {
             status.isServing = false
             if status.container?.isReady != nil {
@@ -90,13 +142,29 @@ struct PortMonitor: Sendable {
             status.timestamp = former.timestamp
             return
         }
-        let list = verdict.awaited.sorted().map(\.description).joined(separator: ", ")
-        status.message = "waiting until it listens at port \(list)"
         let cause: TaskCause = verdict.failsUpdate ? .portClosed : .awaitingListener
-        let isNowhere = verdict.isMaintenance || verdict.failsUpdate && open.isEmpty
-        status.statedCause = Cause(cause, subject: isNowhere ? TaskCause.nowhere : "")
-        if status.state == .running && !status.isServing || age >= AgentLimits.listenTimeout {
-            status.error = "clients cannot reach port \(list): the program has to listen there, at 0.0.0.0"
+        let (found, isOverdue) = (mismatch(verdict.awaited), age >= AgentLimits.listenTimeout)
+        let list = PortMismatch.list(verdict.awaited)
+        if verdict.awaited.isSubset(of: open) {
+            let fault = isOverdue ? firstAnswer?.fault : nil
+            status.message = "waiting until it answers at port \(list)"
+            status.statedCause = Cause(cause, subject: fault == nil ? "" : ListenerFault.badAnswer.rawValue)
+            if isOverdue { status.setError("not ready", quoting: ": \(fault ?? "port \(list) has not answered yet")") }
+            return
         }
+        status.message = "waiting until it listens at port \(list)"
+        status.statedCause = Cause(cause, subject: subject(of: found, isOverdue: isOverdue, now: now))
+        if status.state == .running && !status.isServing || isOverdue { status.error = found.text }
+    }
+
+    private func subject(of found: PortMismatch, isOverdue: Bool, now: Instant) -> String {
+        if found.isOnLoopback {
+            return now - (onLoopbackSince ?? now) >= AgentLimits.loopbackTimeout ? ListenerFault.loopback.rawValue : ""
+        }
+        if verdict.isMaintenance { return TaskCause.nowhere }
+        if isOverdue, !found.listensNowhere {
+            return (open.isEmpty ? ListenerFault.otherLocalPort : .otherPort).rawValue
+        }
+        return verdict.failsUpdate && open.isEmpty && local != nil ? TaskCause.nowhere : ""
     }
 }

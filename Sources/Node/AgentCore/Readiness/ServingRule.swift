@@ -25,6 +25,8 @@ struct ServingRule: Sendable {
     var isChecked: Bool
     /// The task's version. The leader accepts that it listens nowhere by making it its own predecessor, without ports.
     var version: UInt64
+    /// Whether one of ``entry`` is open only at an address that clients do not reach. No repair by hand does that.
+    var isOnLoopback: Bool
 
     /// - Parameters:
     ///   - open: the ports at which the task listens, at an address that clients reach.
@@ -41,7 +43,8 @@ struct ServingRule: Sendable {
         if closed.isEmpty { return .serves }
         if !isYoung, open.isEmpty, former.isEmpty, predecessor?.taskVersion == version {
             // The front door goes on holding requests, since the program may only be slow.
-            return Verdict(takesClients: routed.isEmpty, awaited: closed, isMaintenance: true)
+            return Verdict(
+                takesClients: routed.isEmpty, awaited: closed, failsUpdate: isOnLoopback, isMaintenance: !isOnLoopback)
         }
 
         let lost = lostPorts(among: closed, former)

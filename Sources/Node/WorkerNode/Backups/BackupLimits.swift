@@ -23,5 +23,17 @@ enum BackupLimits {
     static let interruptionInterval = Duration.milliseconds(20)
     /// Progress messages that wait for a slow caller; older ones are dropped.
     static let progressMessages = 16
+    /// How long a user's backup for the kit waits for the kit's orders, which name its companions.
+    static let orderTimeout = Duration.seconds(2)
+    /// How long the kit's schedule pauses after such a backup, because the request for the next volume follows.
+    static let requestGap = Duration.seconds(3)
+    /// No further volume is measured after this time.
+    static let estimateTimeout = Duration.seconds(30)
+    /// The assumptions of a forecast: files that have changed within the interval change again during a backup, and a
+    /// backup without a copy also waits for restic to open the repository.
+    static let busyInterval = Duration.seconds(600)
+    static let readBytesPerMillisecond: UInt64 = 200_000
+    static let leastPause = Duration.milliseconds(50)
+    static let resticPause = Duration.seconds(2)
     static let recordBytes = 64 << 10
 }

@@ -60,7 +60,16 @@ struct BackupRun: Sendable {
                 (source.pass.tags.isScheduled, source.pass.tags.node) = (isScheduled, node)
                 source.pass.tags.moment = moment
                 source.pass.tags.companions = ([order] + companions).map(\.volume).filter { $0 != member.volume }
-                sources.append(await measured(source))
+                source = await measured(source)
+                if member.isOfFolder, source.hadFiles, try File.names(in: source.files).isEmpty,
+                    await !isInUse([source])
+                {
+                    throw Failure(
+                        .failedPrecondition,
+                        "\(source.name) has become empty: mount its disk, or put any file there if it is meant to be empty"
+                    )
+                }
+                sources.append(source)
             } catch  where member != order { outcome.faults[member.volume] = QuotingText(of: error) }
         }
         let saved = try await save(&sources, faults: &outcome.faults)
@@ -69,10 +78,10 @@ struct BackupRun: Sendable {
             throw Failure(.conflict, "the volume \(replaced.name) was removed or replaced during its backup")
         }
         for source in sources {
-            var record = BackupRecord.read(of: source.name, in: folders)
+            var record = BackupRecord.read(of: source.name, isOfKit: order.isOfKit, in: folders)
             record.saved = saved.time.nanoseconds
-            if isScheduled { (record.scheduled, record.repository) = (began.nanoseconds, source.order.repository.name) }
-            try record.write(of: source.name, in: folders)
+            if isScheduled { (record.scheduled, record.repository) = (began.nanoseconds, source.order.destination) }
+            try record.write(of: source.name, isOfKit: order.isOfKit, in: folders)
         }
         (outcome.result.snapshot, outcome.result.isLive) = (saved.ids[0], saved.isLive)
         outcome.result.companions = sources.dropFirst().map(\.name)
@@ -150,7 +159,8 @@ struct BackupRun: Sendable {
     /// - Returns: nil if a container uses the volumes, or has mounted them while they were read.
     private func saveUnused(_ sources: [BackupSource]) async throws -> Saved? {
         let (start, time) = (Clock.now, Clock.wallTime)
-        if await isInUse(sources) { return nil }
+        // No mount of a folder interrupts the read.
+        if await isInUse(sources) || sources.contains(where: \.order.isOfFolder) { return nil }
         @Sendable func wasUsed() -> Bool {
             sources.contains { tasks.volumes.identities.wasMounted($0.name, since: start) }
         }
@@ -174,9 +184,9 @@ struct BackupRun: Sendable {
     private func canCopy(_ sources: [BackupSource]) async throws -> Bool {
         try await OwnThread.run("backup") { [folders] in
             let usable = try DiskRoom(at: folders.path).usableBytes
-            if usable > 0, TreeSnapshot.canClone(in: folders.path) { return true }
+            if usable > 0, folders.canClone(sources.map(\.files)) { return true }
             let sizes = try sources.map { try TreeSurvey(of: [$0.files]).bytes }
-            return sizes.allSatisfy { $0 <= BackupLimits.copiedBytes } && sizes.reduce(0, +) * 2 < usable
+            return try folders.hasRoom(forCopies: sizes)
         }
     }
 
@@ -187,7 +197,8 @@ struct BackupRun: Sendable {
             var (sources, copies) = (originals, [TreeSnapshot]())
             report(BackupProgress("copying the files"))
             for index in sources.indices {
-                sources[index].pass.folder = "\(staging)/\(sources[index].name)"
+                let name = sources[index].order.isOfFolder ? ".\(index)" : sources[index].name
+                (sources[index].pass.folder, sources[index].pass.mounted) = ("\(staging)/\(name)", nil)
                 try File.createFolders(sources[index].pass.folder, mode: 0o700)
                 copies.append(try TreeSnapshot(of: originals[index].files, at: sources[index].files))
                 try await refresh(copies[index])
@@ -238,10 +249,13 @@ struct BackupRun: Sendable {
 
     private struct FreezeExcess: Error {
         var limit: Duration
+        var isOfKit: Bool
 
         var warning: String {
             "the backup is live, as the changed files could not be read within a freeze of "
-                + "\(VolumeFreezer.text(of: limit)): set `before` to a command that writes a dump, a longer `freeze`, "
+                + "\(VolumeFreezer.text(of: limit)): "
+                + (isOfKit ? "keep the data in a named volume with x-backup, and there " : "")
+                + "set `before` to a command that writes a dump, a longer `freeze`, "
                 + "or `freeze: false`"
         }
     }
@@ -254,7 +268,7 @@ struct BackupRun: Sendable {
         do {
             return try await tasks.freezer.frozen(sources.map(\.name), limit: limit, body)
         } catch let failure as Failure where failure.code == .deadlineExceeded {
-            throw FreezeExcess(limit: limit)
+            throw FreezeExcess(limit: limit, isOfKit: order.isOfKit)
         }
     }
 

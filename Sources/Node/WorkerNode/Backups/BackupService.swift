@@ -18,6 +18,10 @@ struct BackupService: RegistrableRPCService {
                 }
             }
         }
+        router.answer(NodeCalls.estimateBackups) { asked, _ in
+            if asked.elements.isEmpty { return ListMessage(await backups.reportWritten()) }
+            return ListMessage(await backups.tasks.estimates(of: asked.elements.map(\.name)))
+        }
         router.stream(NodeCalls.restoreVolume) { order, response, _ in
             try await relay(to: response) { try await backups.restore(order, report: $0) }
         }

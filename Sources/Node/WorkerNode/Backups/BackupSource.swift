@@ -11,37 +11,59 @@ struct BackupSource: Sendable {
     let policy: BackupPolicy
     let restic: Restic
     var pass: Restic.Pass
+    /// Whether this node's last backup of the name has any bytes.
+    let hadFiles: Bool
     /// While the directory is open, no other one can get its inode number.
     private let data: SharedDescriptor
 
     var name: String { order.volume }
     /// The directory that restic reads.
-    var files: String { "\(pass.folder)/\(Restic.dataFolder)" }
+    var files: String { pass.mounted?.folderPath ?? "\(pass.folder)/\(Restic.dataFolder)" }
 
     init(_ order: BackupOrder, restic: Restic, volumes: NodeVolumes, hostname: String) async throws {
         let (name, folders) = (order.volume, volumes.folders)
         guard let policy = try BackupPolicy(labels: order.labels) else {
             throw Failure(.invalidArgument, "the order to back up \(name) names no repository")
         }
-        guard let volume = try folders.find(name) else { throw Failure(.notFound, "\(hostname) has no volume \(name)") }
-        guard volume.definition.isFolder else {
-            throw Failure(
-                .failedPrecondition, "the volume \(name) is mounted from elsewhere: back it up where it is stored")
+        var tags: SnapshotTags
+        if order.isOfFolder {
+            if (order.repository.name + "/").hasPrefix(name + "/") {
+                throw Failure(.failedPrecondition, "\(name) contains the repository: give its mount `x-backup: false`")
+            }
+            data = try await OwnThread.run("backup") { try BackupFolder.open(name, isConfined: order.isConfined) }
+            tags = SnapshotTags(
+                volume: name, labels: order.isConfined ? [BackupFolder.confinedLabel: ""] : [:], created: .zero)
+        } else {
+            guard let volume = try folders.find(name) else {
+                throw Failure(.notFound, "\(hostname) has no volume \(name)")
+            }
+            guard volume.definition.isFolder else {
+                throw Failure(
+                    .failedPrecondition, "the volume \(name) is mounted from elsewhere: back it up where it is stored")
+            }
+            try volumes.checkUsable(name)
+            try volumes.checkData(of: name)
+            data = SharedDescriptor(try File.open(folders.data(name), O_RDONLY | O_DIRECTORY))
+            tags = SnapshotTags(volume: name, labels: volume.definition.labels, created: volume.backupIdentity)
+            tags.identity = volumes.data(of: name)?.identity
         }
-        try volumes.checkUsable(name)
-        try volumes.checkData(of: name)
-        data = SharedDescriptor(try File.open(folders.data(name), O_RDONLY | O_DIRECTORY))
-        var tags = SnapshotTags(volume: name, labels: volume.definition.labels, created: volume.backupIdentity)
-        tags.identity = volumes.data(of: name)?.identity
+        tags.isOfKit = order.isOfKit
+        if !order.incarnation.isEmpty { tags.incarnation = order.incarnation }
         let earlier = try await restic.snapshots(of: name)
         tags.sequence = (earlier.compactMap(\.tags.sequence).max() ?? 0) &+ 1
         let parent = earlier.last(of: hostname, until: Clock.wallTime)
+        hadFiles = parent?.tags.bytes ?? 0 > 0
         pass = Restic.Pass(folder: "\(folders.path)/\(name)", host: hostname, tags: tags, parent: parent?.id)
+        if order.isOfFolder {
+            (pass.folder, pass.mounted) = ("\(folders.path)/.kit", data)
+            try File.createFolders("\(pass.folder)/\(Restic.dataFolder)", mode: 0o700)
+        }
         (self.order, self.policy, self.restic) = (order, policy, restic)
     }
 
     func isReplaced(in folders: VolumeFolders) throws -> Bool {
-        (try? FileIdentity(try File.open(folders.data(name), File.pathOnly))) != (try FileIdentity(data.descriptor))
+        (try? FileIdentity(try File.open(order.isOfFolder ? name : folders.data(name), File.pathOnly)))
+            != (try FileIdentity(data.descriptor))
     }
 
     /// The snapshots that this run has made.

@@ -1,4 +1,6 @@
+import ClusterMessages
 import Primitives
+import Restic
 
 /// Keeps a restore from filling the disk. A backup's size includes the holes of sparse files, so one that is larger than
 /// the free space may still fit.
@@ -16,6 +18,18 @@ struct RestoreRoom: Sendable {
             .resourceExhausted,
             "the backup needs \(bytes >> 20) MiB, but \(hostname) has \(usable >> 20) MiB free for volumes: \(Self.advice)"
         )
+    }
+
+    func download(
+        _ order: RestoreOrder, with restic: Restic, into staging: String,
+        report: @escaping @Sendable (BackupProgress) -> Void
+    ) async throws {
+        try await watching {
+            try await restic.restore(order.snapshot, into: staging) {
+                let done = min($0.doneBytes, order.bytes)
+                report(BackupProgress("restoring", doneBytes: done, totalBytes: order.bytes))
+            }
+        }
     }
 
     /// Cancels a download that may not fit once it has used up the space.

@@ -11,7 +11,7 @@ import Synchronization
 
 /// Backs up this node's volumes, one at a time, and restores them.
 public final class VolumeBackups: Sendable {
-    private let tasks: ContainerTasks
+    let tasks: ContainerTasks
     private let worker: Worker
     private let transfers: VolumeTransfers
     private let hostname: String
@@ -25,6 +25,15 @@ public final class VolumeBackups: Sendable {
         var orders: [BackupOrder] = []
         /// The volumes that may have a status to report.
         var known: Set<String> = []
+        var hasOrders = false
+        /// The orders whose repository is on the disk of their data.
+        var local: Set<BackupOrder> = []
+        var isSearching = false
+        /// The users' backups for the kit: how many run, when the last one ended, and the warnings of those that the
+        /// schedule has yet to learn of, by volume.
+        var requests = 0
+        var requestEnd: Instant?
+        var requested: [String: String] = [:]
         var wakeUp: AsyncStream<Void>.Continuation?
     }
 
@@ -50,6 +59,7 @@ public final class VolumeBackups: Sendable {
         update {
             $0.orders = orders.sorted { ($0.volume, $0.service) < ($1.volume, $1.service) }
             $0.known.formUnion(orders.map(\.volume))
+            $0.hasOrders = true
         }
     }
 
@@ -75,10 +85,17 @@ public final class VolumeBackups: Sendable {
         var alarm = Alarm()
         defer { alarm.cancel() }
         for await _ in wakeUps where !Task.isCancelled {
-            let orders = state.withLock { $0.orders }
+            let (orders, hasOrders) = state.withLock { ($0.orders, $0.hasOrders) }
             let plans = plans(for: orders)
             schedule.follow(plans, time: Clock.wallTime)
-            reportStatuses(schedule, ordered: Set(orders.map(\.volume)))
+            for plan in plans {
+                if let warning = state.withLock({ $0.requested.removeValue(forKey: plan.order.volume) }) {
+                    schedule.onSuccess(.backUp(plan), warning: warning)
+                }
+            }
+            reportStatuses(schedule, ordered: Set(orders.filter { !$0.isOfKit }.map(\.volume)))
+            findLocalRepositories()
+            if hasOrders { await worker.setBackups(report(schedule, plans.map(\.order))) }
             let doubts = await doubts(about: plans)
             let next = schedule.next(time: Clock.wallTime, now: Clock.now, doubts: doubts)
             if let next, next.delay == .zero {
@@ -97,17 +114,24 @@ public final class VolumeBackups: Sendable {
         var plans: [String: BackupSchedule.Plan] = [:]
         for order in orders where plans[order.volume].map({ order.replaces($0.order) }) ?? true {
             guard let policy = try? BackupPolicy(labels: order.labels),
-                (try? volumes.folders.find(order.volume)) != nil,
-                (try? volumes.checkUsable(order.volume)) != nil
+                hasData(for: order)
             else { continue }
-            let record = BackupRecord.read(of: order.volume, in: volumes.folders)
-            let last = record.repository == order.repository.name ? record.scheduled : nil
+            let record = BackupRecord.read(of: order.volume, isOfKit: order.isOfKit, in: volumes.folders)
+            let last = record.repository == order.destination ? record.scheduled : nil
             // Without the zone's file, a backup at another hour is better than none.
             plans[order.volume] = BackupSchedule.Plan(
                 order: order, policy: policy, zone: SystemTimeZones.rules(of: policy.timeZone) ?? .utc,
                 lastRun: last.map(Timestamp.init(nanoseconds:)))
         }
         return Array(plans.values)
+    }
+
+    /// A folder that a service lacks is a fault of its backup. That of a removed service may be deleted.
+    private func hasData(for order: BackupOrder) -> Bool {
+        if order.isOfFolder {
+            return order.service.value != 0 || (try? BackupFolder.open(order.volume, isConfined: true)) != nil
+        }
+        return (try? volumes.folders.find(order.volume)) != nil && (try? volumes.checkUsable(order.volume)) != nil
     }
 
     /// Asks the worker, because after a reconnection the orders here are outdated for a moment.
@@ -117,6 +141,10 @@ public final class VolumeBackups: Sendable {
         for order in plans.map(\.order) where !confirmed.contains(.backup(order)) {
             doubts[order.volume] = await tasks.freezer.runningContainers(of: [order.volume]).isEmpty ? .unused : .inUse
         }
+        let isRequested = state.withLock {
+            $0.requests > 0 || $0.requestEnd.map { Clock.now < $0 + BackupLimits.requestGap } == true
+        }
+        for plan in plans where isRequested && plan.order.isOfKit { doubts[plan.order.volume] = .unused }
         // An ended task's order outlasts a takeover, and the node has yet to set the volume aside.
         for case .transfer(let order) in confirmed
         where order.transfer.source == transfers.node && order.transfer.phase.isHandedOver {
@@ -135,16 +163,58 @@ public final class VolumeBackups: Sendable {
         let reported = volumes.catalog.list
         for name in names.sorted() {
             let saved = BackupRecord.read(of: name, in: volumes.folders).saved.map(Timestamp.init(nanoseconds:))
-            let status = schedule.status(of: name, savedAt: saved)
+            let status =
+                ordered.contains(name)
+                ? schedule.status(of: name, savedAt: saved) : saved.map { BackupStatus(savedAt: $0) }
             if let volume = reported.named(name), volume.backup != status { volumes.setBackupStatus(status, of: name) }
         }
     }
 
-    /// The volumes that the running containers of this one mount too; nil if none runs.
+    private func report(_ schedule: BackupSchedule, _ orders: [BackupOrder]) -> NodeBackups {
+        var report = NodeBackups()
+        let ofKit = Dictionary(orders.filter(\.isOfKit).map { ($0.volume, $0.destination) }) { first, _ in first }
+        for name in Set(ofKit.keys).union(state.withLock { Array($0.requested.keys) }).sorted() {
+            let record = BackupRecord.read(of: name, isOfKit: true, in: volumes.folders)
+            let saved = ofKit[name] == nil || ofKit[name] == record.repository ? record.saved : nil
+            if let status = schedule.status(of: name, savedAt: saved.map(Timestamp.init(nanoseconds:))) {
+                report.kit.append(NodeBackups.Entry(name: name, status: status))
+            }
+        }
+        report.localRepositories = Set(state.withLock { $0.local }.intersection(orders).map(\.repository.name)).sorted()
+        return report
+    }
+
+    /// Finds the orders whose repository is on the data's disk. Nothing waits for it, because a share may hang.
+    private func findLocalRepositories() {
+        let orders = state.withLock { state -> [BackupOrder] in
+            let orders = state.orders.filter { $0.repository.name.trimmingPrefix("local:").hasPrefix("/") }
+            return orders.isEmpty || exchange(&state.isSearching, with: true) ? [] : orders
+        }
+        if orders.isEmpty { return }
+        Task { [self] in
+            let local = try? await OwnThread.run("repository") { [self] in
+                Set(
+                    orders.filter {
+                        BackupFolder.sharesFileSystem(
+                            String($0.repository.name.trimmingPrefix("local:")),
+                            $0.isOfFolder ? $0.volume : volumes.folders.data($0.volume))
+                    })
+            }
+            state.withLock { state in
+                state.isSearching = false
+                if let local, exchange(&state.local, with: local) != local { state.wakeUp?.yield() }
+            }
+        }
+    }
+
+    /// The volumes and folders that the running containers of this one mount too; nil if none runs.
     private func neighbors(of name: String) async -> Set<String>? {
         let users = await tasks.freezer.runningContainers(of: [name]).map(\.user)
         if users.isEmpty { return nil }
-        return Set(users.flatMap { volumes.claims[$0.id]?.claims ?? [] }.map(\.volume))
+        let folders = state.withLock { $0.orders }.filter {
+            $0.isOfFolder && tasks.writers(of: $0.volume).contains(where: users.contains)
+        }
+        return Set(users.flatMap { volumes.claims[$0.id]?.claims ?? [] }.map(\.volume)).union(folders.map(\.volume))
     }
 
     private func execute(
@@ -166,16 +236,27 @@ public final class VolumeBackups: Sendable {
                 }
             case .prune(let plan):
                 try await turns.take("") { [self] in
+                    if plan.order.isOfFolder {
+                        return try await restic(plan.order.repository).keep(
+                            plan.policy.keep, of: plan.order.volume, host: hostname, created: .zero,
+                            node: transfers.node, isOfKit: true)
+                    }
                     guard let volume = try volumes.folders.find(plan.order.volume) else { return }
                     try await restic(plan.order.repository).keep(
                         plan.policy.keep, of: volume.name, host: hostname, created: volume.backupIdentity,
-                        identity: volumes.data(of: volume.name)?.identity)
+                        identity: volumes.data(of: volume.name)?.identity, isOfKit: plan.order.isOfKit)
                 }
                 schedule.onSuccess(job)
             }
         } catch {
             if Task.isCancelled { return }
-            schedule.onFailure(job, QuotingText(of: error), now: Clock.now)
+            // All nodes share the kit's repository and hour, so they meet each other's locks. A lasting one shows as overdue.
+            let isOfKit =
+                switch job {
+                case .backUp(let plan), .prune(let plan): plan.order.isOfKit
+                }
+            let isUsual = isOfKit && (error as? Failure)?.code == .conflict
+            schedule.onFailure(job, isUsual ? QuotingText("") : QuotingText(of: error), now: Clock.now)
             switch job {
             case .backUp(let plan): log.warning("the backup of \(plan.order.volume) failed and is retried: \(error)")
             case .prune(let plan): log.warning("old backups of \(plan.order.volume) are removed later: \(error)")
@@ -185,6 +266,13 @@ public final class VolumeBackups: Sendable {
 
     // MARK: Backups and restores
 
+    /// Reports first writes to the managers at once, and returns the written volumes without measuring them.
+    func reportWritten() async -> [BackupEstimate] {
+        let written = volumes.settled.filter { volumes.described($0, isExact: true)?.data?.isWritten == true }
+        await worker.heartbeat()
+        return written.map { BackupEstimate(name: $0.name) }
+    }
+
     private func restic(_ repository: BackupRepository) throws(Failure) -> Restic {
         try Restic(repository, node: transfers.node, stateFolder: stateFolder, runFolder: runFolder)
     }
@@ -193,14 +281,24 @@ public final class VolumeBackups: Sendable {
     func backUp(_ order: BackupOrder, report: @escaping @Sendable (BackupProgress) -> Void) async throws
         -> BackupProgress
     {
+        if order.isOfKit { state.withLock { $0.requests += 1 } }
+        defer { if order.isOfKit { update { ($0.requests, $0.requestEnd) = ($0.requests - 1, Clock.now) } } }
+        let deadline = Clock.now + BackupLimits.orderTimeout
+        while order.isOfKit, Clock.now < deadline, !state.withLock({ $0.orders.contains { $0.kit == order.kit } }) {
+            try await Task.sleep(for: BackupLimits.interruptionInterval)
+        }
         let neighbors = await neighbors(of: order.volume) ?? []
         let group = plans(for: state.withLock { $0.orders }).filter {
             neighbors.contains($0.order.volume) && $0.policy.freeze != .zero
-                && $0.order.repository.name == order.repository.name
+                && $0.order.destination == order.destination
         }.map(\.order).sorted { $0.volume < $1.volume }
         let others = group.filter { $0.volume != order.volume }
         let companions = others.count < group.count ? others : []
-        return try await backUp(order, with: companions, isScheduled: false, report: report).result
+        let result = try await backUp(order, with: companions, isScheduled: order.isOfKit, report: report).result
+        for name in [order.volume] + result.companions where order.isOfKit {
+            state.withLock { $0.requested[name] = result.warning }
+        }
+        return result
     }
 
     private func backUp(
@@ -225,6 +323,7 @@ public final class VolumeBackups: Sendable {
         -> BackupProgress
     {
         let name = order.volume
+        if name.hasPrefix("/") { return try await restoreFolder(order, report: report) }
         try VolumeName.check(name)
         let existing = try volumes.folders.find(name)
         if let existing, !order.replacesCopy || volumes.catalog.copy(of: name) == nil { try checkReplaceable(existing) }
@@ -241,12 +340,7 @@ public final class VolumeBackups: Sendable {
         var result = BackupProgress()
         result.snapshot = order.snapshot
         result.keptAs = try await removing(staging) {
-            try await room.watching {
-                try await restic.restore(order.snapshot, into: staging) {
-                    let done = min($0.doneBytes, order.bytes)
-                    report(BackupProgress("restoring", doneBytes: done, totalBytes: order.bytes))
-                }
-            }
+            try await room.download(order, with: restic, into: staging, report: report)
             try checkDownload(staging, order)
             try Task.checkCancellation()
             if order.replacesCopy, let copy = volumes.catalog.copy(of: name) {
@@ -256,13 +350,51 @@ public final class VolumeBackups: Sendable {
             var random = SystemRandomNumberGenerator()
             let identity = snapshot.tags.origin?.after(HandoverID(using: &random))
             let labels = existing?.definition.labels ?? order.labels
-            return try await volumes.install(staging, as: name, labels: labels, identity: identity)
+            return try await volumes.install(
+                staging, as: name, labels: labels, identity: identity, usedBy: order.usedBy)
                 ?? ""
         }
         if !result.keptAs.isEmpty { result.warning = volumes.diskWarning(of: name, keptAs: result.keptAs) ?? "" }
         await transfers.restartSending(of: name)
         log.info("the volume \(name) is restored from \(order.snapshot) in \(order.repository.name)")
         update { $0.known.insert(name) }
+        return result
+    }
+
+    private func restoreFolder(_ order: RestoreOrder, report: @escaping @Sendable (BackupProgress) -> Void) async throws
+        -> BackupProgress
+    {
+        @Sendable func checkUnused() async throws {
+            // A recovery names a user if another node may have the same folder on a shared disk.
+            if !order.usedBy.isEmpty, File.exists(order.volume), try !File.names(in: order.volume).isEmpty {
+                throw Failure(
+                    .conflict, "\(order.volume) has files, which another node may share: unless it does, move them away"
+                )
+            }
+            guard let user = await tasks.freezer.runningContainers(of: [order.volume]).first?.user else { return }
+            throw Failure(
+                .conflict,
+                "the folder \(order.volume) on \(hostname) is in use by \(user.name): stop its service, or restore to another path with --as"
+            )
+        }
+        if try await tasks.paths.answer(PathInquiry(paths: [order.volume])).states.contains(where: \.isUnmounted) {
+            throw Failure(.failedPrecondition, "the disk of \(order.volume) is not mounted on \(hostname): mount it")
+        }
+        let (folder, restic) = (try FolderRestore(order.volume, labels: order.labels), try restic(order.repository))
+        let room = RestoreRoom(bytes: order.bytes, hostname: hostname) { try folder.usableBytes() }
+        try room.check(restoresHoles: try await restic.restoresHoles())
+        var result = BackupProgress()
+        result.snapshot = order.snapshot
+        result.keptAs = try await turns.take(order.volume) {
+            try await checkUnused()
+            let staging = try await OwnThread.run("restore") { try folder.makeStaging() }
+            return try await removing(staging) {
+                try await room.download(order, with: restic, into: staging, report: report)
+                try await checkUnused()
+                return try await OwnThread.run("restore") { try folder.install(staging) } ?? ""
+            }
+        }
+        log.info("the folder \(order.volume) is restored from \(order.snapshot) in \(order.repository.name)")
         return result
     }
 

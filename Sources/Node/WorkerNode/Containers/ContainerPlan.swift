@@ -11,7 +11,7 @@ public struct ContainerPlan: Sendable {
     let task: ClusterTask
     private let image: ImageConfig
     let containerID: String
-    private let layers: [String]
+    let layers: [String]
     private let mountedImages: [String: [String]]
     private let node: NodeNames?
     private let sockets: APISockets
@@ -51,8 +51,9 @@ public struct ContainerPlan: Sendable {
         let wishes = (spec.mounts + imageVolumes).compactMap { VolumeRequest($0, of: task) }
         try await volumes.claim(wishes, for: user)
         volumes.note(task, declared: image.volumes)
-        return try configuration(
-            volumes, try await volumes.mount(for: user.id, filling: layers, isConfined: task.spec.isConfined))
+        let folders = try await volumes.mount(for: user.id, filling: layers, isConfined: task.spec.isConfined)
+        try await volumes.countAsWritten(at: task.protectedTargets, of: user.id)
+        return try configuration(volumes, folders)
     }
 
     func checkCommand() throws {
@@ -73,13 +74,14 @@ public struct ContainerPlan: Sendable {
         result.environment = environment
         result.terminal = spec.terminal
         result.keepsInputOpen = spec.openStdin
+        result.endsInputWithClient = task.isOfCommand
         result.workingDirectory = first(spec.workingDirectory, image.workingDirectory, "/")
         result.user = spec.user.isEmpty ? image.user : spec.user
         result.additionalGroups = spec.groups
         result.hostname =
             spec.host.sharesHostname
             ? ContainerConfiguration.hostnameOfNode
-            : first(expanded(spec.hostname), String(containerID.prefix(12)))
+            : first(expanded(spec.hostname), OwnHostLines.hostname(ofContainer: containerID))
         result.domainName = domainName
         result.mounts = try (spec.mounts + imageVolumes).map { try launchMount($0, volumes, folders) }
         result.files = try files()

@@ -33,7 +33,7 @@ extension NodeVolumes {
 
     /// Records which of a task's named volumes are mounted at its image's `VOLUME` paths.
     func note(_ task: ClusterTask, declared: [String]) {
-        guard task.serviceID.value != 0 else { return }
+        guard task.serviceID.value != 0, !task.isOfCommand else { return }
         let places = Set(declared.map(\.pathNames))
         let mounts = task.spec.container.mounts.filter { $0.folderName != nil }
         let own = mounts.filter { !$0.readOnly && places.contains($0.target.pathNames) }
@@ -90,5 +90,8 @@ extension VolumeSlot {
 }
 
 extension VolumeUser {
-    init(_ task: ClusterTask) { self.init(.task, id: ContainerTasks.containerID(of: task.id), name: task.name) }
+    init(_ task: ClusterTask) {
+        self.init(.task, id: ContainerTasks.containerID(of: task.id), name: task.name)
+        if task.isOfCommand { isGuest = true }
+    }
 }

@@ -1,5 +1,6 @@
 public import ClusterModel
 public import ContainerRuntime
+import LinuxSystem
 
 /// The order in which the kernel kills containers when a node's memory runs out, as their `oom_score_adj`.
 ///
@@ -66,6 +67,6 @@ public enum OutOfMemoryPolicy: Hashable, Sendable {
                 // A process that was forked meanwhile has the old score, so repeat until none is found.
                 if await container.changeOutOfMemoryScores(from: old, to: wanted) { isSettled = false }
             }
-        } while (try? await Task.sleep(for: .seconds(Self.intervalSeconds))) != nil
+        } while (try? await PollTimer.wait(.seconds(Self.intervalSeconds))) != nil
     }
 }

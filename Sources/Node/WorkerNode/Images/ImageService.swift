@@ -1,4 +1,5 @@
 import ClusterMessages
+import ClusterModel
 import ClusterWire
 public import GRPCCore
 import ImageStore
@@ -11,7 +12,9 @@ struct ImageService: RegistrableRPCService {
     func registerMethods<Transport: ServerTransport>(with router: inout RPCRouter<Transport>) {
         router.stream(NodeCalls.readBlob) { request, response, _ in try await read(request, response) }
         router.answer(NodeCalls.resolveImage) { name, caller in
-            ValueMessage(try await tasks.manifest(ofImage: name.value, for: try caller.member()))
+            ValueMessage(
+                try await tasks.manifest(
+                    ofImage: name.value, for: try caller.member(), isManager: caller.peer?.role == .manager))
         }
     }
 

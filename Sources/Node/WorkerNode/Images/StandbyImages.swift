@@ -117,12 +117,16 @@ actor StandbyImages {
 
 extension ContainerTasks {
     /// The digest of an image's manifest. It gives access to the image, so only a node that holds a copy of the volumes
-    /// of a task with this image learns it.
-    func manifest(ofImage name: String, for caller: NodeID) async throws -> String {
+    /// of a task with this image learns it. A manager learns that of an image which no registry has, for the recovery
+    /// kit, and else gets an empty text.
+    func manifest(ofImage name: String, for caller: NodeID, isManager: Bool) async throws -> String {
         let transfers = volumes.transfers.withLock { $0.map { $0.0 } }
         let slots = transfers.filter { $0.target == caller && $0.phase.isSending }.flatMap(\.slots)
         let isAllowed = (records.unended + records.lastEnded).contains {
             slots.contains(VolumeTransfer.Slot(of: $0.task)) && $0.task.spec.container.imageNames.contains(name)
+        }
+        if !isAllowed, isManager {
+            return await images.manifest(onlyHere: try ImageReference(parsing: name))?.description ?? ""
         }
         guard isAllowed else { throw Failure(.permissionDenied, "no task with the image \(name) has a copy there") }
         return try await images.inspect(name).manifest.description

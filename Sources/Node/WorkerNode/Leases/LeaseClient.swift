@@ -24,7 +24,7 @@ final class LeaseClient: Sendable {
 
     /// Runs `body` at the renewal interval until the task is cancelled.
     static func repeating(_ body: @Sendable () async -> Void) async {
-        repeat { await body() } while (try? await Task.sleep(for: LeaseLimits.renewalInterval)) != nil
+        repeat { await body() } while (try? await PollTimer.wait(LeaseLimits.renewalInterval)) != nil
     }
 
     enum Answer: Sendable {

@@ -20,12 +20,16 @@ public final class ContainerTasks: Sendable {
     let writer: RecordWriter
     private let machine: @Sendable () async throws -> NodeDescription
     public let identity: NodeNames
-    private let sockets: APISockets
+    let sockets: APISockets
+    let paths: FolderProbe
     private let logs: LogDefaults
+    let keptLogs: KeptLogs
     private let tell: @Sendable (ClusterTask, Notice) -> Void
     private let plainContainer: @Sendable (String) async -> Container?
     let log: Logger
     let containers = Mutex<[TaskID: Container]>([:])
+    /// The commands whose start waits for their client.
+    let awaitingClient = Mutex<Set<TaskID>>([])
     /// Written by ``StandbyImages``.
     let standbyImages = Mutex<[ContentDigest: ImageUser]>([:])
     /// A client and the agent may remove a container at the same time.
@@ -33,10 +37,13 @@ public final class ContainerTasks: Sendable {
     private let healthLogs = Mutex<[TaskID: Docker.Health]>([:])
     private let networks = Mutex<[NetworkID: Network]>([:])
 
-    /// The payloads of prepared tasks whose containers lack their volumes, for the second preparation.
-    private let provisional = Mutex<[TaskID: ([Secret], [Config])]>([:])
+    /// The payloads of prepared tasks that may need a second preparation, and the sources that their containers have
+    /// bound. Without sources, the container lacks its volumes and always needs one.
+    private let provisional = Mutex<[TaskID: ([Secret], [Config], [FileIdentity?]?)]>([:])
     /// The prepared containers that get their interfaces at their start, because a predecessor may use their addresses.
     private let unconnected = Mutex<[TaskID: (ContainerHost.Made, ContainerConfiguration)]>([:])
+    /// The configurations of prepared sidecars, which join their owners at their start.
+    private let unjoined = Mutex<[TaskID: ContainerConfiguration]>([:])
 
     /// A lifecycle event of a task's container.
     public enum Notice: Hashable, Sendable {
@@ -52,7 +59,8 @@ public final class ContainerTasks: Sendable {
     ///   - plainContainer: finds a running plain container by its id.
     public init(
         runtime: ContainerRuntime, images: LocalImages, volumes: NodeVolumes, recordsFolder: String,
-        network: ClusterNetwork, identity: NodeNames, sockets: APISockets, logs: LogDefaults, log: Logger,
+        network: ClusterNetwork, identity: NodeNames, sockets: APISockets, logs: LogDefaults, keptLogs: KeptLogs,
+        log: Logger,
         tell: @escaping @Sendable (ClusterTask, Notice) -> Void = { _, _ in },
         plainContainer: @escaping @Sendable (String) async -> Container? = { _ in nil },
         machine: @escaping @Sendable () async throws -> NodeDescription
@@ -65,7 +73,9 @@ public final class ContainerTasks: Sendable {
         self.network = network
         self.identity = identity
         self.sockets = sockets
+        paths = FolderProbe(sockets)
         self.logs = logs
+        self.keptLogs = keptLogs
         self.log = log
         self.tell = tell
         self.plainContainer = plainContainer
@@ -98,7 +108,7 @@ public final class ContainerTasks: Sendable {
     public var volumes: NodeVolumes { host.volumes }
     var runtime: ContainerRuntime { host.runtime }
     var freezer: VolumeFreezer {
-        VolumeFreezer(volumes: volumes, runtime: runtime) { [self] id in
+        VolumeFreezer(volumes: volumes, runtime: runtime, writers: writers(of:)) { [self] id in
             if let task = containers.withLock({ $0.values.first { $0.id == id } }) { return task }
             return await plainContainer(id)
         }
@@ -185,6 +195,8 @@ public final class ContainerTasks: Sendable {
             mountedImages: try await images.layersForMount(imageIDs: mounted), sockets: sockets, node: identity,
             secrets: secrets, configs: configs)
         try TaskFailure.checkingSpec(plan.checkCommand)
+        try await createFolders(of: own, layers: plan.layers, imageUser: image.config.user)
+        let sources = isProvisional ? nil : task.desiredState < .running ? try await boundSources(of: own) : []
         // Remove leftovers of an interrupted attempt.
         try await runtime.remove(id)
         steps.begin(.volumes(own.spec.container.mounts.compactMap { VolumeRequest($0, of: own)?.name }))
@@ -211,8 +223,9 @@ public final class ContainerTasks: Sendable {
             throw error
         }
         containers.withLock { $0[task.id] = made.container }
-        provisional.withLock { $0[task.id] = isProvisional ? (secrets, configs) : nil }
+        provisional.withLock { $0[task.id] = sources == [] ? nil : (secrets, configs, sources) }
         unconnected.withLock { $0[task.id] = awaitsAddress ? (made, configuration) : nil }
+        unjoined.withLock { $0[task.id] = task.ownerTask == nil ? nil : configuration }
         tell(task, .created)
         var status = ContainerStatus(made.container)
         status.exposedPort = exposedPort
@@ -232,14 +245,17 @@ public final class ContainerTasks: Sendable {
     }
 
     func start(_ id: TaskID) async throws -> ContainerStatus {
-        if let (secrets, configs) = provisional.withLock({ $0.removeValue(forKey: id) }) {
+        if let (secrets, configs, sources) = provisional.withLock({ $0.removeValue(forKey: id) }),
+            try await boundSources(of: asOnThisNode(find(id).record.task)) != sources
+        {
             let (container, record) = try find(id)
             await host.end(container, of: id)
             var task = record.task
             task.desiredState = .running
             _ = try await prepare(task, secrets: secrets, configs: configs, Preparation())
         }
-        let (container, record) = try find(id)
+        let (prepared, record) = try find(id)
+        var container = prepared
         do {
             try await volumes.awaitArrival(of: container.id)
             try await volumes.awaitHandover(to: container.id)
@@ -248,7 +264,11 @@ public final class ContainerTasks: Sendable {
                 try await host.connect(made)
                 await noteLoneAddress(of: made.task, configuration)
             }
+            if let configuration = unjoined.withLock({ $0.removeValue(forKey: id) }) {
+                container = try await join(record.task, configuration)
+            }
             try await network.takePorts(for: id)
+            if record.task.isOfCommand { try await awaitClient(of: record.task) }
             try await container.start()
             tell(record.task, .started(container.startedAt))
             forwardLog(of: record)
@@ -314,7 +334,8 @@ public final class ContainerTasks: Sendable {
     func stop(_ task: TaskID, signal: String, grace: Duration, isRelieved: @Sendable () async -> Bool) async throws {
         guard let container = container(of: task) else { return }
         let name = signal.isEmpty ? await imageStopSignal(of: task) : signal
-        await awaitRequests(of: task, in: container, within: grace, while: isRelieved)
+        await awaitRequests(of: records[task]?.task.ownerTask ?? task, in: container, within: grace, while: isRelieved)
+        if grace > .zero { await awaitSidecars(of: task) }
         let rest = await runStopHooks(of: task, in: container, grace: grace)
         try await container.stop(signal: Signal.number(name) ?? Signal.terminate, grace: rest)
     }
@@ -327,17 +348,19 @@ public final class ContainerTasks: Sendable {
         return (try? await images.inspect(image).config.stopSignal) ?? ""
     }
 
-    /// Removes an ended task's container with its files and log. The task keeps its record, image and volumes, which its
-    /// successor may need, until the managers forget it.
+    /// Removes an ended task's container with its files, and keeps the end of its log. The task keeps its record, image
+    /// and volumes, which its successor may need, until the managers forget it.
     public func removeContainer(of task: TaskID) async throws {
         let id = ContainerTasks.containerID(of: task)
         containers.withLock { _ = $0.removeValue(forKey: task) }
         healthLogs.withLock { $0[task] = nil }
         provisional.withLock { $0[task] = nil }
         unconnected.withLock { $0[task] = nil }
+        unjoined.withLock { $0[task] = nil }
         await host.leaveNetworks(task)
         try await removals.take(id) { [self] in
             let shown = record(ofContainer: id)
+            if let shown, !shown.task.isOfCommand { try await keepLog(of: shown) }
             try await host.remove(id)
             if let shown { tell(shown.task, .removed) }
         }
@@ -385,12 +408,12 @@ public final class ContainerTasks: Sendable {
         if task.meta.createdAt.nanoseconds != 0 { source.created = task.meta.createdAt.rfc3339 }
         source.labels = spec.labels.merging(task.containerLabels) { $1 }
         source.environment = spec.environment
-        host.forwardLog(record.logDriver, from: source)
+        if !network.areExitsClosed { host.forwardLog(record.logDriver, from: source) }
     }
 
     /// The task's log, oldest line first. It ends at the last line or, when following, when the task exits.
     public func logs(of task: TaskID, _ query: LogQuery) throws -> TaskLog {
-        TaskLog(try runtime.log(of: ContainerTasks.containerID(of: task)), query)
+        TaskLog(try keptLogs.lines(of: task) ?? runtime.log(of: ContainerTasks.containerID(of: task)), query)
     }
 }
 
@@ -621,7 +644,9 @@ extension ContainerTasks {
         } catch let failure as Failure { return failure.message } catch { return "\(error)" }
     }
 
-    private func addresses(of task: TaskID) -> [IPv4Address] { records[task]?.task.networks.map(\.address) ?? [] }
+    private func addresses(of task: TaskID) -> [IPv4Address] {
+        records[records[task]?.task.ownerTask ?? task]?.task.networks.map(\.address) ?? []
+    }
 
     /// Enables or disables forwarding from this node's ports to the task.
     func admit(_ task: TaskID, _ isReady: Bool) async {
@@ -633,8 +658,8 @@ extension ContainerTasks {
 
 /// The beginning and the end of a task's service to its clients.
 extension ContainerTasks {
-    /// The TCP ports at which clients reach the task's program; nil if it has exited.
-    func listeningPorts(of task: TaskID) async -> Set<UInt16>? {
+    /// The TCP ports at which clients reach the task's program, and its other ones; nil if it has exited.
+    func listeningPorts(of task: TaskID) async -> (open: Set<UInt16>, local: [UInt16: String])? {
         try? await container(of: task)?.listeningPorts(at: clientAddresses(of: task))
     }
 

@@ -109,8 +109,7 @@ extension ContainerTasks {
             isNative: image.config.platform.architecture == ImagePlatform.host.architecture)
         let cause = diagnosis.cause(of: launch)
         guard cause == .bindMissing else { return TaskFailure(error, cause) }
-        let remedy = "create it on the node, a folder with mkdir or with the bind's option `create_host_path: true`"
-        return TaskFailure(Failure(.failedPrecondition, "\(launch): \(remedy)"), cause)
+        return TaskFailure(Failure(.failedPrecondition, "\(launch): \(TaskFailure.bindRemedy)"), cause)
     }
 
     /// Creates the task's container.

@@ -134,11 +134,25 @@ extension NodeVolumes {
                     fillings.append(VolumeFilling(claim, at: folder, self.folders))
                 }
             }
-            try await content.fill(fillings, from: layers)
+            try await content.fill(fillings.filter { $0.subpath == nil }, from: layers)
+            // A subpath of such a volume stands for a bind inside the folder, whose source would be created too.
+            for claim in record.claims where claim.volume.contains(VolumeName.folderInfix) {
+                guard let path = claim.filledSubpath, let folder = folders[claim.target] else { continue }
+                try await OwnThread.run("volumes") { try Self.create(path, in: folder) }
+            }
+            try await content.fill(fillings.filter { $0.subpath != nil }, from: layers)
             return folders
         } catch {
             await unmount(for: container)
             throw error
+        }
+    }
+
+    /// Leaves a file at the path as it is.
+    private static func create(_ subpath: String, in folder: String) throws(Failure) {
+        do throws(Errno) { _ = try AnchoredFolder(path: folder).createFolders(subpath) } catch {
+            guard error != .notDirectory else { return }
+            throw Failure(.internal, "cannot create \(subpath) in \(folder): \(error)")
         }
     }
 

@@ -53,6 +53,20 @@ extension NodeVolumes {
     /// Whether the volume contains data that did not come from an image.
     func isWritten(_ volume: String) -> Bool { identities.wasWritten(volume) || content(of: volume) == .written }
 
+    /// Lets the container's empty anonymous volumes at these paths count as written. One with its image's files does
+    /// not, so that the next image still renews it.
+    func countAsWritten(at targets: [String], of container: String) async throws {
+        for claim in claims[container]?.claims ?? []
+        where claim.isAnonymous && targets.contains(where: { $0.pathNames == claim.target.pathNames }) {
+            try await turns.take(claim.volume) { [self] in
+                guard let volume = try folders.find(claim.volume), volume.slot != nil, isEmpty(volume),
+                    let data = data(of: volume.name), !data.isWritten
+                else { return }
+                try identities.assign(data.identity, .task, isWritten: true, to: volume.name)
+            }
+        }
+    }
+
     /// Waits until no other task writes to the container's anonymous volumes. Call before the start: the container may
     /// have been created while its predecessor ran.
     ///

@@ -246,7 +246,7 @@ public final class NodeVolumes: Sendable {
     }
 
     func noteUse(of volume: Volume, by user: VolumeUser?) {
-        catalog.use(volume, by: user?.kind == .task ? user?.name : nil, now: Clock.wallTime)
+        catalog.use(volume, by: user?.kind == .task && user?.isGuest != true ? user?.name : nil, now: Clock.wallTime)
     }
 
     private func findOrFail(_ name: String, in driver: String) async throws -> Bool {
@@ -261,7 +261,7 @@ public final class NodeVolumes: Sendable {
         return try folders.make(volume.name, volume.definition, now: Clock.wallTime, isDurable: isDurable)
     }
 
-    private func isEmpty(_ volume: Volume) -> Bool {
+    func isEmpty(_ volume: Volume) -> Bool {
         volume.definition.isFolder && (try? File.names(in: folders.data(volume.name)).isEmpty) ?? false
     }
 

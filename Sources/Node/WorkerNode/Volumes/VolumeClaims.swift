@@ -17,6 +17,8 @@ public struct VolumeUser: Hashable, Sendable, Codable {
     public var id: String
     /// The name shown in messages.
     public var name: String
+    /// Set for a command, which leaves its service's slot on record as the last user.
+    var isGuest: Bool?
 
     public init(_ kind: Kind, id: String, name: String) {
         self.kind = kind

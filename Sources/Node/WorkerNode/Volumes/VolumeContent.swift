@@ -1,3 +1,4 @@
+import ContainerInit
 import Glibc
 import ImageStore
 import LinuxSystem
@@ -81,16 +82,45 @@ final class VolumeContent: Sendable {
         }
     }
 
+    /// The paths at which the image has something other than a folder.
+    func files(among paths: [String], in layers: [String]) async throws -> [String] {
+        guard !paths.isEmpty, !layers.isEmpty else { return [] }
+        return try await OwnThread.run("volumes") { [self] in
+            let image = try openImage(layers)
+            var files: [String] = []
+            for path in paths where Self.isFile(path, in: image) { files.append(path) }
+            return files
+        }
+    }
+
+    /// The numbers of a user, given as `name`, `uid`, `name:group` or `uid:gid`.
+    func owner(named user: String, in layers: [String]) async throws -> (user: UInt32, group: UInt32) {
+        try await OwnThread.run("volumes") { [self] in
+            let resolved = try UserDatabase(below: openImage(layers)).resolve(user, additionalGroups: [])
+            return (resolved.user, resolved.group)
+        }
+    }
+
+    @inline(never) private static func isFile(_ path: String, in image: borrowing AnchoredFolder) -> Bool {
+        do throws(Errno) {
+            _ = try image.open(path, O_RDONLY | O_DIRECTORY)
+            return false
+        } catch { return error == .notDirectory }
+    }
+
     /// Must run on a disposable thread.
-    private func fillHere(_ fillings: [VolumeFilling], _ layers: [String]) throws {
-        let image: AnchoredFolder
+    private func openImage(_ layers: [String]) throws -> AnchoredFolder {
         do {
             try File.createFolders(mountPoint, mode: 0o700)
             try Namespaces.mount.unshare()
             try MountTree.makePrivate()
             try MountTree.mountOverlay(lower: layers, at: mountPoint)
-            image = try AnchoredFolder(path: mountPoint)
-        } catch { throw Failure(.internal, "cannot look into the image to fill volumes: \(error)") }
+            return try AnchoredFolder(path: mountPoint)
+        } catch { throw Failure(.internal, "cannot look into the image for its mounts: \(error)") }
+    }
+
+    private func fillHere(_ fillings: [VolumeFilling], _ layers: [String]) throws {
+        let image = try openImage(layers)
         for filling in fillings where try filling.isWanted {
             do {
                 try VolumeContent.copy(filling, from: image)

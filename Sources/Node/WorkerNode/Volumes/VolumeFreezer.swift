@@ -7,6 +7,8 @@ import Primitives
 struct VolumeFreezer: Sendable {
     let volumes: NodeVolumes
     let runtime: ContainerRuntime
+    /// The tasks that can write to a folder of the node.
+    let writers: @Sendable (String) -> [VolumeUser]
     /// Finds a task's or a plain container by its id.
     let container: @Sendable (String) async -> Container?
 
@@ -21,9 +23,11 @@ struct VolumeFreezer: Sendable {
         return milliseconds % 1000 == 0 ? "\(milliseconds / 1000) s" : "\(milliseconds) ms"
     }
 
+    /// - Parameter names: of volumes, or paths of folders.
     func runningContainers(of names: [String]) async -> [(user: VolumeUser, container: Container)] {
         var found: [(user: VolumeUser, container: Container)] = []
-        for user in names.flatMap(volumes.claims.activeUsers) where !found.contains(where: { $0.user == user }) {
+        let users = names.flatMap { $0.hasPrefix("/") ? writers($0) : volumes.claims.activeUsers(of: $0) }
+        for user in users where !found.contains(where: { $0.user == user }) {
             if let container = await container(user.id), container.startedAt != nil, container.process.isAlive {
                 found.append((user, container))
             }

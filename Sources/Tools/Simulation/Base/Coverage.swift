@@ -41,7 +41,9 @@ public enum Interest: Int, CaseIterable, Sendable {
     case slotsChecked, nodeLost, nodeDrained, drainedTaskRelieved, servingTaskRelieved, nodeRemoved,
         removedNodeTurnedAway, serviceScaled, serviceUpdated, serviceRebalanced, serviceRemoved
     case updateCompleted, updatedBesideWaitingReplica, rollbackCompleted, jobSlotDone, servingTaskStopped,
-        volumeFoundAgain, deafVersionStopped
+        volumeFoundAgain, folderFoundAgain, deafVersionStopped, stoppedFirstForRoom, sidecarStarted
+    case backupAwaited, drillPassedOver
+    case jobTimedOut, relievedBeforeShutdown
     case volumeMoved, moveCancelled, standbyTookOver, fencingChecked, startedOnHandedOverData, completeDataDeleted
     case startedOnOlderCopy, startedOnRestoredData, startedEmptyOnRequest, metLimitOfRestore, startedAfterNamedLoss,
         leaseRanOut, restoredWithOtherWorkers
@@ -54,6 +56,7 @@ public enum Interest: Int, CaseIterable, Sendable {
     case startedOnOneInstant, anonymousVolumeKeptBesideOthers, volumesMovedTogether, volumesTookOverTogether
     case movedOffFullDisk, fullDiskAvoided, longWaitExplained, takeoverAwaited
     case deploymentEndedWhole, deploymentRolledBack, deploymentTakenOver, deploymentCancelled, deploymentRetried
+    case clientRolledBack, clientEndedWhole, imageAwaitedHook
     case writtenAfterHook, dependencyAwaited, deployedBesideRival, rollbackKeptScaling
     case clusterConverged, servicesConverged
 }

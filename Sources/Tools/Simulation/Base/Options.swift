@@ -82,8 +82,12 @@ public struct SimulationOptions: Sendable {
     public let networkPercent: Int
     /// The percentage of new services that are jobs.
     public let jobPercent: Int
+    /// Whether there is always a job, and each has a schedule with a timeout.
+    var hasSchedules: Bool { kind == .services && seed % 5 == 4 }
     /// The percentage of new services, other than jobs, that have one task with a volume.
     public let volumePercent: Int
+    /// Whether services have binds whose folders are created once. No node is removed in such runs.
+    public let hasFolders: Bool
     /// The percentage of endpoint withdrawals that a machine applies seconds late.
     public let lateWithdrawalPercent: Int
     /// Moves, cancellations and other operator actions on volumes, per minute.
@@ -94,11 +98,15 @@ public struct SimulationOptions: Sendable {
     public let limitsReplicas: Bool
     /// Updates to a version that never listens, or back from it, per minute.
     public let listenerOperations: Int
+    /// New sidecars, and restarts and crashes of them or their owners, per minute.
+    public let sidecarOperations: Int
     /// Whether the following events may occur. Such runs have no registers and no changes of the managers, whose histories
     /// a restore of the cluster would undo.
     public let isBadDay: Bool
     // Rates per minute.
     public let shutdowns: Int
+    /// Shutdowns that wait for the replacement of their tasks.
+    public let handovers: Int
     public let dataDiskLosses: Int
     /// `leave`, and `node rm` of a node that may be up.
     public let departures: Int
@@ -150,7 +158,11 @@ public struct SimulationOptions: Sendable {
         let isOfSickness = seed % 24 == 20
         let isOfStacks = [0, 19].contains(seed % 48)
         let isOfQuorums = seed % 24 == 9
-        let isLong = isOfListeners || isOfSickness || isOfStacks || isOfQuorums
+        let isOfSidecars = seed % 48 == 13
+        let isOfHandovers = seed % 48 == 30
+        let hasFolders = seed % 48 == 45
+        self.hasFolders = hasFolders
+        let isLong = hasFolders || isOfSidecars || isOfListeners || isOfSickness || isOfStacks || isOfQuorums
         managers = chance.pick(isBadDay ? [1, 1, 3] : [1, 2, 3, 3, 3, 3, 3, 4, 5, 5]) ?? 1
         let changesMembership = chance.percent(50) && !isBadDay
         joiners = changesMembership ? chance.pick(1...3) : 0
@@ -159,7 +171,7 @@ public struct SimulationOptions: Sendable {
         keys = chance.pick(1...4)
         faultSeconds = chance.pick(20...60) * (isOfVolumes ? 4 : isLong ? 2 : 1)
         workers =
-            isOfVolumes || limitsReplicas || isLong
+            isOfVolumes || limitsReplicas || isLong || isOfHandovers
             ? chance.pick(2...4) : chance.percent(60) ? 0 : chance.pick(1...4)
         services = chance.pick(1...3) + (isOfQuorums ? 1 : 0)
         operations = isOfTakeovers || isOfStacks ? 0 : chance.pick(5...(isOfListeners || isBadDay ? 15 : 60))
@@ -203,8 +215,9 @@ public struct SimulationOptions: Sendable {
         transfers = rate(8)
         driftPerMille = rate(80)
         agentPartitions = rate(12)
-        nodeRemovals = isBadDay || isOfTakeovers || isOfSickness ? 0 : rate(4)
-        replacements = changesMembership || isBadDay || chance.percent(40) ? 0 : chance.pick(2...20)
+        nodeRemovals = hasFolders || isBadDay || isOfTakeovers || isOfSickness ? 0 : rate(4)
+        // The nodes of these runs' managers have no agent, and a folder is created only once all nodes have answered.
+        replacements = changesMembership || isBadDay || chance.percent(40) || hasFolders ? 0 : chance.pick(2...20)
         quickRestartPercent = rate(60)
         restartsUnderLease = usesLeases ? rate(40) : 0
         spareMachines = replacements > 0 ? chance.pick(0...2) : 0
@@ -216,6 +229,7 @@ public struct SimulationOptions: Sendable {
         volumeOperations = isOfVolumes ? chance.pick(6...40) : 0
         agentOutages = isOfVolumes && !isOfTakeovers ? rate(2) : 0
         listenerOperations = isOfListeners ? chance.pick(6...20) : 0
+        sidecarOperations = isOfSidecars ? chance.pick(10...30) : 0
         func badDayRate(_ most: Int) -> Int { isBadDay ? rate(most) : 0 }
         shutdowns = hasReplicas && !isOfTakeovers ? chance.pick(1...3) : badDayRate(3)
         dataDiskLosses = badDayRate(2)
@@ -234,6 +248,7 @@ public struct SimulationOptions: Sendable {
         interventions = isOfStacks ? rate(20) : 0
         quorumOperations = isOfQuorums ? chance.pick(6...25) : 0
         quorumBudget = isOfQuorums && chance.percent(25) ? 2 : 1
+        handovers = isOfHandovers ? chance.pick(6...20) : 0
     }
 }
 

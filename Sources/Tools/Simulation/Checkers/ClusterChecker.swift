@@ -65,6 +65,7 @@ struct ClusterChecker {
             case (.task(let old), .task(let new)):
                 try check(old, new, coverage)
                 try handovers.checkDrain(old, new, nodes, tables, coverage)
+                try handovers.checkShutdown(old, new, nodes, tables, coverage)
                 try handovers.checkUpdate(old, new, nodes, tables, coverage)
                 if old.desiredState < .running, new.desiredState == .running {
                     try checkPredecessors(of: new, tables, coverage)
@@ -204,7 +205,9 @@ struct ClusterChecker {
         let others = tables.tasks(in: TaskSlot(of: task)).filter { $0.id != task.id && !$0.awaitsPredecessor }
         if !others.isEmpty { coverage.note(.slotHandedOver) }
         for other in others where other.status.state >= .assigned && !other.status.state.isTerminal {
-            guard nodes.isSteady(other.nodeID, tables) else { continue }
+            guard nodes.isSteady(other.nodeID, tables), !handovers.handedOver.contains(other.id) else { continue }
+            // Runs that may overlap have slots of their own.
+            if service.spec.schedule?.concurrency == .allow, other.serviceVersion != task.serviceVersion { continue }
             throw .safety(
                 "task \(task.id) is to run, and \(other.id) of the same slot has not ended: it is \(other.status.state.name)"
             )
@@ -226,8 +229,11 @@ struct ClusterChecker {
                 }
                 continue
             }
+            if handovers.handedOver.contains(task.id) { continue }
             let slot = task.slot == 0 ? task.nodeID.map { "node \($0)" } ?? "no node" : "\(task.slot)"
-            counts[slot, default: 0] += 1
+            // Each run of a schedule has slots of its own, unless it replaces the one before.
+            let hasOwnSlots = service.spec.schedule.map { $0.concurrency != .replace } ?? false
+            counts[hasOwnSlots ? "\(slot) of run \(task.serviceVersion)" : slot, default: 0] += 1
         }
         for (slot, count) in counts.sorted(by: { $0.key < $1.key }) where count > (startsFirst ? 2 : 1) {
             throw .safety("slot \(slot) of service \(service.spec.name) was given to \(count) tasks")

@@ -99,6 +99,8 @@ struct DataChecker {
     private var overruled: [String: [NodeID: Microseconds]] = [:]
     /// The origins of the data that databases have started on by an offer.
     private var accepted: Set<WriteHistory.Write> = []
+    /// The names that operators have given to aside volumes. Services that mount other names keep their own files.
+    var revived: Set<String?> = []
     var limit = RestoreLimit()
 
     /// The data that counts; nil before the database's first start.
@@ -241,6 +243,7 @@ struct DataChecker {
             {
                 continue
             }
+            if other.service != writer.service, areApart(writer.volume, other.volume) { continue }
             if limit.covers(writer, nextTo: other) {
                 coverage.note(.metLimitOfRestore)
                 continue
@@ -250,6 +253,13 @@ struct DataChecker {
                     + "\(other.task) runs on node \(other.node)")
         }
         if let last = databases[writer.database], last.node != writer.node { coverage.note(.fencingChecked) }
+    }
+
+    /// Whether an operator has given the database's last task other files than the writer's.
+    func isApart(_ writer: Writer) -> Bool { areApart(writer.volume, databases[writer.database]?.volume) }
+
+    private func areApart(_ one: String?, _ other: String?) -> Bool {
+        one != other && !revived.isDisjoint(with: [one, other])
     }
 
     private func isOffered(_ writer: Writer) -> Bool {

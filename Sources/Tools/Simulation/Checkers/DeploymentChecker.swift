@@ -92,7 +92,7 @@ struct DeploymentChecker {
         let actor = records.last { $0.old?.isFinished == false }?.old
         for change in changes {
             let (old, new) = (change.before?.asService, change.after?.asService)
-            guard old?.spec != new?.spec, let service = new ?? old else { continue }
+            guard old?.spec != new?.spec, let service = new ?? old, !service.isCommand else { continue }
             if service.spec.isHook {
                 if old == nil { try checkHook(service, of: actor?.id, tables, coverage) }
             } else if let actor, actor.phase == .rollingBack {
@@ -139,6 +139,9 @@ struct DeploymentChecker {
                 throw .safety("deployment \(id) overwrites \(name) of the newer deployment \(author)")
             }
             try checkDependencies(of: name, in: run.wish, coverage)
+            if let old, let image = new?.task.container.image, image != old.task.container.image {
+                try checkMigrations(before: name, gets: image, in: run, coverage)
+            }
             if run.wish.parts.contains(where: { $0.name == name && $0.hook != nil }) {
                 guard let job = run.hooks[name] ?? run.formerHooks[name], completedHooks.contains(job) else {
                     throw .safety("deployment \(id) writes \(name) before its hook has succeeded")
@@ -160,6 +163,23 @@ struct DeploymentChecker {
         disturb(name, except: id)
     }
 
+    /// A service that no hook depends on gets a new image only after the hooks of all services with that image.
+    private func checkMigrations(before name: String, gets image: String, in run: Run, _ coverage: CoverageCounter)
+        throws(Violation)
+    {
+        var needed: Set<String> = []
+        for part in run.wish.parts.reversed() where part.hook != nil || needed.contains(part.name) {
+            needed.formUnion(part.dependencies.map(\.service))
+        }
+        if needed.contains(name) { return }
+        for part in run.wish.parts where part.hook != nil && part.image == image && part.name != name {
+            guard let job = run.hooks[part.name] ?? run.formerHooks[part.name], completedHooks.contains(job) else {
+                throw .safety("\(name) gets the image of release \(run.wish.release) before the hook of \(part.name)")
+            }
+            coverage.note(.imageAwaitedHook)
+        }
+    }
+
     private mutating func disturb(_ name: String, except author: DeploymentID?) {
         for (id, run) in runs where id != author && run.order != nil && !run.hasEnded && run.names.contains(name) {
             runs[id]?.isDisturbed = true
@@ -176,8 +196,12 @@ struct DeploymentChecker {
             guard tables.deployments[other]?.isExecuting == true else { continue }
             let written = run.names.filter { writes[$0]?.contains { $0.author == other } == true }
             let isInHook = run.hooks.contains { !written.contains($0.key) && tables.services[$0.value] != nil }
+            let migrated = run.wish.parts.filter { $0.hook != nil && !written.contains($0.name) }.map(\.image)
             let isFree = run.wish.parts.contains {
-                $0.dependencies.isEmpty && !written.contains($0.name)
+                let isHeld =
+                    migrated.contains($0.image)
+                    && ($0.name == name || tables.service(named: $0.name)?.spec.task.container.image != $0.image)
+                return $0.dependencies.isEmpty && !isHeld && !written.contains($0.name)
                     && tables.service(named: $0.name)?.spec.task.release != run.wish.release
             }
             if isInHook || !written.isEmpty && isFree && !run.isDisturbed {
@@ -245,6 +269,7 @@ struct DeploymentChecker {
         guard let run = runs[record.id] else { return }
         let (id, outcome) = (record.id, "\(record.cause?.name ?? "succeeded") \(record.message)")
         runs[id]?.hasEnded = true
+        if record.phase == .succeeded, record.client == .attached { coverage.note(.clientEndedWhole) }
         if record.phase == .succeeded { return try checkSuccess(of: id, run, tables, coverage) }
         guard !run.mustSucceed else {
             throw .liveness("the sound deployment \(id) fails without any fault: \(outcome)")
@@ -270,11 +295,17 @@ struct DeploymentChecker {
         }
         guard run.wish.rollsBack, run.isSubmitted else { return }
         let left = ([id] + run.inherited.filter { runs[$0]?.wish.rollsBack == true && runs[$0]?.isDisturbed == false })
-            .flatMap(remains)
+            .flatMap(remains).filter { name in
+                // A service that an inherited deployment has created, and this one has pruned, stays away.
+                let own = (writes[name] ?? []).reversed().prefix {
+                    $0.author.map(([id] + run.inherited).contains) == true
+                }
+                return tables.service(named: name) != nil || !own.contains { $0.former == nil }
+            }
         guard left.isEmpty else {
             throw .safety("deployment \(id) has failed, and is not rolled back: \(left): \(outcome)")
         }
-        if record.isRolledBack { coverage.note(.deploymentRolledBack) }
+        if record.isRolledBack { coverage.note(record.client == .attached ? .clientRolledBack : .deploymentRolledBack) }
     }
 
     private func checkSuccess(of id: DeploymentID, _ run: Run, _ tables: ClusterTables, _ coverage: CoverageCounter)

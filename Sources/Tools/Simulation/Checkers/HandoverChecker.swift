@@ -1,11 +1,14 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 
 /// Checks handovers between tasks: of serving duty on a drained node, and of published ports.
 struct HandoverChecker {
     /// The raft index at which each task began to serve.
     private var servingSince: [TaskID: UInt64] = [:]
+    /// The tasks without volumes whose node has announced a shutdown. Their successors start beside them.
+    private(set) var handedOver: Set<TaskID> = []
     /// The time of the last transaction, by its proposer's clock.
     private var lastTime: Timestamp?
     /// False after a clock jump, which makes timeouts expire early or late.
@@ -20,6 +23,11 @@ struct HandoverChecker {
         case (.task(let old), .task(let new)):
             if !old.status.isServing, new.status.isServing { servingSince[new.id] = tables.index }
         case (.task(let task), nil): servingSince[task.id] = nil
+        case (_, .node(let node)) where node.isHandingOver:
+            let own = tables.tasks(on: node.id).filter {
+                tables.services[$0.serviceID]?.spec.volumeTie == VolumeTie.none
+            }
+            handedOver.formUnion(own.map(\.id))
         default: break
         }
         // Skip status observations: they keep the timestamp of an earlier transaction.
@@ -61,6 +69,25 @@ struct HandoverChecker {
         coverage.note(.drainedTaskRelieved)
     }
 
+    /// Checks that a task on a node that is about to shut down is not stopped for a successor that has not run.
+    func checkShutdown(
+        _ old: ClusterTask, _ new: ClusterTask, _ nodes: NodeHistory, _ tables: ClusterTables,
+        _ coverage: CoverageCounter
+    ) throws(Violation) {
+        guard old.desiredState == .running, new.desiredState == .shutdown, old.status.isServing,
+            let node = new.nodeID.flatMap({ tables.nodes[$0] }), node.isHandingOver,
+            nodes.isSteadilyOpen(node.id, tables),
+            tables.services[new.serviceID]?.taskVersion == new.serviceVersion
+        else { return }
+        let others = tables.tasks(in: TaskSlot(of: new)).filter { $0.id != new.id && $0.desiredState == .running }
+        if others.isEmpty { return }
+        guard others.contains(where: { $0.status.state >= .running }) else {
+            throw .safety(
+                "task \(new.id) is to stop for the shutdown of \(node.hostname), and its successor has not run")
+        }
+        coverage.note(.relievedBeforeShutdown)
+    }
+
     /// Checks that with stop-first, the old task serves until the new one is ready to start.
     func checkUpdate(
         _ old: ClusterTask, _ new: ClusterTask, _ nodes: NodeHistory, _ tables: ClusterTables,
@@ -87,7 +114,10 @@ struct HandoverChecker {
         case .updating, .paused, .rollbackStarted, .rollbackPaused: return false
         case .completed, .rollbackCompleted, nil: break
         }
+        // Services that share a network always stop first.
+        if service.spec.task.networkOwner != nil || !tables.sidecars(of: service.spec).isEmpty { return false }
         return service.spec.update.order == .startFirst && service.spec.volumeTie != .firm
+            && service.spec.createdBindTargets.isEmpty
             && service.spec.task.placement.maxReplicasPerNode == 0
             && NodeHistory.isLongAgo(service.meta.version, tables)
     }

@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterState
 import Primitives
 
-/// Checks that a job run never repeats a completed slot.
+/// Checks that a job run never repeats a completed slot, and is not stopped before its timeout.
 struct JobChecker {
     private struct Place: Hashable {
         var slot: TaskSlot
@@ -15,6 +15,15 @@ struct JobChecker {
     mutating func check(
         _ change: StateChange, _ nodes: NodeHistory, _ tables: ClusterTables, _ coverage: CoverageCounter
     ) throws(Violation) {
+        if case .service(let before) = change.before, case .service(let after) = change.after,
+            let timeout = after.spec.schedule?.timeout, before.job?.startedAt != nil, after.job?.startedAt == nil
+        {
+            let run = tables.tasks(of: after.id).filter { $0.serviceVersion == before.taskVersion }
+            guard after.job?.setback?.hasTimedOut == true,
+                run.contains(where: { $0.meta.createdAt + timeout <= after.meta.updatedAt })
+            else { throw .safety("a run of \(after.spec.name) is stopped before its timeout, or without a record") }
+            coverage.note(.jobTimedOut)
+        }
         guard case .task(let task) = change.after, task.isOfJob else { return }
         let place = Place(slot: TaskSlot(of: task), run: task.serviceVersion)
         if task.status.state == .complete {

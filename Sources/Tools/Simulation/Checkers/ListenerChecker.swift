@@ -6,14 +6,35 @@ import Primitives
 struct ListenerChecker {
     /// The image whose program runs and never listens. All others listen at port 80.
     static let deafImage = "deaf"
+    /// The command with which the first image listens on loopback only.
+    static let loopbackArguments = ["loopback"]
 
-    /// Tasks of that image that were created when the managers knew that their service listens at a published port.
+    static func isOnLoopback(_ container: ContainerSpec) -> Bool {
+        container.image == "v1" && container.arguments == loopbackArguments
+    }
+
+    static func isDeaf(_ container: ContainerSpec) -> Bool { container.image == deafImage || isOnLoopback(container) }
+
+    /// Deaf tasks that were created when the managers knew that their service listens at a published port.
     private var unfit: Set<TaskID> = []
+
+    /// Checks that start-first gives way only for a task that needs room. If it never did, the crowded service would not
+    /// converge.
+    private func checkOrder(of task: ClusterTask, _ tables: ClusterTables, _ coverage: CoverageCounter)
+        throws(Violation)
+    {
+        guard task.desiredState == .preparing, let spec = tables.services[task.serviceID]?.spec,
+            spec.labels[UpdateOrder.fallbackLabel] != nil
+        else { return }
+        if task.spec.reservations != Resources() { return coverage.note(.stoppedFirstForRoom) }
+        throw .safety("task \(task.id) of \(spec.name) waits for its old task to stop, although it needs no room")
+    }
 
     mutating func check(_ change: StateChange, _ tables: ClusterTables, _ coverage: CoverageCounter) throws(Violation) {
         switch (change.before, change.after) {
         case (nil, .task(let task)):
-            if task.spec.container.image == Self.deafImage,
+            try checkOrder(of: task, tables, coverage)
+            if Self.isDeaf(task.spec.container),
                 tables.services[task.serviceID]?.provenPorts?.hasEntryPort == true
             {
                 unfit.insert(task.id)

@@ -8,7 +8,7 @@ struct VolumeChecker {
         var node: NodeID
         /// The last task that had a container with the volume, and the raft index at which that was reported.
         var task: TaskID
-        var createdAt: Timestamp
+        var creation: UInt64
         var since: UInt64
     }
 
@@ -45,7 +45,7 @@ struct VolumeChecker {
         }
         guard task.status.container != nil, before?.status.container == nil else { return }
         // A replaced task may report its container late.
-        if let last = places[volume], (last.createdAt, last.task) > (task.meta.createdAt, task.id) { return }
-        places[volume] = Place(node: node, task: task.id, createdAt: task.meta.createdAt, since: tables.index)
+        if let last = places[volume], (last.creation, last.task) > (task.meta.specVersion, task.id) { return }
+        places[volume] = Place(node: node, task: task.id, creation: task.meta.specVersion, since: tables.index)
     }
 }

@@ -88,6 +88,7 @@ final class SimulatedLeader {
         }
         guard !duties.isWaiting, isWorking else { return }
         isWorking = false
+        for (id, inquiry) in duties.takePathInquiries() { sessions[id]?.deliver { $0.answer(inquiry) } }
         if checkedIndex != tables.index {
             checkedIndex = tables.index
             invariant(duties.contradiction(to: tables) == nil, duties.contradiction(to: tables) ?? "")
@@ -144,6 +145,19 @@ final class SimulatedLeader {
 
     func conditions(_ id: SessionID, _ conditions: [NodeCondition]) {
         if !isOver { perform(duties.onConditions(id, conditions, tables, wallClock: wallClock)) }
+    }
+
+    func paths(_ id: SessionID, _ answer: PathInquiry) {
+        duties.onPaths(id, answer)
+        knock()
+    }
+
+    /// Returns whether the node may go.
+    func handOver(_ id: SessionID) -> Bool {
+        if isOver { return false }
+        let (directives, awaited) = duties.onHandover(id, tables, wallClock: wallClock)
+        perform(directives)
+        return awaited.isEmpty
     }
 
     func shutdown(_ id: SessionID) {

@@ -31,10 +31,14 @@ final class AgentSession {
     /// Sends from the manager to the agent.
     func send(_ message: AssignmentMessage) {
         world.coverage.note(.assignmentsSent)
+        deliver { $0.take(message) }
+    }
+
+    func deliver(_ body: @escaping (SimulatedAgent) -> Void) {
         world.scheduler.after(delay(after: &lastToAgent)) { [self] in
             guard isOpen, !isLost else { return }
             if isBroken { return breakUp() }
-            agent?.take(message)
+            if let agent { body(agent) }
         }
     }
 

@@ -5,6 +5,15 @@ import ClusterModel
 extension SimulatedAgent {
     private static let flushTimeout: Microseconds = 10_000_000
 
+    /// Asks the leader until no service is awaited or the requests are used up, and then reboots.
+    func handOver(requests: Int = 60) {
+        guard daemon != nil, !isEnding else { return }
+        let reboot = { (agent: SimulatedAgent) in agent.shutDown(for: agent.world.chance.pick(1_000_000...8_000_000)) }
+        guard requests > 0, !world.isCalm else { return reboot(self) }
+        session?.submit { [session] duties, id in if duties.handOver(id) { session?.deliver(reboot) } }
+        later(200...300) { [self] in handOver(requests: requests - 1) }
+    }
+
     func shutDown(for duration: Microseconds) {
         guard daemon != nil, !isEnding else { return }
         world.trace("agent \(description.hostname) shuts down")

@@ -204,6 +204,7 @@ extension SimulatedAgent {
             name: name, usedAt: former?.volume.usedAt ?? wallClock, usedBy: original.volume.usedBy,
             service: original.isAnonymous ? original.volume.service : former?.volume.service, copy: copy,
             data: original.volume.data)
+        volume.stack = original.volume.stack
         volume.data?.origin = .task
         volumes.folders[name] = .init(
             volume: volume, content: original.content, creation: original.creation, isLocked: former?.isLocked ?? false,

@@ -154,9 +154,11 @@ extension SimulatedAgent {
         }
         if volumes.folders[name] == nil, fullDisk != nil { throw .refused("no room for the volume \(name)", .other) }
         var folder = volumes.folders[name] ?? world.newFolder(name, for: database, target: target)
-        (folder.volume.usedAt, folder.volume.usedBy) = (wallClock, user)
+        (folder.volume.usedAt, folder.volume.usedBy, folder.volume.stack) = (wallClock, user, task.spec.stack)
         folder.volume.data?.origin = .task
-        if mount.name == nil, task.spec.container.holdsUnnamedDatabase(at: target) {
+        if mount.name == nil,
+            task.spec.container.holdsUnnamedDatabase(at: target) || task.protectedTargets.contains(target)
+        {
             folder.volume.data?.isWritten = true
         }
         // A server's image declares its first mount as a `VOLUME`.

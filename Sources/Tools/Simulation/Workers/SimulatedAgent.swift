@@ -15,6 +15,8 @@ final class SimulatedAgent {
     private(set) var description: NodeDescription
     private var toldVolumes: [NodeVolume]?
     var volumes = SimulatedVolumes()
+    /// The sources of binds that the machine has.
+    var folders: [String: PathState.Content] = [:]
     /// Set while the data disk is full.
     var fullDisk: NodeCondition?
     var leases = SimulatedLeases()
@@ -310,6 +312,7 @@ extension Agent {
 
 extension SimulatedAgent {
     func perform(_ directive: Agent.Directive) {
+        checkSidecars(before: directive)
         switch directive {
         case .prepare(let task, _, _):
             later(5...300) { [self] in prepared(task) }
@@ -370,6 +373,10 @@ extension SimulatedAgent {
             let failure = Failure(.notFound, "no such image: \(task.spec.container.image)")
             return act { $0.onPrepared(task.id, .failure(failure), now: now, wallClock: wallClock) }
         }
+        guard createFolders(of: task) else {
+            let failure = Failure(.failedPrecondition, "the source of a bind is missing")
+            return act { $0.onPrepared(task.id, .failure(failure), now: now, wallClock: wallClock) }
+        }
         claimVolume(of: task)
     }
 
@@ -388,6 +395,7 @@ extension SimulatedAgent {
         world.coverage.note(.containerStarted)
         if let claim = volumes.claims[id] { world.checkStart(of: claim, on: self) }
         if let task = records[id]?.task {
+            world.checkFolders(of: task, on: self)
             do throws(Violation) { try world.deploymentChecker.checkStart(of: task) } catch { world.fail(error) }
         }
         let image = records[id]?.task.spec.container.image
@@ -399,9 +407,11 @@ extension SimulatedAgent {
     }
 
     private func scanned(_ id: TaskID) {
-        let open: Set<UInt16> = records[id]?.task.spec.container.image == ListenerChecker.deafImage ? [] : [80]
+        let container = records[id]?.task.spec.container
+        let open: Set<UInt16> = container.map(ListenerChecker.isDeaf) == true ? [] : [80]
+        let local: [UInt16: String] = container.map(ListenerChecker.isOnLoopback) == true ? [80: "127.0.0.1"] : [:]
         let isRunning = containers[id]?.state == .running
-        act { $0.onPorts(id, isRunning ? open : nil, now: now, wallClock: wallClock) }
+        act { $0.onPorts(id, isRunning ? open : nil, local: local, now: now, wallClock: wallClock) }
     }
 
     private var isUnlucky: Bool { !world.isCalm && world.chance.perMille(world.options.taskFailuresPerMille) }

@@ -1,6 +1,7 @@
 import ClusterMessages
 public import ClusterModel
 import GRPCCore
+import LinuxSystem
 import NIOCore
 import NIOPosix
 import Primitives
@@ -28,7 +29,7 @@ extension NodeConnections {
             for carrier in wanted where running[carrier] == nil {
                 running[carrier] = Task { await self.attend(carrier, for: local) }
             }
-        } while (try? await Task.sleep(for: SwitchboardLimits.attendInterval)) != nil
+        } while (try? await PollTimer.wait(SwitchboardLimits.attendInterval)) != nil
     }
 
     /// The client's pings keep the router's mapping, and end the stream if the router has lost it.

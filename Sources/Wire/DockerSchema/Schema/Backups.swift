@@ -28,6 +28,7 @@ extension Docker {
 
         public var Name: String
         public var Status: Outcome
+        public var Hint: String?
 
         public init(Name: String, Status: Outcome) {
             self.Name = Name
@@ -45,6 +46,8 @@ extension Docker {
         public var CheckedAt: String?
         /// Damage, or the reason why the check fails.
         public var Problem: String?
+        /// True if the recovery kit backs up volumes and folders there; otherwise nil.
+        public var IsOfKit: Bool?
 
         public init(Name: String, AddedAt: String, Services: [String]) {
             self.Name = Name

@@ -26,6 +26,8 @@ extension Docker {
         public var Tasks: Int
         /// True while the service sleeps, otherwise nil.
         public var Asleep: Bool?
+        /// True while its stack is in maintenance, otherwise nil.
+        public var Maintenance: Bool?
         public var Certificate: HTTPCertificate
 
         public init(Host: String, Path: String, Service: String, Tasks: Int, Certificate: HTTPCertificate) {
@@ -34,6 +36,33 @@ extension Docker {
             self.Service = Service
             self.Tasks = Tasks
             self.Certificate = Certificate
+        }
+    }
+
+    public struct MaintenanceState: Codable, Hashable, Sendable {
+        public var Stack: String
+        public var On: Bool
+        public var Since: String?
+        /// Only the stack's deployers get this and the page.
+        public var Allow: [String]?
+        /// Empty for the default page; nil in lists.
+        public var Page: String?
+
+        public init(Stack: String, Since: String?) {
+            self.Stack = Stack
+            self.Since = Since
+            On = Since != nil
+        }
+    }
+
+    /// A missing field keeps its setting, and an empty one restores the default.
+    public struct MaintenanceRequest: Codable, Hashable, Sendable {
+        public var Page: String?
+        public var Allow: [String]?
+
+        public init(Page: String?, Allow: [String]?) {
+            self.Page = Page
+            self.Allow = Allow
         }
     }
 

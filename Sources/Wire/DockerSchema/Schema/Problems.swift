@@ -1,5 +1,6 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
+public import ClusterModel
 import Primitives
 
 // `GET /swarm/problems`: an extension of Docker's API. Kinds are strings, so that a client shows those of newer daemons.
@@ -11,6 +12,14 @@ extension Docker {
         public var Incomplete: String?
         /// Nil from daemons before 0.7.0, and from a manager that cannot read the state.
         public var Advice: [ClusterAdvice]?
+        /// Nil without the parameter `since`, and from daemons before 0.7.0. Oldest first.
+        public var History: [PastEvent]?
+        /// Why the history lacks problems; nil if it does not.
+        public var HistoryIncomplete: String?
+        /// True if the cluster is a drill, and else nil.
+        public var Drill: Bool?
+        /// The stacks in maintenance, sorted by name; nil if there is none.
+        public var Maintenance: [MaintenanceState]?
 
         public init(Problems: [ClusterProblem], Incomplete: String? = nil) {
             self.Problems = Problems
@@ -52,6 +61,40 @@ extension Docker {
         }
 
         public var isFailure: Bool { Severity != "warning" }
+    }
+
+    /// A problem, a deployment, or a change of a service outside of deployments.
+    public struct PastEvent: Codable, Hashable, Sendable {
+        public var ID: String
+        /// A problem's kind, `deployment` or `service-change`.
+        public var Kind: String
+        /// `failure`, `warning` or `info`.
+        public var Severity: String
+        public var Name: String
+        public var Stack: String?
+        public var Since: String
+        /// Nil while it lasts.
+        public var Until: String?
+        public var Relapses: UInt64
+        public var Summary: String
+        public var Details: [String]
+        /// The task that failed first, and its last lines.
+        public var TaskID: String?
+        public var Log: [String]
+        /// The ID of the problem that explains this one.
+        public var Cause: String?
+
+        /// - Parameter isWhole: false for viewers.
+        public init(_ entry: HistoryEntry, isWhole: Bool) {
+            (ID, Kind, Severity, Name) = (entry.subject, entry.kind, entry.severity, entry.name)
+            (Since, Until, Relapses) = (entry.began.rfc3339, entry.ended?.rfc3339, entry.relapses)
+            (Summary, Details, Log) = (
+                entry.summary, isWhole ? entry.details : entry.outlines, isWhole ? entry.log : []
+            )
+            Stack = entry.stack.isEmpty ? nil : entry.stack
+            self.Cause = entry.cause.isEmpty ? nil : entry.cause
+            self.TaskID = entry.task?.description
+        }
     }
 
     /// A risk that only a user can remove.

@@ -43,6 +43,8 @@ extension Docker {
         public var Configs: Int
         /// Autolock stays enabled: managers need the unlock key after a restart.
         public var Locked: Bool
+        /// After a restore: the services that may start without data that has a backup.
+        public var Warnings: [String]?
 
         public init(
             NodeID: String, Addr: String, Index: UInt64, LostManagers: [LostManager], Workers: Int, Services: Int,

@@ -101,6 +101,9 @@ extension Docker {
         public var Containers: [ContainerSummary]?
         public var Volumes: [Volume]?
         public var BuildCache: [BuildCacheRecord]?
+        /// Not in Docker's API, and only with `prunable=1`: the bytes that a prune of all would free.
+        public var PrunableImagesSize: Int64?
+        public var PrunableVolumesSize: Int64?
 
         public init() {}
     }

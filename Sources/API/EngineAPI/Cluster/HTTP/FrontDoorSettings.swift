@@ -3,20 +3,6 @@ import DockerSchema
 import NIOSSL
 import Primitives
 
-extension Docker.HTTPSettings {
-    /// Without the keys.
-    init(_ door: FrontDoor) {
-        self.init()
-        let acme = door.acme
-        (ACMEDirectory, ACMEEmail, ACMECACert) = (acme.directoryURL, acme.email, acme.roots)
-        (ACMESkipCheck, DNSServer, DNSHook) = (acme.skipsCheck, acme.dnsServer, acme.dnsHook)
-        DNSKeyName = acme.dnsKey.split(separator: ":").dropFirst().first.map(String.init) ?? ""
-        (TrustedProxies, ProxyProtocol) = (door.trustedProxies, door.expectsProxyProtocol)
-        (AccessLog, DNSHookCNAME) = (door.hasAccessLog, acme.hookAlias.name)
-        Pages = Dictionary(uniqueKeysWithValues: door.pages.map { (String($0.key), $0.value) })
-    }
-}
-
 private func refusal(_ field: String, _ text: String) -> Failure { Failure(.invalidArgument, "\(field): \(text)") }
 
 extension FrontDoor {

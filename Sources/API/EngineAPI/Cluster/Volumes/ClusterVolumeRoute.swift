@@ -6,10 +6,11 @@ import HTTPTypes
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Problems
 
 /// The volumes of all nodes, and their moves. An extension of Docker's API.
 enum ClusterVolumeRoute: SubjectRoute {
-    case list, drain, move, cancel, slots, use
+    case list, drain, move, cancel, slots, use, folders
 
     init?(_ method: HTTPRequest.Method, _ path: [String]) {
         switch (method, Array(path.dropFirst())) {
@@ -18,6 +19,7 @@ enum ClusterVolumeRoute: SubjectRoute {
         case (.post, ["volumes", "move"]): self = .move
         case (.post, ["volumes", "cancel"]): self = .cancel
         case (.get, ["volumes", "slots"]): self = .slots
+        case (.get, ["volumes", "folders"]): self = .folders
         case (.post, ["volumes", "use"]): self = .use
         default: return nil
         }
@@ -29,6 +31,7 @@ enum ClusterVolumeRoute: SubjectRoute {
         case .drain: try await api.drainMoves(exchange.query)
         case .move: try await api.volumeMove(exchange.query)
         case .slots: try await api.slotVolumeList(exchange.query)
+        case .folders: try await api.stackFolders(exchange.query)
         case .use: try await api.volumeUse(exchange.query)
         case .cancel: try await api.cancelMove(exchange.query)
         }

@@ -5,6 +5,7 @@ import DockerSchema
 import HummingbirdCore
 import Orchestration
 import Primitives
+import Problems
 
 /// The data that slots run on, and users' choices of other data.
 extension EngineAPI {

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterState
 import Orchestration
 import Primitives
+import Problems
 
 /// The parameter `volume`: `NAME`, or `NODE/NAME` if several nodes have that name.
 struct VolumeReference {
@@ -19,7 +20,8 @@ struct VolumeReference {
     }
 
     init(_ text: String, in tables: ClusterTables) throws {
-        let slash = text.firstIndex(of: "/")
+        // The backups of a bind have its path as their name.
+        let slash = text.hasPrefix("/") ? nil : text.firstIndex(of: "/")
         let name = slash.map { String(text[$0...].dropFirst()) } ?? text
         (self.text, self.name) = (text, name)
         node = try slash.map { try Lookup.node(String(text[..<$0]), in: tables) }

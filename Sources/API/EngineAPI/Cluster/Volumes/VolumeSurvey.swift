@@ -1,5 +1,6 @@
 import ClusterModel
 import Primitives
+import Problems
 
 /// The nodes' answers about their volumes.
 struct VolumeSurvey {
@@ -17,38 +18,37 @@ struct VolumeSurvey {
     }
 }
 
-extension Node {
-    /// The word of `node ls` for a node that is not ready.
-    var absence: String { status.state == .disconnected ? "disconnected" : "down" }
-}
-
 extension EngineAPI {
-    /// Asks the nodes concurrently. One deadline covers all of them, so that silent nodes do not add up.
     func survey(_ nodes: [Node], measures: Bool) async -> VolumeSurvey {
-        guard let port = clusterVolumes else { return VolumeSurvey() }
-        let deadline =
-            ContinuousClock.now + (measures ? EngineLimits.volumeSizeTimeout : EngineLimits.volumeSurveyTimeout)
-        @Sendable func ask(_ node: Node) async -> Result<[VolumeReading], any Error> {
+        let timeout = measures ? EngineLimits.volumeSizeTimeout : EngineLimits.volumeSurveyTimeout
+        let answers = await ask(nodes, within: timeout) { try await $0.survey($1, measures: measures, timeout: $2) }
+        return answers.reduce(into: VolumeSurvey()) { $0.note($1.1, of: $1.0) }
+    }
+
+    /// Asks the nodes concurrently. One deadline covers all of them, so that silent nodes do not add up.
+    func ask<Item: Sendable>(
+        _ nodes: [Node], within timeout: Duration,
+        _ question: @escaping @Sendable (any ClusterVolumePort, Node, Duration) async throws -> [Item]
+    ) async -> [(Node, Result<[Item], any Error>)] {
+        guard let port = clusterVolumes else { return [] }
+        let deadline = ContinuousClock.now + timeout
+        @Sendable func ask(_ node: Node) async -> Result<[Item], any Error> {
             guard node.status.state == .ready else { return .failure(Failure(.unavailable, "it is \(node.absence)")) }
             let left = deadline - ContinuousClock.now
             guard left > .zero else { return .failure(Failure(.deadlineExceeded, "other nodes took all the time")) }
-            do { return .success(try await port.survey(node, measures: measures, timeout: left)) } catch {
-                return .failure(error)
-            }
+            do { return .success(try await question(port, node, left)) } catch { return .failure(error) }
         }
-        return await withTaskGroup(of: (Node, Result<[VolumeReading], any Error>).self) { group in
-            var survey = VolumeSurvey()
+        return await withTaskGroup(of: (Node, Result<[Item], any Error>).self) { group in
+            var answers: [(Node, Result<[Item], any Error>)] = []
             for (index, node) in nodes.enumerated() {
-                if index >= EngineLimits.surveyedNodesAtOnce, let (done, answer) = await group.next() {
-                    survey.note(answer, of: done)
-                }
+                if index >= EngineLimits.surveyedNodesAtOnce, let done = await group.next() { answers.append(done) }
                 group.addTask {
                     let answer = await ask(node)
                     return (node, answer)
                 }
             }
-            for await (node, answer) in group { survey.note(answer, of: node) }
-            return survey
+            for await done in group { answers.append(done) }
+            return answers
         }
     }
 }

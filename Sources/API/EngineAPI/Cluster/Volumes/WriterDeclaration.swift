@@ -3,6 +3,7 @@ import ClusterState
 import DockerSchema
 import Orchestration
 import Primitives
+import Problems
 
 /// A request's statements about the other writers of the volumes of a service that it creates or updates.
 struct WriterDeclaration {

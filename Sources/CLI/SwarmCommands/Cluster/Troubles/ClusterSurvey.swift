@@ -1,4 +1,5 @@
 package import DockerSchema
+import StackClient
 package import SwarmClient
 
 /// One look at the whole cluster: the dashboard's overview, and that of `status` with an older daemon.
@@ -15,6 +16,7 @@ package struct ClusterSurvey: Sendable {
     var problems: [Docker.ClusterProblem]?
     /// Without the dismissed.
     package var advice: [Docker.ClusterAdvice] = []
+    package var stacksInMaintenance: [String] = []
 
     /// Failures first.
     package var troubles: [ClusterTrouble] {
@@ -35,13 +37,6 @@ package struct ClusterSurvey: Sendable {
             found += volumes.filter { !$0.Problems.isEmpty }.map { ClusterTrouble($0) }
         }
         return found.filter(\.isFailure) + found.filter { !$0.isFailure }
-    }
-
-    /// The names of the services whose volumes have a problem.
-    package var servicesAtRisk: Set<String> {
-        guard let problems else { return Set(volumes.filter { !$0.Problems.isEmpty }.flatMap(\.Services)) }
-        let all = problems + problems.flatMap(\.Consequences)
-        return Set(all.filter { $0.Object == "volume" }.flatMap(\.Services))
     }
 
     /// The node's row of `node ls`, with the use of its disk.
@@ -86,6 +81,7 @@ extension ClusterSurvey {
         self.init(
             nodes: nodes, services: services, ended: ended, inside: inside, usage: usage, volumes: volumes,
             problems: problems, advice: (status?.Advice ?? []).filter { !$0.Dismissed })
+        stacksInMaintenance = (status?.Maintenance ?? []).map(\.Stack)
     }
 }
 
@@ -144,7 +140,4 @@ extension Docker.Service {
     package func lacksTasks(ended: Int) -> Bool { JobStatus == nil ? missingTasks > ended : isPaused }
 
     fileprivate func needsAttention(ended: Int) -> Bool { isPaused || lacksTasks(ended: ended) }
-
-    /// Whether completed tasks are not restarted.
-    var isDoneOnce: Bool { Spec.TaskTemplate?.RestartPolicy?.Condition ?? "any" != "any" }
 }

@@ -1,6 +1,8 @@
 import Deploying
 import DockerSchema
 import Primitives
+import StackClient
+import SwarmClient
 
 /// Something that needs attention: what, since when, and why. Pure.
 package struct ClusterTrouble: Codable, Hashable {
@@ -87,10 +89,10 @@ extension ClusterTrouble {
         }
         let served = Set(progress.state.running.map(\.name))
         let lacking = inside.tasks.filter {
-            inside.current.contains($0.ID) && (service.isPaused || !served.contains(TaskListing.place($0)))
+            inside.current.contains($0.ID) && (service.isPaused || !served.contains($0.place))
         }.sorted { ($0.CreatedAt, $0.ID) > ($1.CreatedAt, $1.ID) }
         task = lacking.first { $0.Status.State == "failed" }?.ID
-        since = since ?? Dictionary(grouping: lacking, by: TaskListing.place).values.compactMap(Self.beginning).min()
+        since = since ?? Dictionary(grouping: lacking, by: \.place).values.compactMap(Self.beginning).min()
     }
 
     /// When a slot last had a task that served. The managers keep few ended tasks, so it may have been earlier.

@@ -6,6 +6,7 @@ import FoundationEssentials
 import Glibc
 import NIOHTTP1
 import Primitives
+import StackClient
 import SwarmClient
 
 struct CopyCommand: EngineCommand {

@@ -57,7 +57,7 @@ struct CommitCommand: EngineCommand {
     func run(_ engine: EngineClient) async throws {
         var query = [("container", container.text), ("pause", pause ? "1" : "0")]
         if let image {
-            let (repository, tag) = ImageList.split(image)
+            let (repository, tag) = ImageText.split(image)
             query += [("repo", repository)] + (tag == "<none>" ? [] : [("tag", tag)])
         }
         if let author { query.append(("author", author)) }

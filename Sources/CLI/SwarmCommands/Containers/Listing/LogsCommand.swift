@@ -4,6 +4,7 @@ import ByteStreams
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import StackClient
 import SwarmClient
 
 struct LogsCommand: EngineCommand {

@@ -82,7 +82,7 @@ extension Docker.ContainerSummary {
     private func image(_ isWhole: Bool) -> String {
         guard !Image.isEmpty else { return "<no image>" }
         guard !isWhole else { return Image }
-        guard Image.hasPrefix("sha256:") else { return TaskListing.withoutDigest(Image) }
+        guard Image.hasPrefix("sha256:") else { return ImageText.withoutDigest(Image) }
         return String(Image.dropFirst("sha256:".count)).shortID(false)
     }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import StackClient
 import SwarmClient
 
 struct TopCommand: ProgramCommand {
@@ -80,7 +81,7 @@ struct TopCommand: ProgramCommand {
         var titles: [String: String] = [:]
         for (index, task) in tasks.enumerated() {
             let node = task.NodeID.map { nodes[$0] ?? $0 } ?? "no node"
-            titles[task.ID] = (index == 0 ? "" : "\n") + "\(TaskListing.place(task)) on \(node)"
+            titles[task.ID] = (index == 0 ? "" : "\n") + "\(task.place) on \(node)"
         }
         try await engine.forEach(tasks.map { ContainerName($0.ID) }) { [titles] task in
             let list = try await processes(of: task, query, engine, within: CommandLimits.nodeAnswerSeconds)

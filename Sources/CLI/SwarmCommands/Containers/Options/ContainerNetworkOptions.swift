@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import StackClient
 import SwarmClient
 
 /// The network options of a container.

@@ -2,6 +2,7 @@ import AsyncHTTPClient
 import DockerSchema
 import FoundationEssentials
 import Glibc
+import StackClient
 import SwarmClient
 
 /// Creates a container from the options, and pulls its image if needed.
@@ -57,7 +58,7 @@ struct ContainerCreation {
         let platform = options.platform.map { [("platform", $0)] } ?? []
         let body = try await engine.stream(
             "POST", ["images", "create"], EngineClient.pullQuery(of: image) + platform,
-            headers: try options.credentials.headers(for: image))
+            headers: try options.credentials.choice.ownHeaders(for: image))
         try await ProgressLines.print(body, isQuiet: options.quiet, toError: true)
     }
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import DockerSchema
+import StackClient
 package import SwarmClient
 
 struct ExecCommand: ProgramCommand {

@@ -9,6 +9,8 @@ final class SignalForwarder: Sendable {
         var resizing: [String]
         /// If nil, a signal restores the terminal and terminates this process.
         var signalling: [String]?
+        /// Removes a container that must not outlive this process. A signal that cannot reach it then ends both.
+        var abandon: (@Sendable () async -> Void)?
     }
 
     private let task: Task<Void, Never>
@@ -45,12 +47,20 @@ final class SignalForwarder: Sendable {
         _ = try? await target.engine.send("POST", target.resizing, [("h", "\(size.rows)"), ("w", "\(size.columns)")])
     }
 
+    private static func abandon(_ target: Target, after number: Int32) async {
+        guard let abandon = target.abandon else { return }
+        LocalTerminal.restore()
+        await abandon()
+        exit(128 + number)
+    }
+
     private static func pass(_ number: Int32, to target: Target, _ interrupts: Int) async {
         guard let path = target.signalling else {
             LocalTerminal.restore()
             exit(128 + number)
         }
         guard interrupts < CommandLimits.interruptsMax else {
+            await abandon(target, after: number)
             LocalTerminal.restore()
             Console.error(
                 "swarmctl: detached after \(interrupts) signals; the container is still running: `swarmctl kill` stops it"
@@ -60,9 +70,11 @@ final class SignalForwarder: Sendable {
         do {
             try await target.engine.send("POST", path, [("signal", "\(number)")])
         } catch let failure as CommandFailure where [404, 409].contains(failure.httpStatus) {
-            // The container has already exited.
+            // The container has already exited, or has yet to start.
+            await abandon(target, after: number)
         } catch {
             Console.error("swarmctl: cannot forward signal \(number) to the container: \(error)")
+            await abandon(target, after: number)
         }
     }
 }

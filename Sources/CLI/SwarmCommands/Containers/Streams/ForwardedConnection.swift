@@ -1,6 +1,7 @@
 import Glibc
 import LinuxSystem
 import NIOCore
+import StackClient
 import SwarmClient
 import Synchronization
 

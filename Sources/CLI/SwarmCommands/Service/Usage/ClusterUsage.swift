@@ -1,4 +1,5 @@
 import DockerSchema
+import StackClient
 import SwarmClient
 
 /// The task usage that the nodes have reported so far, and which nodes to query next. Pure.

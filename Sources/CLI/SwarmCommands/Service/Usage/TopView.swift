@@ -1,4 +1,5 @@
 import ArgumentParser
+import SwarmClient
 
 /// The cluster view of `swarmctl top`, with the selected subject and order. Pure.
 struct TopView: Hashable, Sendable {

@@ -1,6 +1,7 @@
 import DockerSchema
 import Glibc
 import NIOCore
+import StackClient
 import SwarmClient
 
 /// Queries the nodes through a manager for their tasks' usage, and shows it. A slow node does not delay the others.

@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import StackClient
 import SwarmClient
 
 /// Compose files that have been read, and all that a loader needs for them.
@@ -7,6 +8,9 @@ struct ComposeInput {
     var files: [ComposeFile]
     /// If empty, the `.env` next to the first file applies.
     var envFiles: [ComposeFile]
+    /// Whether the user has named the env files, so that they override the stored variables.
+    var namesEnvFiles = false
+    var stored = StoredVariables()
     /// Returns a new loader for each attempt.
     var loader: () -> ComposeLoader
 
@@ -33,16 +37,45 @@ struct ComposeInput {
         }
     }
 
+    /// The stack's name; nil if the files give no valid one, which loading them reports.
+    func name(given: String?, _ keyring: Keyring, _ engine: EngineClient) async throws -> String? {
+        if let given { return given }
+        return try await read(keyring, engine, stack: nil) { loader, files throws(ComposeError) -> String? in
+            (try? loader.defaultName(for: files))?.name
+        }.value
+    }
+
+    /// - Returns: the reason why the stored variables could not be read.
+    mutating func addVariables(ofStack name: String?, _ engine: EngineClient) async throws -> CommandFailure? {
+        guard let name else { return nil }
+        do { stored = try await engine.variables(ofStack: name) } catch let failure as CommandFailure {
+            // The loader is about to blame variables that are not set.
+            if files.contains(where: { $0.bytes.contains(UInt8(ascii: "$")) }) {
+                Console.warning("the stored variables of stack \(name) cannot be read: \(failure.message)")
+            }
+            return failure
+        }
+        return nil
+    }
+
     /// Loads the plan, and from then on keeps its decrypted values out of all messages and diffs.
     func plan(stack: String?, _ keyring: Keyring, _ engine: EngineClient) async throws -> StackPlan {
-        nonisolated(nonsending) func load(translatesGuards: Bool) async throws -> (StackPlan, ClearText) {
+        nonisolated(nonsending) func load(translatesGuards: Bool, addsRouteOptions: Bool = false) async throws -> (
+            StackPlan, ClearText
+        ) {
             try await read(keyring, engine, stack: stack) { loader, files throws(ComposeError) in
                 var loader = loader
                 (loader.stack, loader.translatesGuards) = (stack, translatesGuards)
+                loader.addsRouteOptions = addsRouteOptions
                 return try loader.load(files)
             }
         }
-        var (plan, clearText) = try await load(translatesGuards: true)
+        var (plan, clearText) = try await load(translatesGuards: true, addsRouteOptions: true)
+        if plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isOptionLabel) }),
+            try await engine.hasNode(before: StoredFeature.routeOption.since)
+        {
+            (plan, clearText) = try await load(translatesGuards: true)
+        }
         // Older versions deployed such a stack without these routes. The managers would now refuse all of it.
         if plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isAccessLabel) }),
             try await engine.hasNode(before: StoredFeature.access.since)
@@ -59,7 +92,11 @@ struct ComposeInput {
         plan.warnings += plan.exposures(of: variables).map {
             clearText.masked(ComposeWarning($0, at: Place(file: files.first?.name ?? ""), cause: .hint))
         }
-        Console.hide(Self.hiddenTexts(of: secrets, spelledOutIn: texts))
+        // The daemon's refusals may quote a value with escapes.
+        let quoted = plan.storedSecrets.values.filter { $0 != plan.name }.flatMap {
+            [$0, String($0.debugDescription.dropFirst().dropLast())]
+        }
+        HiddenValues.hide(Self.hiddenTexts(of: secrets + quoted, spelledOutIn: texts))
         return plan
     }
 
@@ -76,6 +113,7 @@ struct ComposeInput {
         var loader = self.loader()
         loader.decrypt = { try keyring.decrypt($0) }
         do throws(ComposeError) {
+            try loader.addEnvironment(stored: stored, for: files, overriddenBy: namesEnvFiles ? envFiles : [])
             if envFiles.isEmpty {
                 try loader.addEnvironment(beside: files.first?.name ?? "")
             } else {

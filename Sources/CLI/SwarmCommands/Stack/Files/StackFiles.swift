@@ -1,6 +1,7 @@
 import Compose
 import Dockerfile
 import SOPS
+import StackClient
 import SwarmClient
 
 /// The compose files of a commit. They get no file from outside of the checkout, and no variable or key from this
@@ -14,6 +15,7 @@ struct StackFiles {
     var readsTopVariables = false
     /// Takes the place of the environment.
     var variables: [String: String] = [:]
+    var stored = StoredVariables()
     /// Whether an encrypted file gives way to the one at ``previewPath(of:)``.
     var isPreview = false
     /// A file that is merged last, or is the only one.
@@ -25,7 +27,8 @@ struct StackFiles {
     func plan(stack: String, _ engine: EngineClient) async throws -> StackPlan {
         let folder = composeFiles.first.map { UnixPath.joined(checkout.root, $0 + "/..") } ?? checkout.root
         let input = ComposeInput(
-            files: try composeFiles.map(composeFile) + [generated].compactMap { $0 }, envFiles: try envFiles(in: folder)
+            files: try composeFiles.map(composeFile) + [generated].compactMap { $0 },
+            envFiles: try envFiles(in: folder), stored: stored
         ) {
             var loader = ComposeLoader(stack: stack, environment: variables, folder: folder) { try bytes($0) }
             (loader.checkout, loader.edition, loader.search) = (checkout.root, edition, search)

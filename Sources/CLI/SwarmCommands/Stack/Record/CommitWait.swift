@@ -1,5 +1,6 @@
 import Primitives
 import SourceSchema
+import StackClient
 import SwarmClient
 
 /// A commit has no record of a deployment while it is fetched, is held, or waits for an image.

@@ -3,6 +3,7 @@ import ClusterModel
 import DockerSchema
 import Primitives
 package import SourceSchema
+import StackClient
 import SwarmClient
 
 /// Names a stack, and perhaps one of its deployments.

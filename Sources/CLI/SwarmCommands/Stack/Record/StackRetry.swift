@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import SourceSchema
+import StackClient
 import SwarmClient
 
 struct StackRetry: WaitingCommand {
@@ -35,6 +36,7 @@ struct StackRetry: WaitingCommand {
             count += events.count
             for event in events {
                 for text in event.warnings + event.virtualIPWarnings { Console.warning(text) }
+                if !quiet { await engine.showOutput(ofHook: event, inStack: name) }
                 for line in event.lines where !quiet { Console.line(line) }
             }
             if view.Phase != "\(StoredDeployment.Phase.applying)" || events.last?.kind.isLast == true { break }

@@ -5,13 +5,15 @@ public import Primitives
 /// Records which data each slot runs on before its task starts, follows it through handovers, and forgets it when a user gives it up.
 ///
 /// Besides `volume use`, this is the only writer of `Service.volumeBindings`. It also stops tasks on outdated data,
-/// and keeps the records of volumes (``VolumeLedger``).
+/// and keeps the records of volumes (``VolumeLedger``) and binds (``FolderLedger``).
 public struct BindingsLoop: ControlLoop {
     private var agenda = Agenda<ServiceID>()
     /// The services with volumes, and the names of these.
     private var watched: [ServiceID: Set<String>] = [:]
     /// The state's format when the records were last checked; nil if a change since may concern them.
     private var checkedFormat: UInt8?
+    private var folders = FolderLedger()
+    private var awaited = AwaitedLedger()
 
     public init() {}
 
@@ -63,7 +65,10 @@ public struct BindingsLoop: ControlLoop {
             for change in ledger.changes(&random) where !batch.isFull { batch.add(change) }
             if !batch.isFull { checkedFormat = tables.format }
         }
-        return LoopOutput(transactions: batch.transactions(at: now), wakeAt: agenda.nextWake)
+        folders.run(tables, changes: changes, now: now, &batch, &random)
+        let transactions = batch.transactions(at: now) + awaited.run(tables, changes: changes, now: now)
+        return LoopOutput(
+            transactions: transactions, wakeAt: [agenda.nextWake, awaited.wakeAt].compactMap { $0 }.min())
     }
 
     private mutating func touched(_ tables: ClusterTables, _ changes: [StateChange]?) -> Set<ServiceID> {
@@ -151,7 +156,7 @@ private struct BindingPass {
         }
         if slots.isEmpty, service.spec.mode == .replicated(1) {
             slots = [
-                tables.tasks(of: service.id).max { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }?.slot ?? 1
+                tables.tasks(of: service.id).max { $0.creationOrder < $1.creationOrder }?.slot ?? 1
             ]
         }
         if slots.isEmpty, service.spec.mode == .replicated(0) { return proposals() }
@@ -186,8 +191,10 @@ private struct BindingPass {
     /// The bindings of all tasks of the slot. Where they differ, the oldest task counts: it is the one that writes.
     private mutating func bindings(of slot: UInt64, isBound: Bool) -> [VolumeBinding] {
         let all = tables.tasks(in: TaskSlot(service: service.id, number: slot))
-        var tasks = all.filter(\.isActive).sorted { ($0.meta.createdAt, $0.id) < ($1.meta.createdAt, $1.id) }
+        var tasks = all.filter(\.isActive).sorted { $0.creationOrder < $1.creationOrder }
         if tasks.isEmpty { tasks = [service.standIn(for: slot, at: now)] }
+        // Another slot's restored volume of the same name must not pass for this one's.
+        if tables.recoveryWait(of: tasks[0]) != nil { return service.volumeBindings.filter { $0.slot == slot } }
         let hasRun = isBound || all.contains { $0.status.container != nil }
         var result: [VolumeBinding] = []
         for task in tasks {

@@ -116,7 +116,7 @@ extension Service {
             let place = loss.hostname.isEmpty ? "a removed node" : "node \(loss.hostname)"
             let data =
                 loss.isUnreported
-                ? "whatever it may have written to its anonymous volume at \(loss.volume)"
+                ? "whatever it may have written to its \(loss.isFolder ? "bound folder" : "anonymous volume") at \(loss.volume)"
                 : "the data that volume \(loss.volume) had"
             return (loss.time, "\(spec.name).\(loss.slot) has gone on without \(data) on \(place)")
         }

@@ -116,7 +116,9 @@ extension DataRule {
             guard isUsable(orphan), let owner = orphan.volume.service,
                 !bound.contains(where: { $0.target == orphan.data.target })
             else { return false }
-            return tables.tasks(of: owner).contains {
+            let former = tables.tasks(of: owner)
+            if former.contains(where: { isOtherProgram($0.spec.container, at: orphan.data.target) }) { return false }
+            return former.contains {
                 $0.serviceName != task.serviceName && orphan.volume.usedBy == "\($0.serviceName).\(task.slot)"
                     && $0.spec.stack == task.spec.stack && $0.imageRepository == task.imageRepository
             }
@@ -128,6 +130,52 @@ extension DataRule {
             binding.kind = .proposed
             return binding
         }
+    }
+
+    /// Whether the container has asked for a volume that this task does not mount, for another command.
+    private func isOtherProgram(_ other: ContainerSpec, at target: String) -> Bool {
+        let own = task.spec.container
+        return other.command + other.arguments != own.command + own.arguments && !own.servesDatabase(at: target)
+            && other.mounts.contains { $0.bindingTarget == target }
+            && !own.mounts.contains { $0.bindingTarget == target }
+    }
+
+    /// The data that a database may have got under other names, if the cluster's backup is older than its first start:
+    /// a server of its stack has written it, and the cluster knows of no use for it.
+    func proposalAfterRestore() -> [VolumeBinding] {
+        let (container, stack) = (task.spec.container, task.spec.stack)
+        guard let index, service.volumeBindings.isEmpty, let lineage = tables.cluster?.lineage, lineage != 0,
+            container.runsDatabaseServer,
+            case let mount = container.mounts.first(where: { container.servesDatabase(at: $0.target) }),
+            container.hasUnnamedDatabase || mount?.isBindable == true,
+            tables.tasks(in: TaskSlot(of: task)).allSatisfy({ $0.volumeBindings.isEmpty && $0.status.state != .running }
+            ),
+            let restorer = tables.nodes.sorted.first(where: { $0.manager?.raftID == lineage }),
+            service.meta.createdAt <= restorer.meta.createdAt,
+            mount.map({ namesakes(name(of: $0, on: task.nodeID)).contains(where: \.hasData) }) != true
+        else { return [] }
+        let mounted = Set(tables.services.sorted.flatMap { $0.spec.task.container.mounts.compactMap(\.folderName) })
+        let recorded = Set(tables.volumes.sorted.map(\.binding.identity.lineage))
+        let unknown = index.byLineage.filter { !recorded.contains($0.key) }.values.joined().filter { found in
+            guard let owner = found.volume.service, found.hasData, isUsable(found),
+                !mounted.contains(found.volume.name),
+                found.volume.usedBy.hasSuffix(".\(task.slot)"),
+                found.isAnonymous ? container.servesDatabase(at: found.data.target) : mount != nil
+            else { return false }
+            if owner == service.id { return !found.isAnonymous }
+            return tables.services[owner] == nil && !stack.isEmpty
+                && (found.volume.stack == stack || found.volume.usedBy.hasPrefix("\(stack)_"))
+        }
+        guard
+            let newest = unknown.max(by: {
+                ($0.identity.generation, $0.volume.usedAt, $0.volume.name, $0.node) < (
+                    $1.identity.generation, $1.volume.usedAt, $1.volume.name, $1.node
+                )
+            })
+        else { return [] }
+        var binding = newest.binding(slot: task.slot, target: mount?.bindingTarget ?? newest.data.target)
+        binding.kind = .proposed
+        return [binding]
     }
 }
 

@@ -46,6 +46,11 @@ struct DataRule {
             $0.identity.continues(binding.identity) ? $0 : nil
         }
         if let verdict = chosen(binding, present) ?? proposed(binding, present) ?? forked(binding) { return verdict }
+        if let present, let node = tables.nodes[present.node], tables.isLeftByFailure(present.volume, on: node),
+            binding.restore == nil, !namesakes(binding.volume).contains(where: \.hasData)
+        {
+            return .released
+        }
         if let present { return latest(binding, present) }
         return handedOver(binding) ?? removed(binding) ?? offered(binding) ?? missing(binding) ?? homeless(binding)
     }

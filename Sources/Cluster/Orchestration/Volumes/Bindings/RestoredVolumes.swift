@@ -19,7 +19,7 @@ extension ClusterTables {
             service.volumeBindings = service.volumeBindings.map { index.marked($0, of: service.spec.name, at: time) }
             changes.append(.update(.service(service), bySpec: false))
         }
-        for var record in volumes.sorted {
+        for var record in volumes.sorted where record.folder == nil {
             record.binding = index.marked(record.binding, of: record.service, at: time)
             changes.append(.update(.volume(record), bySpec: false))
         }

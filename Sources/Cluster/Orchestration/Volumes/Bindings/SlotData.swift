@@ -30,7 +30,8 @@ extension ClusterTables {
             return nil
         }
         let rule = DataRule(task: task, service: service, tables: self, index: users?.index, isPlaced: node != nil)
-        let proposals = rule.proposals()
+        var proposals = rule.proposals()
+        if proposals.isEmpty { proposals = rule.proposalAfterRestore() }
         let isTied =
             service.spec.volumeTie == .firm || !service.volumeBindings.isEmpty || !proposals.isEmpty
             || task.spec.container.hasUnnamedDatabase

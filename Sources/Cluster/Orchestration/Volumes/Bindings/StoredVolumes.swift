@@ -45,14 +45,33 @@ extension ClusterTables {
             .map { task.expanded($0, on: NodeNames(node.id, node.description)) }
             .filter { name in !task.volumeBindings.contains { $0.volume == name } }
         let isUnnamed = task.volumeBindings.isEmpty && task.spec.container.hasUnnamedDatabase
-        guard isUnnamed || !names.isEmpty, services[task.serviceID]?.spec.localVolumeTie ?? .firm == .firm,
+        let spec = services[task.serviceID]?.spec
+        let targets = spec?.unboundProtectedTargets(of: task) ?? []
+        guard isUnnamed || !names.isEmpty || !targets.isEmpty, spec?.localVolumeTie ?? .firm == .firm,
             StoredFeature.refusal(of: [.volumeIdentity], in: self) == nil
         else { return false }
         return task.status.state < .ready
-            || (isUnnamed ? volumeNames(of: task, on: node) : names).contains { name in
-                ownVolume(name, on: node.id).map { names.contains(name) || $0.isAnonymous && $0.data.isWritten }
-                    ?? false
+            || volumeNames(of: task, on: node).contains { name in
+                guard let found = ownVolume(name, on: node.id) else { return false }
+                return names.contains(name)
+                    || found.isAnonymous && found.data.isWritten && (isUnnamed || targets.contains(found.data.target))
             }
+    }
+
+    /// Whether the node has the volume only from attempts that failed before a container started. It ties nothing.
+    func isLeftByFailure(_ volume: NodeVolume, on node: Node) -> Bool {
+        guard let data = volume.data, !data.isWritten, data.origin == .task, data.identity.generation == 0,
+            !transfers.contains(where: { $0.volumes.contains(volume.name) })
+        else { return false }
+        func mounts(_ task: ClusterTask) -> Bool { volumeNames(of: task, on: node).contains(volume.name) }
+        // After other failures, such as that of a pull, the next attempt is as good here as elsewhere.
+        func needsOtherNode(_ task: ClusterTask) -> Bool {
+            [.bindMissing, .cannotExecute].contains(task.status.cause) || !task.spec.container.host.devices.isEmpty
+                || services[task.serviceID].map { !node.satisfies($0.spec.task.placement) } == true
+        }
+        let all = tasks(on: node.id)
+        return all.contains { $0.hasFailed && needsOtherNode($0) && mounts($0) }
+            && all.allSatisfy { $0.hasEndedUnstarted || !mounts($0) }
     }
 
     /// Whether a user has removed the data from the binding's node.
@@ -60,26 +79,9 @@ extension ClusterTables {
         nodes[binding.node]?.description?.removedVolumes.contains { $0.continues(binding.identity) } == true
     }
 
-    /// Whether the binding's slot waits for a user's choice once its node is removed. The specs of its users count
-    /// too, because an open choice and a cluster with older nodes have no records.
-    public func outlivesHome(_ binding: VolumeBinding, of spec: ServiceSpec) -> Bool {
-        // A machine that left, had the volume removed and joined again reports that under its new id.
-        let removed = nodes.sorted.flatMap { $0.description?.removedVolumes ?? [] }
-        if removed.contains(binding.identity) { return false }
-        var specs = [spec]
-        services.forEachUnordered {
-            if $0.volumeBindings.contains(where: { $0.identity == binding.identity }) { specs.append($0.spec) }
-        }
-        if specs.contains(where: { $0.policy(for: binding) != nil || $0.task.container.runsDatabaseServer }) {
-            return true
-        }
-        return storedVolumes { $0.binding.identity.lineage == binding.identity.lineage && $0.name == binding.volume }
-            .contains(where: \.outlivesHome)
-    }
-
     /// The records of that name whose data is missing, and for which no slot waits.
     public func lostVolumes(named name: String) -> [StoredVolume] {
-        storedVolumes { $0.name == name }.filter {
+        storedVolumes { $0.name == name && $0.folder == nil }.filter {
             report(of: $0) == nil && !isRemoved($0.binding) && !isBound(name, on: $0.binding.node)
         }
     }
@@ -97,5 +99,19 @@ extension ClusterTables {
             let place = record.hostname.isEmpty ? "" : " on node \(record.hostname)"
             return "the data that volume \(name) had\(place) is gone: \(spec.name) \(fate)"
         }
+    }
+}
+
+extension ServiceSpec {
+    public var protectsAnonymousVolumes: Bool {
+        task.container.mounts.contains(where: \.isAnonymous) && localVolumeTie == .firm
+            && (isSticky || standbyInterval != nil || task.container.runsDatabaseServer)
+    }
+
+    /// See ``ClusterTask/protectedTargets``. A task that goes ahead of its volumes has none, since the move may fail.
+    public func unboundProtectedTargets(of task: ClusterTask) -> [String] {
+        guard protectsAnonymousVolumes, task.volumeBindings.allSatisfy({ $0.node == task.nodeID }) else { return [] }
+        return task.spec.container.mounts.filter { $0.isAnonymous && !$0.readOnly }.map(\.bindingTarget)
+            .filter { target in !task.volumeBindings.contains { $0.target == target } }
     }
 }

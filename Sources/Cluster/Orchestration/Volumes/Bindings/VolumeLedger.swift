@@ -58,7 +58,9 @@ struct VolumeLedger {
         var changes: [Change] = []
         var recorded: Set<Place> = []
         // Of two records that meet, the older one knows more.
-        for record in tables.volumes.sorted.sorted(by: { $0.meta.specVersion < $1.meta.specVersion }) {
+        for record in tables.storedVolumes(where: { $0.folder == nil }).sorted(by: {
+            $0.meta.specVersion < $1.meta.specVersion
+        }) {
             guard let next = advanced(record).flatMap(described), recorded.insert(Place(next.binding)).inserted else {
                 changes.append(.delete(.volume(record.id), version: record.meta.version))
                 continue

@@ -93,7 +93,7 @@ extension NodeVolumes {
     /// volume depends on it. Polls only while a task has an unwritten volume.
     func watchFirstWrites() {
         let watch = Task { [weak self] in
-            while (try? await Task.sleep(for: VolumeLimits.firstWriteInterval)) != nil, self?.pollWrites() == true {}
+            while (try? await PollTimer.wait(VolumeLimits.firstWriteInterval)) != nil, self?.pollWrites() == true {}
         }
         writeWatch.withLock { exchange(&$0, with: watch) }?.cancel()
     }

@@ -343,7 +343,10 @@ extension NodeVolumes {
     /// - Parameter identity: that of the restored volume; nil starts a new lineage.
     /// - Returns: the name under which an existing volume is kept.
     /// - Throws: ``Failure`` `conflict` if that one is in use.
-    func install(_ staging: String, as name: String, labels: [String: String], identity: VolumeIdentity? = nil)
+    func install(
+        _ staging: String, as name: String, labels: [String: String], identity: VolumeIdentity? = nil,
+        usedBy: String = ""
+    )
         async throws -> String?
     {
         try VolumeName.check(name)
@@ -352,7 +355,7 @@ extension NodeVolumes {
             try checkUsable(name)
             let former = try folders.find(name)
             // The slot that used the volume is to find it again.
-            let user = catalog.list.named(name)?.usedBy ?? ""
+            let user = usedBy.isEmpty ? catalog.list.named(name)?.usedBy ?? "" : usedBy
             let definition = VolumeDefinition(labels: (former?.definition.labels ?? [:]).merging(labels) { $1 })
             try await OwnThread.run("volumes") { [folders] in
                 try VolumeIdentities.write(identity ?? .random(), .restore, in: staging)

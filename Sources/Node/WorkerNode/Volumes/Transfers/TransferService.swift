@@ -17,6 +17,7 @@ struct TransferService: RegistrableRPCService {
             try await copy(messages, answers, from: try caller.member())
         }
         router.answer(NodeCalls.surveyVolumes) { measures, _ in ListMessage(try await survey(measures.value)) }
+        router.answer(NodeCalls.surveyPaths) { inquiry, _ in try await transfers.paths.answer(inquiry) }
     }
 
     private func copy(

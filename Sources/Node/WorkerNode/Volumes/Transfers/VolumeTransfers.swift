@@ -39,6 +39,7 @@ public actor VolumeTransfers {
 
     let node: NodeID
     let freezer: VolumeFreezer
+    let paths: FolderProbe
     private let connections: NodeConnections
     private var orders: [TransferID: TransferOrder] = [:]
     private var jobs: [TransferID: Job] = [:]
@@ -58,6 +59,7 @@ public actor VolumeTransfers {
     nonisolated var volumes: NodeVolumes { freezer.volumes }
 
     public init(node: NodeID, tasks: ContainerTasks, connections: NodeConnections) {
+        paths = tasks.paths
         self.node = node
         freezer = tasks.freezer
         images = StandbyImages(tasks: tasks, connections: connections)

@@ -1,0 +1,236 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HummingbirdCore
+import Orchestration
+import Primitives
+import Problems
+
+/// The volumes and binds under a recovery kit.
+extension BackupRequests {
+    /// The request on a state that knows the volumes which were first written since their nodes' last heartbeats.
+    func refreshed() async throws -> BackupRequests {
+        let results = await api.ask(tables.nodes.sorted, within: EngineLimits.volumeSurveyTimeout) {
+            port, node, timeout in
+            try await port.estimates(of: [], on: node, timeout: timeout)
+        }
+        let deadline = ContinuousClock.now + BackupRequestLimits.reportTimeout
+        while true {
+            let present = try await api.managerTables()
+            var isKnown = true
+            for case (let node, .success(let written)) in results {
+                let stored = present.nodes[node.id]?.description?.volumes ?? []
+                if written.contains(where: { stored.named($0.name)?.data?.isWritten != true }) { isKnown = false }
+            }
+            if isKnown || ContinuousClock.now > deadline {
+                return BackupRequests(api: api, port: port, tables: present, query: query)
+            }
+            try await Task.sleep(for: BackupRequestLimits.reportInterval)
+        }
+    }
+
+    /// The volumes and binds of all nodes. With `size`, the nodes measure those that a kit would back up.
+    func coverage() async -> Docker.Coverage {
+        let places = await coveredPlaces()
+        var answer = Docker.Coverage()
+        answer.Items = places.map { Docker.Coverage.Item($0.data, on: $0.node) }
+        answer.Warnings = bindWarnings(places.map(\.data))
+        guard query.flag("size") else { return answer }
+        let asked = Dictionary(grouping: places.filter { $0.data.cover == .kit }, by: \.node.id)
+        let nodes = asked.keys.sorted().compactMap { tables.nodes[$0] }
+        let results = await api.ask(nodes, within: BackupRequestLimits.estimateTimeout) { port, node, timeout in
+            try await port.estimates(of: asked[node.id, default: []].map(\.data.name), on: node, timeout: timeout)
+        }
+        for (node, result) in results {
+            do {
+                let estimates = try result.get()
+                for index in places.indices where places[index].node.id == node.id {
+                    let estimate = estimates.first { $0.name == places[index].data.name }
+                    answer.Items[index].Size = estimate?.bytes
+                    answer.Items[index].PauseMilliseconds = estimate?.pauseMilliseconds
+                }
+            } catch { answer.Warnings.append("node \(node.hostname) has not measured its data: \(error)") }
+        }
+        return answer
+    }
+
+    private func bindWarnings(_ all: [CoveredData]) -> [String] {
+        let written = all.filter { $0.cover == .skipped(.foreign) }.map(\.name)
+        let read = tables.services.sorted.flatMap { service in
+            service.spec.task.container.mounts.filter {
+                $0.readOnly && service.spec.kitSkips.isDisjoint(with: ["*", $0.target.plainPath])
+            }.compactMap(\.dataPath)
+        }.filter { path in !all.contains { (path + "/").hasPrefix($0.name + "/") } }
+        let lists = [
+            (written, "are NOT backed up; move their files into volumes, or back them up in another way"),
+            (read, "are read-only and not backed up; deploy with --ship-files, or keep a copy for the new machine"),
+        ]
+        return lists.filter { !$0.0.isEmpty }.map { paths, text in
+            "these binds \(text): \(Set(paths).sorted().joined(separator: ", "))"
+        }
+    }
+
+    /// Omits the folders of removed services that have been deleted since.
+    private func coveredPlaces() async -> [(node: Node, data: CoveredData)] {
+        var places = tables.nodes.sorted.sorted { $0.hostname < $1.hostname }.flatMap { node in
+            tables.coverage(on: node).map { (node: node, data: $0) }
+        }
+        let orphans = Dictionary(grouping: places.filter { $0.data.isOrphan && $0.data.isFolder }, by: \.node.id)
+        let nodes = orphans.keys.sorted().compactMap { tables.nodes[$0] }
+        let results = await api.ask(nodes, within: EngineLimits.volumeSurveyTimeout) { port, node, timeout in
+            try await port.states(of: orphans[node.id, default: []].map(\.data.name), on: node, timeout: timeout)
+        }
+        for case (let node, .success(let states)) in results {
+            let missing = states.filter { $0.content == .missing }.map(\.path)
+            places.removeAll { $0.node.id == node.id && missing.contains($0.data.name) }
+        }
+        return places
+    }
+
+    func backUpCovered() throws -> Response {
+        let (node, name) = (try Lookup.node(try query.required("node"), in: tables), try query.required("name"))
+        guard let order = tables.coverage(on: node).first(where: { $0.name == name }).flatMap(tables.kitOrder) else {
+            throw Failure(.failedPrecondition, "no recovery kit backs it up: see `swarmctl kit check`")
+        }
+        guard node.status.state == .ready else { throw Failure(.unavailable, "its node is \(node.absence)") }
+        return stream(of: order.repository) { try await port.backUp(order, on: node, progress: $0) }
+    }
+
+    /// Takes the ages from the repositories, because a node does not know that its backups have been deleted.
+    func checkCoverage(with file: KitFile?) async -> Docker.Coverage {
+        var answer = await checkState(with: file)
+        let (stored, faults) = await backups(in: tables.cluster?.repositories ?? [])
+        let byName = Dictionary(grouping: stored, by: \.volume)
+        answer.Problems += faults
+        let places = await coveredPlaces()
+        answer.Warnings += bindWarnings(places.map(\.data))
+        for (node, data) in places {
+            var (item, name) = (Docker.Coverage.Item(data, on: node), data.name)
+            if case .inside(let outer) = data.cover { name = outer }
+            let identity = node.description?.volumes?.named(name)?.data?.identity
+            let last = byName[name]?.last { backup in
+                // A copy of this cluster, or its original, may back up to the same repository.
+                guard
+                    backup.incarnation == tables.cluster?.incarnation || tables.maker(of: backup) != nil
+                        || backup.time <= node.meta.createdAt
+                else { return false }
+                guard let identity, let saved = backup.identity else {
+                    // A recovery may have put a folder on a node with another name.
+                    let isRecovered =
+                        tables.cluster?.recovery != nil && data.isFolder && tables.maker(of: backup) == nil
+                    return backup.host == node.hostname || isRecovered
+                }
+                return identity.continues(saved)
+            }
+            item.SavedAt = last?.time.rfc3339
+            if data.cover == .kit, tables.cluster?.kit == nil || item.Note != nil { item.SavedBy = nil }
+            if item.SavedBy != nil, last == nil, faults.isEmpty {
+                let command = data.cover == .kit ? "kit backup" : "volume backup \(node.hostname)/\(name)"
+                answer.Problems.append("\(name) on \(node.hostname) has no backup: run `swarmctl \(command)`")
+            }
+            answer.Items.append(item)
+        }
+        for entry in VolumeEntry.all(in: tables, now: api.cluster.now(), isForProblems: true, withFolders: true) {
+            let risks: [VolumeProblem.Kind] = [.backupOverdue, .backupFailing, .backupIncomplete]
+            answer.Problems += entry.problems.filter { risks.contains($0.kind) }.map {
+                "\(entry.volume.name) on \(entry.node.hostname): \($0.text)"
+            }
+        }
+        answer.Problems += tables.cluster?.repositories.compactMap(\.problem?.text) ?? []
+        var local = Set(tables.nodes.sorted.flatMap { $0.description?.backups?.localRepositories ?? [] })
+        if let repository = tables.cluster?.stateRepository, (try? await port.sharesDisk(repository)) == true {
+            local.insert(repository.name)
+        }
+        answer.Warnings += local.sorted().map { "\($0) is on the same disk as the data, and would be lost with it" }
+        return answer
+    }
+
+    /// Opens the newest saved state with the file, or else with the cluster's own copy of the kit.
+    private func checkState(with file: KitFile?) async -> Docker.Coverage {
+        var answer = Docker.Coverage()
+        guard let cluster = tables.cluster else { return answer }
+        var manifest: KitManifest?
+        if let kit = cluster.kit, let repository = cluster.kitRepository {
+            let own = KitFile(kit, repository: repository, cluster: cluster.id)
+            let isCurrent = file.map {
+                $0.ID == own.ID && $0.repository.name == repository.name
+                    && $0.stateRepository.name == own.stateRepository.name
+            }
+            if isCurrent == false {
+                answer.Problems.append(
+                    "the file is not the cluster's present kit, and does not open its new backups: run `swarmctl kit create`"
+                )
+            }
+            do {
+                manifest = try await port.verify(isCurrent == true ? file ?? own : own)
+                if isCurrent == true { answer.VerifiedAt = manifest?.savedAt.rfc3339 }
+            } catch { answer.Problems.append("the saved state cannot be opened: \(error)") }
+            if cluster.isDrill {
+                answer.Warnings.append("this cluster is a drill, which backs up nothing")
+            } else if !kit.status.fault.isEmpty {
+                answer.Problems.append("the state cannot be saved: \(kit.status.fault)")
+            } else if kit.status.isOverdue(at: api.cluster.now()) {
+                answer.Problems.append("the backup of the state is overdue: run `swarmctl kit backup`")
+            }
+        } else {
+            answer.Problems.append("the cluster has no recovery kit: run `swarmctl kit create FILE --to REPOSITORY`")
+            do {
+                if let file { answer.VerifiedAt = try await port.verify(file).savedAt.rfc3339 }
+            } catch { answer.Problems.append("the file opens no saved state: \(error)") }
+        }
+        var state = Docker.Coverage.Item(Kind: "state", Name: "cluster")
+        state.SavedAt = manifest?.savedAt.rfc3339
+        answer.Items = [state] + images(in: manifest)
+        for (index, item) in answer.Items.enumerated() where cluster.kit != nil {
+            answer.Items[index].SavedBy = "kit"
+            if manifest != nil, item.SavedAt == nil {
+                answer.Problems.append("\(item.Name) is not in the saved state: run `swarmctl kit backup`")
+            }
+        }
+        return answer
+    }
+
+    /// One item for each name of an image or of shipped files. It has a backup if all versions in use have one.
+    private func images(in manifest: KitManifest?) -> [Docker.Coverage.Item] {
+        let (pushed, saved) = (ClusterNeeds(tables).managersCopies, manifest?.images ?? [])
+        let missing = manifest?.missingImages ?? []
+        let versions = Dictionary(grouping: pushed + saved + missing) { String($0.prefix { $0 != "@" }) }
+        let specs = tables.services.sorted.map(\.spec).sorted { $0.name < $1.name }
+        return versions.sorted { $0.key < $1.key }.compactMap { name, versions in
+            var item = Docker.Coverage.Item(Kind: "image", Name: name)
+            var isSaved = versions.contains(where: saved.contains) && !versions.contains(where: missing.contains)
+            for spec in specs {
+                for used in spec.task.container.imageNames {
+                    let hostless = HostlessImageName(used)
+                    guard [used, used + ":latest", hostless?.repository].contains(name) else { continue }
+                    if item.Services.last != spec.name { item.Services.append(spec.name) }
+                    if used != spec.task.container.image { item.Kind = "files" }
+                    let version = "\(name)@\(hostless?.digest ?? tables.cluster?.image(named: used)?.digest ?? "")"
+                    if pushed.contains(version), !saved.contains(version) { isSaved = false }
+                }
+            }
+            item.SavedAt = isSaved ? manifest?.savedAt.rfc3339 : nil
+            // An unused image may be gone from all nodes.
+            return isSaved || manifest == nil || !item.Services.isEmpty ? item : nil
+        }
+    }
+}
+
+extension Docker.Coverage.Item {
+    fileprivate init(_ data: CoveredData, on node: ClusterModel.Node) {
+        self.init(
+            Kind: !data.isFolder ? "volume" : data.cover == .skipped(.foreign) ? "bind" : "folder", Name: data.name)
+        (self.Node, self.NodeID) = (node.hostname, node.id.description)
+        Services = data.services.map(\.spec.name).sorted()
+        switch data.cover {
+        case .kit:
+            (SavedBy, Note) = (
+                "kit", data.isOrphan && node.kitBackup(of: data.name) == nil ? "no service uses it" : nil
+            )
+        case .own:
+            (SavedBy, SavedAt) = ("x-backup", node.description?.volumes?.named(data.name)?.backup?.savedAt?.rfc3339)
+        case .inside(let outer): Note = "always backed up with \(outer)"
+        case .skipped(let reason): Note = reason.rawValue
+        }
+    }
+}

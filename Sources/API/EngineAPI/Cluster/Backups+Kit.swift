@@ -1,0 +1,165 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HTTPTypes
+import HummingbirdCore
+import Orchestration
+import Primitives
+
+/// A recovery kit begins in two steps, between which the client writes its file.
+extension BackupRequests {
+    /// Answers with the content of the file. A cluster that has a kit gives the same keys again.
+    func draftKit(_ request: Docker.KitDraft) async throws -> Response {
+        guard let cluster = tables.cluster else { throw DockerTexts.notInSwarm }
+        if let former = request.Former { _ = try Self.cluster(of: tables, with: former) }
+        let former = try request.Former?.kit()
+        let known =
+            cluster.repositories
+            + [cluster.kit?.stateRepository, request.Former?.repository, former?.stateRepository].compactMap(\.self)
+        let repository = completed(request.Repository, from: known)
+        var kit =
+            cluster.kit ?? former
+            ?? RecoveryKit(
+                id: ClusterID(value: api.cluster.freshID()).description, repository: "",
+                key: api.cluster.freshUnlockKey(), createdAt: api.cluster.now())
+        kit.repository = repository.name
+        if var asked = request.StateRepository {
+            // The variables of the volumes' repository must not replace those that the state's has for itself.
+            if let own = kit.stateRepository, asked.Env == request.Repository.Env,
+                own.environment != known.first(where: { $0.name == repository.name })?.environment
+            {
+                asked.Env = nil
+            }
+            kit.stateRepository = completed(asked, from: known)
+        }
+        if let former, former.places != kit.places {
+            throw Failure(
+                .conflict, "the file is the kit for \(former.places), and may be the only key to it: name another file")
+        }
+        let file = KitFile(kit, repository: repository, cluster: cluster.id)
+        _ = try Self.cluster(of: tables, with: file)
+        for (asked, found) in [(request.Repository, repository), (request.StateRepository, file.stateRepository)] {
+            guard let asked else { continue }
+            let hasRole = known.contains(found) ? Docker.RepositoryCreate(found).MachineRole : asked.MachineRole
+            _ = try await exists(found, usesMachineRole: hasRole == true)
+        }
+        return try Reply.json(file)
+    }
+
+    /// A known repository keeps the password and the credentials that the request leaves out.
+    private func completed(_ request: Docker.RepositoryCreate, from known: [BackupRepository]) -> BackupRepository {
+        var given = BackupRepository(request, addedAt: .zero)
+        guard var stored = known.first(where: { $0.name == given.name }) else {
+            if given.password.isEmpty { given.password = Hexadecimal.text(of: api.cluster.freshUnlockKey().bytes) }
+            return given
+        }
+        if !given.location.hasPrefix(given.name) { stored.location = given.location }
+        if !given.environment.isEmpty || request.MachineRole == true { stored.environment = given.environment }
+        for field in [\BackupRepository.password, \.sshKey, \.knownHosts, \.authorities]
+        where !given[keyPath: field].isEmpty {
+            stored[keyPath: field] = given[keyPath: field]
+        }
+        return stored
+    }
+
+    private func exists(_ repository: BackupRepository, usesMachineRole: Bool) async throws -> Bool {
+        let name = repository.name
+        do {
+            try await port.open(repository, usesMachineRole: usesMachineRole)
+            return true
+        } catch let failure as Failure where failure.code == .unauthenticated {
+            throw Failure(.invalidArgument, "\(name) is an existing repository: give its password in RESTIC_PASSWORD")
+        } catch let failure as Failure where failure.code == .notFound {
+            // An unmounted folder must not become a second repository.
+            if tables.cluster?.repository(at: name) == nil, tables.cluster?.stateRepository?.name != name {
+                return false
+            }
+            throw failure
+        }
+    }
+
+    /// Creates the repositories of a kit that its owner has, and begins the backups.
+    func beginKit(_ file: KitFile) async throws -> Response {
+        _ = try Self.cluster(of: tables, with: file)
+        if let own = file.StateRepository,
+            try await !exists(file.stateRepository, usesMachineRole: own.MachineRole == true)
+        {
+            try await port.create(file.stateRepository)
+        }
+        let added = try await add(file.Repository, isOfKit: true)
+        try await api.write { tables in
+            var stored = try Self.cluster(of: tables, with: file)
+            if tables.cluster?.kit == nil { stored.kit?.status.dueAt = api.cluster.now() }
+            return [.update(.cluster(stored), bySpec: false)]
+        }
+        return added
+    }
+
+    private static func cluster(of tables: ClusterTables, with file: KitFile) throws -> Cluster {
+        if let refusal = StoredFeature.refusal(of: [.recoveryKit], in: tables) { throw refusal }
+        try tables.refuseInDrill("has no recovery kit of its own")
+        guard file.Cluster == tables.cluster?.id.description else {
+            throw Failure(
+                .conflict,
+                "the file is the kit of another cluster, which `swarmctl restore --kit` brings back: name another file")
+        }
+        _ = try cluster(of: tables, with: file.stateRepository)
+        var (stored, kit) = (try cluster(of: tables, with: file.repository), try file.kit())
+        if let own = kit.stateRepository, stored.repository(at: own.name) != nil {
+            throw Failure(
+                .invalidArgument,
+                "workers can reach \(own.name), as it is for volumes: name another one with --state-to")
+        }
+        if var present = stored.kit {
+            guard present.id == kit.id, present.key == kit.key, present.places == kit.places else {
+                throw Failure(
+                    .conflict,
+                    "the cluster has another recovery kit, for \(present.places): to replace it, run "
+                        + "`swarmctl kit disable` first")
+            }
+            present.stateRepository = kit.stateRepository
+            kit = present
+        }
+        stored.kit = kit
+        return stored
+    }
+
+    func endKit() async throws -> Response {
+        try await api.write { tables in
+            guard var stored = tables.cluster, stored.kit != nil else { return [] }
+            stored.kit = nil
+            return [.update(.cluster(stored), bySpec: false)]
+        }
+        return Reply.empty(.noContent)
+    }
+
+    func saveState() throws -> Response {
+        try tables.refuseInDrill("saves no state")
+        guard let repository = tables.cluster?.stateRepository else {
+            throw Failure(.failedPrecondition, "the cluster has no recovery kit: run `swarmctl kit create`")
+        }
+        return stream(of: repository) { progress in
+            var line = Docker.BackupLine()
+            line.Status = "saving it, with its images"
+            progress(line)
+            let (snapshot, manifest) = try await port.saveState()
+            (line.Status, line.Snapshot, line.Total) = (nil, snapshot, manifest.imageBytes)
+            if !manifest.missingImages.isEmpty {
+                line.Warning = "no node has given these images: " + manifest.missingImages.joined(separator: ", ")
+            }
+            return line
+        }
+    }
+}
+
+extension RecoveryKit {
+    fileprivate var places: String { repository + (stateRepository.map { " and \($0.name)" } ?? "") }
+}
+
+extension ClusterTables {
+    /// - Parameter omission: continues "a drill, which".
+    func refuseInDrill(_ omission: String) throws(Failure) {
+        guard cluster?.isDrill == true else { return }
+        throw Failure(.failedPrecondition, "this cluster is a drill, which \(omission): do that in the real cluster")
+    }
+}

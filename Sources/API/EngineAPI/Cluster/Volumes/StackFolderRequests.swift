@@ -1,0 +1,66 @@
+import Access
+import ClusterModel
+import ClusterState
+import DockerSchema
+import HummingbirdCore
+import Orchestration
+import Primitives
+
+extension EngineAPI {
+    private static let pathsPerRequest = 256
+
+    /// Tells a deployment where a stack has kept data, and which nodes have the given paths.
+    func stackFolders(_ query: Query) async throws -> Response {
+        let stack = try query.required("stack")
+        try require(.whole, of: stack, "the list of a stack's folders")
+        let tables = try await managerTables()
+        let paths = try DockerJSON.decode([String].self, from: (query["paths"] ?? "[]").utf8)
+        guard paths.count <= Self.pathsPerRequest, paths.allSatisfy({ $0.hasPrefix("/") && !$0.contains("\0") }) else {
+            throw Failure(.invalidArgument, "paths: give at most \(Self.pathsPerRequest) absolute paths")
+        }
+        let stored = tables.storedVolumes { record in
+            if let folder = record.folder { return folder.stack == stack && folder.use != .refused }
+            return record.name.hasPrefix(stack + VolumeName.folderInfix)
+                || tables.nodes[record.binding.node]?.description?.volumes?.named(record.name)?.stack == stack
+        }
+        let left = stored.filter { $0.folder != nil && tables.service(named: $0.service) == nil }
+        // Deployers learn nothing about paths that they could not bind.
+        let asked = paths.filter { caller.isAdministrator || Confinement(of: stack, in: tables).mayBind($0) }
+        let nodes = tables.nodes.sorted.filter { node in
+            !asked.isEmpty && node.status.wasSeen || left.contains { $0.binding.node == node.id }
+        }
+        let answers = await ask(nodes, within: EngineLimits.volumeSurveyTimeout) { port, node, timeout in
+            let own = left.filter { $0.binding.node == node.id }.map(\.name)
+            return try await port.states(of: asked + own, on: node, timeout: timeout)
+        }
+        func isDeleted(_ record: StoredVolume) -> Bool {
+            guard left.contains(record),
+                case .success(let states) = answers.first(where: { $0.0.id == record.binding.node })?.1,
+                let state = states.first(where: { $0.path == record.name })
+            else { return false }
+            return state.content == .missing && !state.isUnmounted && !record.hasLostDisk(by: state)
+        }
+        let records = stored.filter { !isDeleted($0) }.map { record in
+            var shown = Docker.StackFolders.Record(
+                Service: record.service, Target: record.binding.target, Node: record.hostname)
+            if record.folder == nil { shown.Volume = record.name } else { shown.Path = record.name }
+            shown.Created = record.folder?.isCreated == true
+            return shown
+        }
+        let presences = paths.map { path in
+            var presence = Docker.StackFolders.Presence(Path: path)
+            for (node, answer) in answers.sorted(by: { $0.0.hostname < $1.0.hostname }) where asked.contains(path) {
+                guard case .success(let states) = answer, let state = states.first(where: { $0.path == path }),
+                    state.content != .unknown
+                else {
+                    presence.Unanswered.append(node.hostname)
+                    continue
+                }
+                if state.content != .missing || state.isUnmounted { presence.Nodes.append(node.hostname) }
+                if state.content == .empty, !state.isUnmounted { presence.Empty.append(node.hostname) }
+            }
+            return presence
+        }
+        return try Reply.json(Docker.StackFolders(Records: records, Paths: presences))
+    }
+}

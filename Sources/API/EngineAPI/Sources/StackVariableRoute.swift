@@ -1,0 +1,61 @@
+import Access
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Following
+import HTTPTypes
+import HummingbirdCore
+import Orchestration
+import Primitives
+import SourceSchema
+
+/// Routes for the stored variables of a stack. An extension of Docker's API.
+enum StackVariableRoute: SubjectRoute {
+    case list(String), change(String)
+    /// For the client that reads the compose files. It is a POST, which read-only proxies of the socket refuse.
+    case values(String)
+
+    init?(_ method: HTTPRequest.Method, _ path: [String]) {
+        switch (method, Array(path.dropFirst(2))) {
+        case (.get, ["variables"]): self = .list(path[1])
+        case (.post, ["variables"]): self = .change(path[1])
+        case (.post, ["variables", "values"]): self = .values(path[1])
+        default: return nil
+        }
+    }
+
+    func answer(_ exchange: Exchange, by api: EngineAPI) async throws -> Response {
+        switch self {
+        case .list(let name):
+            let tables = try await api.managerTables()
+            return try Reply.json((tables.stack(named: name) ?? .blank).variableList(in: tables))
+        case .values(let name):
+            let tables = try await api.managerTables()
+            let record = tables.stack(named: name) ?? .blank
+            let untrusted = api.caller.isAdministrator ? record.deployerVariables : []
+            return try Reply.json(StackVariableValues(Values: record.variables, Untrusted: untrusted))
+        case .change(let name):
+            let change = try await exchange.body(StackVariableChange.self).value
+            var list = StackVariableList(Names: [], Overridden: [])
+            try await api.changeRecord(ofStack: name) { record, tables in
+                if record.variables.isEmpty { try api.checkRoomForVariables(in: tables) }
+                let step = try record.apply(
+                    change, byAdministrator: api.caller.isAdministrator, in: tables, now: api.cluster.now())
+                list = record.variableList(in: tables)
+                list.Next = step
+            }
+            return try Reply.json(list)
+        }
+    }
+}
+
+extension EngineAPI {
+    fileprivate func checkRoomForVariables(in tables: ClusterTables) throws(Failure) {
+        let count = tables.stacks.sorted.count { !$0.variables.isEmpty && caller.rights.mayDeploy($0.name) }
+        if caller.isAdministrator || count < FollowLimits.stacksWithVariables { return }
+        throw Failure(
+            .failedPrecondition,
+            "a deployer stores variables for up to \(FollowLimits.stacksWithVariables) stacks: remove those of a former "
+                + "one with `swarmctl stack env rm --all STACK`")
+    }
+}

@@ -1,0 +1,134 @@
+import ClusterModel
+import ClusterState
+import DockerSchema
+import Primitives
+
+extension ProblemSurvey {
+    func ofConditions() -> [Problem] {
+        let sick = nodes.filter { !$0.conditions.isEmpty }
+        let clocks = leadersClock(sick)
+        var found = clocks.map { [$0] } ?? []
+        var firstCut: Problem.Identity?
+        for node in sick {
+            for condition in node.conditions {
+                var problem = problem(condition, of: node)
+                if condition.kind == .clock { problem.cause = clocks?.id }
+                if condition.kind == .overlay {
+                    let peers = peers(missedIn: condition, of: node)
+                    // A node reports to a returning manager before it has that machine's new overlay key.
+                    let isFresh = condition.since <= now && now - condition.since < ProblemLimits.overlayOnset
+                    if peers.isEmpty || condition.isRecovering || isFresh && peers.allSatisfy({ $0.manager != nil }) {
+                        continue
+                    }
+                    let names = peers.map { tables.shownName(of: $0.id) }.sorted()
+                    problem.details = [.open("no answer from \(names.joined(separator: ", "))")]
+                    if let lacking = ([node] + peers).first(where: { $0.has(.address) }) {
+                        problem.cause = .condition(.address, of: lacking)
+                    } else if node.has(.networkProcess) {
+                        problem.cause = .condition(.networkProcess, of: node)
+                    } else if peers.allSatisfy({ $0.has(.networkProcess) }) {
+                        problem.cause = .condition(.networkProcess, of: peers[0])
+                    } else if peers.allSatisfy({ $0.has(.overlay) }) {
+                        // Nodes that only miss each other are one problem.
+                        problem.cause = firstCut
+                        firstCut = firstCut ?? problem.id
+                    }
+                }
+                found.append(problem)
+            }
+        }
+        return found
+    }
+
+    /// The condition that explains why the manager of a ready node does not answer.
+    func diskFault(of node: Node) -> Problem.Identity? {
+        [NodeCondition.Kind.readOnly, .disk, .inodes].first(where: node.has).map { .condition($0, of: node) }
+    }
+
+    /// The silent peers that ought to answer. A node does not know which ones are down.
+    private func peers(missedIn condition: NodeCondition, of node: Node) -> [Node] {
+        condition.silentPeers.compactMap { tables.nodes[$0] }.filter {
+            // The only manager hears after its return what was measured during its absence.
+            let back = max($0.status.since, node.status.since)
+            return $0.status.state == .ready
+                && (back + ProblemLimits.overlayOnset <= condition.since || now - back > ProblemLimits.overlayGrace)
+        }
+    }
+
+    /// Nodes compare their clocks with the leader's, so all others report it if that one is wrong.
+    private func leadersClock(_ sick: [Node]) -> Problem? {
+        let times = sick.flatMap(\.conditions).filter { $0.kind == .clock }.map(\.since)
+        guard times.count > 1, times.count * 2 > nodes.count(where: { $0.status.state == .ready }) else { return nil }
+        var problem = Problem(
+            .condition(.clock), .warning, of: .cluster, name: "cluster",
+            "The leader's clock differs from those of most nodes", since: times.min())
+        problem.remedies = [
+            Docker.Remedy("Find the leader", "swarmctl", "node", "ls", "--filter", "role=manager"),
+            Docker.Remedy("Synchronize the clock there", "timedatectl", "set-ntp", "true"),
+        ]
+        return problem
+    }
+
+    private func problem(_ condition: NodeCondition, of node: Node) -> Problem {
+        let name = tables.shownName(of: node.id)
+        let isFailure = [.readOnly, .overlay].contains(condition.kind) && node.spec.availability != .drain
+        let state =
+            switch condition.kind {
+            case .disk: "has little or no disk space left"
+            case .inodes: "has few or no inodes left"
+            case .readOnly: "cannot write to its disk"
+            case .memory: "has little memory left"
+            case .overlay: "is cut off from the overlay network"
+            case .networkProcess: "has had no answer from its network process"
+            case .proxy: "has had no answer from its HTTP proxy"
+            case .clock: "has a clock that differs from the leader's"
+            case .address: "lacks its address"
+            case .moved: "has a new address, which some workers may not know"
+            case .images: "has images that may be damaged"
+            default: "has the condition \(condition.kind)"
+            }
+        var problem = Problem(
+            .condition(condition.kind), isFailure ? .failure : .warning, of: .node(node.id), name: name,
+            "Node \(name) \(state)", since: condition.since)
+        problem.details = [.open(condition.measured)]
+        problem.remedies = remedies(for: condition.kind, of: node, name)
+        return problem
+    }
+
+    private func remedies(for kind: NodeCondition.Kind, of node: Node, _ name: String) -> [Docker.Remedy] {
+        switch kind {
+        case .disk, .inodes:
+            return [
+                Docker.Remedy("On \(name), see what uses the disk", "swarmctl", "system", "df"),
+                Docker.Remedy("Make room there", "swarmctl", "system", "prune"),
+            ]
+        case .readOnly:
+            return [
+                Docker.Remedy("On \(name), read the kernel's messages", "journalctl", "-k"),
+                Docker.Remedy("Move its tasks away", "swarmctl", "node", "drain", argument(for: node)),
+            ]
+        case .memory: return [Docker.Remedy("On \(name), see what uses it", "swarmctl", "stats", "--no-stream")]
+        case .overlay:
+            let port = node.description?.overlayEndpoint.split(separator: ":").last.map { "port \($0)/udp" }
+            return [
+                Docker.Remedy(
+                    "Open \(port ?? "the overlay's port") between the nodes, and check them", "swarmctl", "network",
+                    "check", "--all")
+            ]
+        case .clock: return [Docker.Remedy("On \(name) and on the leader", "timedatectl", "set-ntp", "true")]
+        case .address: return [Docker.Remedy("On \(name), see its addresses", "ip", "address")]
+        case .moved:
+            return [
+                Docker.Remedy("Get a token", "swarmctl", "token", "worker"),
+                Docker.Remedy("On each worker that runs but stays down", "swarmctl", "join", "--renew", "TOKEN"),
+            ]
+        default: return [Docker.Remedy("On \(name), read the log", "journalctl", "-u", "swarmd")]
+        }
+    }
+}
+
+extension Problem.Identity {
+    fileprivate static func condition(_ kind: NodeCondition.Kind, of node: Node) -> Self {
+        Self(kind: .condition(kind), subject: .node(node.id))
+    }
+}

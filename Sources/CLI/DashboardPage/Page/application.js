@@ -1,0 +1,99 @@
+// The view of a stack, which has tabs, and its first tab.
+/* global historyTab, address, button, curves, dataTab, deploymentsTab, element, heading, link, logs, maintenance, mayDeploy,
+   onlyIf, put, read, removeStack, repeat, section, serviceTable, siteLinks, sourcePart, stackAddress, storySeconds, troubles,
+   variablesTab */
+/* exported stackView */
+"use strict";
+
+// The host names of the front door as links, and the published ports.
+function addressList(story, services) {
+  const ports = services.flatMap(row => (row.Ports ?? "").split(",").flatMap(port => {
+    const [, number, protocol] = port.match(/^\s*(?:\*:)?(.+)->.*\/(\w+)/) ?? [];
+    return number ? [`Port ${number}${protocol === "tcp" ? "" : `/${protocol}`} → ${row.Name}`] : [];
+  }));
+  return [...siteLinks(story.addresses), ...ports].map(part => element("li", {}, part));
+}
+
+function overviewTab(stack, closed) {
+  const trouble = troubles(), list = serviceTable("This stack has no services."), source = sourcePart(stack);
+  const sites = element("ul", {className: "sites"}), addresses = Object.assign(section("Addresses", [], sites), {hidden: true});
+  return {
+    parts: [trouble, addresses, source, section("Services", [], list), curves({stack: stack.name}, closed)],
+    show({services, story, troubles}) {
+      list.show(services);
+      trouble.show(troubles);
+      if (!story) return;
+      const items = addressList(story, services);
+      if (sites.textContent !== items.map(item => item.textContent).join("")) sites.replaceChildren(...items);
+      addresses.hidden = !items.length;
+      source.show(story);
+    },
+  };
+}
+
+const logsTab = ({name}, closed) => ({parts: [Object.assign(logs({stack: name}, name, closed), {className: "tall"})]});
+
+// A tab has `parts`, and optionally `show(stack)`. Its streams and timers end with the signal that it is created with.
+const stackTabs = name => [
+  {word: "", title: "Overview", create: overviewTab}, {word: "deployments", title: "Deployments", create: deploymentsTab},
+  ...onlyIf(mayDeploy(name), () => ({word: "logs", title: "Logs", create: logsTab})),
+  {word: "variables", title: "Variables", create: variablesTab}, {word: "data", title: "Data", create: dataTab},
+  {word: "history", title: "History", create: historyTab},
+];
+
+// Tabs are links, so each has an address. Their keys are those of WAI-ARIA's pattern for tabs.
+function tabList(name, tabs) {
+  const links = tabs.map(({word, title}) =>
+    element("a", {href: stackAddress(name) + (word && `/${word}`), role: "tab", id: `tab-${title}`}, title));
+  for (const item of links) item.setAttribute("aria-controls", "panel");
+  const list = element("div", {role: "tablist", ariaLabel: `Parts of ${name}`}, ...links);
+  list.onkeydown = event => {
+    const at = links.indexOf(event.target), next = {ArrowLeft: at - 1, ArrowRight: at + 1, Home: 0, End: -1, " ": at}[event.key];
+    // With a modifier, the arrows are the browser's Back and Forward.
+    if (next === undefined || event.altKey || event.metaKey || event.ctrlKey) return;
+    event.preventDefault();
+    links.at(next % links.length).focus();
+    document.activeElement.click();
+  };
+  return list;
+}
+
+function stackView(closed, name) {
+  // All tabs share this. `story` is the server's answer about the stack's source and past, once it has arrived.
+  const stack = {name, services: [], troubles: [], story: null, refresh};
+  const tabs = stackTabs(name), list = tabList(name, tabs), panel = element("div", {id: "panel", role: "tabpanel", tabIndex: 0});
+  const problem = element("p", {className: "bad"}), upkeep = maintenance(stack);
+  const remove = button("Remove", () => removeStack(name, stack.services.length, stack.story?.source));
+  const controls = onlyIf(mayDeploy(name), () =>
+    [upkeep.start, remove, link("Edit", `#/deploy/${encodeURIComponent(name)}`, "button primary")]);
+  let tab = null;
+  async function refresh() {
+    try { stack.story = await read(address("history", {name})); } catch (error) { return put(problem, error.message); }
+    put(problem, "");
+    upkeep.show(stack.story);
+    tab?.show?.(stack);
+  }
+  repeat(storySeconds, closed, refresh);
+  return {
+    parts: [heading(name, ...controls), upkeep.banner, list, problem, panel],
+    // An unknown tab, or one that the user may not see, is the overview.
+    turnTo(word) {
+      const index = Math.max(0, tabs.findIndex(item => item.word === word)), end = new AbortController();
+      const chosen = list.children[index], hadFocus = [list, panel].some(part => part.contains(document.activeElement));
+      tab?.end.abort();
+      tab = {...tabs[index].create(stack, AbortSignal.any([closed, end.signal])), end};
+      panel.replaceChildren(...tab.parts);
+      panel.setAttribute("aria-labelledby", chosen.id);
+      for (const item of list.children) [item.ariaSelected, item.tabIndex] = item === chosen ? ["true", 0] : ["false", -1];
+      if (hadFocus) chosen.focus();
+      document.title = `${name} · ${tabs[index].title} · Swarm`;
+    },
+    show(cluster) {
+      stack.services = cluster.services.filter(row => row.Stack === name);
+      const names = new Set(stack.services.map(row => row.Name));
+      stack.troubles = cluster.troubles.filter(item => item.problem?.Stack === name || item.services.some(service => names.has(service)));
+      remove.hidden = !names.size;
+      tab.show?.(stack);
+    },
+  };
+}

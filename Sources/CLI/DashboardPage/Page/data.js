@@ -1,0 +1,95 @@
+// A stack's tab for its volumes, folders and backups. Only administrators see and make backups.
+/* global act, address, box, button, changeSeconds, clock, command, commandLine, element, field, isAdmin, longField, onlyIf, put, read,
+   rowButton, scaled, section, table */
+/* exported dataTab */
+"use strict";
+const shownBackups = 20, backupSeconds = 6 * 3600;
+
+const isFolder = item => item.name.startsWith("/");
+const placeOf = item => `${item.nodeID}/${item.name}`;
+const shortBackup = id => id.slice(0, 8);
+// An image's volume has 64 digits as its name.
+const shortVolume = name => name.replace(/^([\da-f]{12})[\da-f]{52}$/, "$1…");
+
+function backUp(item, repositories, done) {
+  const choice = element("select", {name: "repository"}, ...repositories.map(name => element("option", {value: name}, name)));
+  const hasSettings = item.savedBy === "x-backup";
+  act({
+    title: `Back up ${shortVolume(item.name)}`, verb: "Back up", path: "backups", seconds: backupSeconds, done,
+    inputs: repositories.length > 1 && !hasSettings && !isFolder(item) ? [["Repository", choice]] : [],
+    same: ({repository}) => isFolder(item) ? command("kit", "backup")
+      : command("volume", "backup", ...repository ? ["--to", repository] : [], `${item.node}/${item.name}`),
+    wish: ({repository}) => ({name: item.name, nodeID: item.nodeID, repository}),
+    cost: () => (hasSettings ? "Its x-backup settings apply." : "Its containers are frozen for at most 10 seconds.")
+      + (isFolder(item) ? " The command saves the rest of the recovery kit's data too." : " Keep rules never remove this backup."),
+    waiting: () => `${item.node} is making the backup. It goes on if you close this.`,
+    outcome: ({Snapshot, Repository, Companions = [], Live, Warning}) => [[
+      `Saved ${[item.name, ...Companions].map(shortVolume).join(", ")} in ${Repository} as ${shortBackup(Snapshot)}.`,
+      Live && "Files may have changed while they were read.", Warning].filter(Boolean).join("\n"), Live || Warning ? "busy" : "good"],
+  });
+}
+
+const backupTable = () => table([
+  {title: "Time", text: row => clock(row.Time), mood: () => "name"}, {title: "Data", isLong: true, text: row => shortVolume(row.Volume)},
+  field("Node", "Node"), {title: "Kind", text: row => (row.Scheduled ? "scheduled" : "manual") + (row.Live ? ", live" : "")},
+  {title: "Size", text: row => row.Size === undefined ? "" : scaled(row.Size, 1000, ["B", "kB", "MB", "GB", "TB"])},
+  longField("Repository", "Repository"), {title: "ID", text: row => shortBackup(row.ID)},
+], "No backups were found.", row => row.Repository + row.ID);
+
+function dataTab({name}, closed) {
+  // `backups` are newest first, and null until all repositories have been read.
+  let data = null, backups = null, reading = null;
+  // A volume may have moved since a backup, so the node counts only among namesakes.
+  const itemOf = backup => data.items.filter(item => item.name === backup.Volume)
+    .find((item, _, namesakes) => namesakes.length === 1 || item.node === backup.Node);
+  const lastBackup = item => backups ? backups.find(row => itemOf(row) === item)?.Time : item.savedAt;
+  const schedule = item => ({kit: "recovery kit", "x-backup": "x-backup"})[item.savedBy] ?? (item.note ? `none (${item.note})` : "none");
+  const items = table([
+    {title: "Name", isLong: true, text: item => shortVolume(item.name), mood: () => "name"}, field("Node", "node"), field("Size", "size"),
+    {title: "Used by", isLong: true, text: item => item.services.join(", ")}, longField("Copy", "copy"),
+    ...onlyIf(isAdmin(), () => ({title: "Schedule", isLong: true, text: schedule, mood: item => item.savedBy ? "" : "busy"})),
+    {title: "Last backup", text: item => lastBackup(item) && clock(lastBackup(item))},
+    {title: "Problems", isLong: true, text: item => item.problems, mood: () => "bad"},
+    {title: "", parts: item => onlyIf(data.repositories.length && (item.savedBy || !isFolder(item)), () =>
+      rowButton("Back up", item.name, () => backUp(data.items.find(row => placeOf(row) === placeOf(item)), data.repositories, refresh)))},
+  ], `Its services have no volumes${isAdmin() ? " or folders" : ""}.`, placeOf);
+  const list = backupTable(), line = commandLine(), problem = element("p", {className: "bad cost", role: "alert"});
+  const [gaps, hint] = [0, 1].map(() => element("p", {className: "faint"}));
+  const first = box("card", element("p", {}, "The cluster has no repository for backups yet. Add one on a manager:"),
+    commandLine(command("volume", "repository", "add", "/mnt/backup")));
+  const saved = section("Backups", [], first, list, hint, line);
+  items.hidden = saved.hidden = list.hidden = true;
+  async function showBackups(signal) {
+    put(hint, "Reading the repositories…");
+    const {Backups, Warnings} = await read(address("backups", {name}), changeSeconds, signal), newest = Backups.reverse().find(itemOf);
+    if (!Warnings.length) backups = Backups;
+    items.show(data.items);
+    list.show(Backups.slice(0, shownBackups));
+    list.hidden = false;
+    put(problem, Warnings.join("\n"));
+    put(hint, (Backups.length > shownBackups ? `These are the newest ${shownBackups} of ${Backups.length}. ` : "")
+      + (newest ? "This shows what a restore would do:" : ""));
+    put(line, newest ? command("volume", "restore", "--dry-run", "--at", shortBackup(newest.ID), `${itemOf(newest).node}/${newest.Volume}`) : "");
+  }
+  // There is no timer, because nodes measure their volumes and managers read the repositories for each answer.
+  async function refresh() {
+    reading?.abort();
+    reading = new AbortController();
+    const signal = AbortSignal.any([closed, reading.signal]);
+    put(gaps, "Asking the nodes…");
+    put(problem, "");
+    try {
+      [data, backups] = [await read(address("data", {name}), changeSeconds, signal), null];
+      items.show(data.items);
+      put(gaps, [...data.gaps, ...isAdmin() ? [] : ["Only administrators see bound folders, and list and make backups."]].join("\n"));
+      [items.hidden, saved.hidden, first.hidden] = [false, !isAdmin() || !data.items.length, data.repositories.length > 0];
+      if (!saved.hidden && first.hidden) await showBackups(signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      for (const node of [gaps, hint]) put(node, "");
+      put(problem, error.message);
+    }
+  }
+  refresh();
+  return {parts: [section(isAdmin() ? "Volumes and folders" : "Volumes", [button("Refresh", refresh)], items, gaps), saved, problem]};
+}

@@ -1,0 +1,42 @@
+// A stack's maintenance: the button that starts it, and the banner while it lasts.
+/* global act, box, button, clock, command, element, mayDeploy, onlyIf, put */
+/* exported maintenance */
+"use strict";
+const networksIn = text => text.split(/[\s,]+/).filter(Boolean);
+
+function startMaintenance({name, story, refresh}) {
+  const {On, Allow = [], Page = ""} = story.maintenance;
+  const allowing = text => (networksIn(text).length || !Allow.length ? networksIn(text) : ["none"]).flatMap(network => ["--allow", network]);
+  act({
+    title: `Maintenance of ${name}`, verb: On ? "Save" : "Start maintenance", path: "stack/maintain", done: refresh, isHarmful: !On,
+    inputs: [
+      ["Addresses that still get in (optional)",
+        element("input", {name: "allow", spellcheck: false, placeholder: "203.0.113.7, 10.0.0.0/8", value: Allow.join(", ")})],
+      ["Your own page, in HTML (optional)", element("textarea", {name: "page", spellcheck: false, value: Page})]],
+    same: ({allow, page}) => command("stack", "maintenance", "on", ...page || Page ? ["--page", page && "FILE"] : [], ...allowing(allow), name),
+    wish: ({allow, page}) => ({name, page, allow: networksIn(allow)}),
+    cost: () => `Visitors of ${story.addresses.join(", ")} get a page with status 503 until you end it, also after deployments. `
+      + "Tasks keep running, and published ports stay open.",
+  });
+}
+
+const endMaintenance = ({name, refresh}) => act({
+  title: `End the maintenance of ${name}`, verb: "End maintenance", path: "stack/reopen", done: refresh,
+  same: () => command("stack", "maintenance", "off", name), wish: () => ({name}),
+  cost: () => "All visitors reach the application again.",
+});
+
+function maintenance(stack) {
+  const start = button("Maintenance", () => startMaintenance(stack)), text = element("span");
+  const banner = box("card banner", element("p", {role: "status"}, element("strong", {}, "In maintenance"), text),
+    ...onlyIf(mayDeploy(stack.name), () =>
+      box("controls", button("Settings", () => startMaintenance(stack)), button("End maintenance", () => endMaintenance(stack)))));
+  start.hidden = banner.hidden = true;
+  // Older daemons have no `state`.
+  return {start, banner, show({maintenance: state, addresses}) {
+    [start.hidden, banner.hidden] = [!state || state.On || !addresses.length, !state?.On];
+    if (!state?.On) return;
+    put(text, ` since ${clock(state.Since)}. Visitors get a page with status 503`
+      + (state.Allow?.length ? `, except from ${state.Allow.join(", ")}.` : "."));
+  }};
+}

@@ -1,0 +1,80 @@
+package import ClusterModel
+import DockerSchema
+import SwarmClient
+
+/// How a stack is deployed. The defaults are those of `stack deploy`.
+package struct DeploymentPolicy: Sendable {
+    package enum FailureAction: Sendable {
+        case keep, rollback
+    }
+
+    enum Origin: Hashable, Sendable {
+        case user
+        /// The revision is the return point of an interrupted attempt, whose changes no record has.
+        case commit(returningTo: UInt64?)
+    }
+
+    /// The refusals of a review that the user has overridden.
+    package struct Overrides: Sendable {
+        var loss: Bool
+        var sharedVolumes: Bool
+        var newVolumes: Bool
+
+        package init(loss: Bool = false, sharedVolumes: Bool = false, newVolumes: Bool = false) {
+            (self.loss, self.sharedVolumes, self.newVolumes) = (loss, sharedVolumes, newVolumes)
+        }
+    }
+
+    let resolution: ImageResolution
+    /// Whether services and objects that the files lack are removed.
+    let prunes: Bool
+    package var wait = Waiting()
+    package var registry = RegistryChoice()
+    /// Nil leaves the choice to the files' edition.
+    package var onFailure: FailureAction?
+    /// Whether unchanged jobs run again too.
+    package var runsJobs = false
+    /// Whether images with a `build` section are built even if they exist.
+    package var buildsAll = false
+    /// Whether an external volume that no node has refuses the deployment.
+    package var isStrict = false
+    package var overrides = Overrides()
+    private(set) var origin = Origin.user
+
+    package init(resolution: ImageResolution, prunes: Bool) { (self.resolution, self.prunes) = (resolution, prunes) }
+
+    /// - Parameter timeout: nil for the default.
+    package static func commit(timeout: Duration? = nil, returningTo revision: UInt64?) -> DeploymentPolicy {
+        var policy = DeploymentPolicy(resolution: .always, prunes: true)
+        (policy.origin, policy.onFailure) = (.commit(returningTo: revision), .rollback)
+        if let timeout { policy.wait.limit = timeout }
+        return policy
+    }
+
+    /// A commit's short timeout is meant for its own tasks, and does not cut the wait for the former ones.
+    var rollbackWait: Waiting {
+        origin == .user ? wait : Waiting(limit: wait.limit.map { max($0, DeploymentLimits.rollbackTimeout) })
+    }
+}
+
+/// When a registry is asked which image a tag means.
+package enum ImageResolution: String, CaseIterable, Sendable {
+    case always, changed, never
+}
+
+/// Whether and how long a command waits for its result.
+package struct Waiting: Sendable {
+    /// Nil for no limit.
+    var limit: Duration?
+    let detach: Bool
+    let quiet: Bool
+
+    package init(limit: Duration? = .seconds(CommandLimits.waitSeconds), detach: Bool = false, quiet: Bool = false) {
+        (self.limit, self.detach, self.quiet) = (limit, detach, quiet)
+    }
+
+    /// Omits the warnings about a possible outcome if the command waits for the actual one.
+    package func relevant(_ warnings: [DaemonWarning]) -> [DaemonWarning] {
+        warnings.filter { detach || $0.cause != .listenerOptional }
+    }
+}

@@ -1,0 +1,75 @@
+import Archives
+import FoundationEssentials
+import Glibc
+import LinuxSystem
+package import NIOCore
+package import SwarmClient
+
+/// A local file or directory as a tar archive, generated on demand.
+package struct LocalArchive: AsyncSequence, Sendable {
+    package var path: String
+    /// The name in the archive. If empty, only the directory's content is archived.
+    package var name: String
+
+    package init(path: String, name: String) { (self.path, self.name) = (path, name) }
+
+    package func makeAsyncIterator() -> Iterator { Iterator(pending: [(path, name)]) }
+
+    package struct Iterator: AsyncIteratorProtocol {
+        /// Stack of entries still to be written.
+        fileprivate var pending: [(path: String, name: String)]
+        private var file: TarContent?
+        private var isAtEnd = false
+
+        fileprivate init(pending: [(String, String)]) { self.pending = pending }
+
+        package mutating func next() async throws -> ByteBuffer? {
+            if let piece = try TarContent.next(of: &file, loss: "copied: copy it again") { return piece }
+            guard let (path, name) = pending.popLast() else {
+                guard !isAtEnd else { return nil }
+                isAtEnd = true
+                return ByteBuffer(bytes: TarEntry.end)
+            }
+            let entry = try entry(path, name)
+            if entry.kind == .folder {
+                let names = try FileManager.default.contentsOfDirectory(atPath: path).sorted(by: >)
+                pending += names.map { (path + "/" + $0, name.isEmpty ? $0 : name + "/" + $0) }
+                if name.isEmpty { return try await next() }
+            } else if entry.kind == .file, entry.sizeBytes > 0 {
+                file = try TarContent(of: entry, at: path)
+            }
+            return ByteBuffer(bytes: entry.header)
+        }
+
+        private func entry(_ path: String, _ name: String) throws -> TarEntry {
+            var status = stat()
+            guard lstat(path, &status) == 0 else { throw LocalArchive.failure("read", path) }
+            var entry = TarEntry(path: name, kind: .file)
+            switch status.st_mode & S_IFMT {
+            case S_IFREG:
+                entry.sizeBytes = Int64(status.st_size)
+                entry.attributes = try LocalArchive.attributes(of: path)
+            case S_IFDIR: entry.kind = .folder
+            case S_IFLNK:
+                entry.kind = .link(to: try FileManager.default.destinationOfSymbolicLink(atPath: path))
+            default: throw CommandFailure("cannot copy \(path): it is neither a file, folder nor link")
+            }
+            if entry.kind == .folder { entry.path += "/" }
+            entry.mode = status.st_mode & 0o7777
+            entry.user = status.st_uid
+            entry.group = status.st_gid
+            entry.modified = Int64(status.st_mtim.tv_sec)
+            return entry
+        }
+    }
+
+    static func attributes(of path: String) throws -> [String: [UInt8]] {
+        do throws(Errno) {
+            return try PortableAttributes.content(ofFile: path)
+        } catch { throw CommandFailure("cannot read the extended attributes of \(path): \(error)") }
+    }
+
+    package static func failure(_ action: String, _ path: String) -> CommandFailure {
+        CommandFailure("cannot \(action) \(path): \(String(cString: strerror(errno)))")
+    }
+}

@@ -1,0 +1,161 @@
+import ClusterModel
+import Compose
+package import Deploying
+import DockerSchema
+package import SwarmClient
+
+/// Resolves image tags to digests through the managers. They know the cluster's own images and accounts, and query
+/// registries for the other images.
+package struct ImageLookup {
+    package struct Question {
+        package var image: String
+        var headers: [(String, String)]
+        /// The service whose registry account is used if the request has none.
+        var service: String?
+
+        package init(image: String, headers: [(String, String)], service: String? = nil) {
+            (self.image, self.headers, self.service) = (image, headers, service)
+        }
+    }
+
+    package enum Answer {
+        case found(PinnedImage)
+        /// The registry asks for an account, or for another one.
+        case denied(String)
+        /// The registry does not have the image, or the lookup failed for another reason.
+        case refused(String)
+        /// The registry does not respond.
+        case silent(String)
+    }
+
+    var engine: EngineClient
+
+    package init(engine: EngineClient) { self.engine = engine }
+
+    /// Resolves the images concurrently. Each registry is probed with one image first, so that an unreachable one times
+    /// out only once.
+    ///
+    /// - Parameter questions: one per image.
+    /// - Returns: the answers by the images' names.
+    package func answers(to questions: [Question]) async -> [String: Answer] {
+        // Images pushed to the cluster are available even if the registries are not.
+        let hostless = questions.filter { HostlessImageName($0.image) != nil }
+        var answers = await ask(hostless, isOfCluster: true).filter {
+            if case .found = $0.value { true } else { false }
+        }
+        let left = Dictionary(grouping: questions.filter { answers[$0.image] == nil }) {
+            RegistryLogin.registry(ofImage: $0.image)
+        }
+        answers.merge(await ask(left.values.compactMap(\.first))) { $1 }
+        var others: [Question] = []
+        for questions in left.values {
+            if case .silent(let reason)? = questions.first.flatMap({ answers[$0.image] }) {
+                for question in questions { answers[question.image] = .silent(reason) }
+            } else {
+                others += questions.dropFirst()
+            }
+        }
+        answers.merge(await ask(others)) { $1 }
+        return answers
+    }
+
+    private func ask(_ questions: [Question], isOfCluster: Bool = false) async -> [String: Answer] {
+        await withTaskGroup(of: (String, Answer).self) { group in
+            var answers: [String: Answer] = [:]
+            for (index, question) in questions.enumerated() {
+                if index >= CommandLimits.imagesAtOnce, let (image, answer) = await group.next() {
+                    answers[image] = answer
+                }
+                group.addTask {
+                    let answer = await answer(to: question, isOfCluster: isOfCluster)
+                    return (question.image, answer)
+                }
+            }
+            for await (image, answer) in group { answers[image] = answer }
+            return answers
+        }
+    }
+
+    func answer(to question: Question, isOfCluster: Bool = false) async -> Answer {
+        var query = isOfCluster ? [("registry", "cluster")] : []
+        if let service = question.service { query.append(("service", service)) }
+        do {
+            let response = try await engine.answer(
+                "GET", ["distribution", question.image, "json"], query, headers: question.headers,
+                within: CommandLimits.imageAnswerSeconds)
+            let found = try await engine.decoded(response, as: Docker.Distribution.self)
+            return .found(
+                PinnedImage(
+                    name: "\(question.image)@\(found.Descriptor.digest)",
+                    // Skip entries with the OS `unknown`, such as attestations, as the managers do.
+                    platforms: found.Platforms.filter { $0.os != "unknown" }.map {
+                        Platform(architecture: $0.architecture, os: $0.os)
+                    }))
+        } catch let failure as CommandFailure where failure.status == .timedOut || failure.httpStatus == 503 {
+            return .silent(failure.message)
+        } catch let failure as CommandFailure where failure.httpStatus == 401 || failure.httpStatus == 403 {
+            return .denied("\(failure)")
+        } catch {
+            return .refused("\(error)")
+        }
+    }
+
+    /// Returns one warning for all unresolved images; nil if there are none.
+    package static func warning(of answers: [String: Answer]) -> String? {
+        var images: [String: [String]] = [:]
+        for (image, answer) in answers {
+            switch answer {
+            case .found: break
+            case .denied(let reason), .refused(let reason), .silent(let reason):
+                images[reason, default: []].append(image)
+            }
+        }
+        if images.isEmpty { return nil }
+        let lines = images.map { reason, names in
+            // Most reasons name the image.
+            if names.count == 1, names.allSatisfy({ reason.contains($0) }) { return reason }
+            return "\(names.sorted().joined(separator: ", ")): \(reason)"
+        }
+        return
+            "cannot check in the registry which images these tags mean. Nodes pull a tag that is new for its service; "
+            + "an unchanged tag replaces no task. `--resolve-image never` skips this check."
+            + lines.sorted().map { "\n  " + $0 }.joined()
+    }
+}
+
+extension StackDeployment {
+    /// Pins images whose tags may have moved to their current digests, before anything is changed.
+    ///
+    /// - Parameter awaited: names of the services whose image must be built or pushed first, so that its digest is
+    ///   unknown.
+    mutating func resolveImages(awaited: Set<String> = []) async throws {
+        func isDue(_ service: ServicePlan) -> Bool {
+            resolution(for: service) == .always && !awaited.contains(service.spec.name)
+        }
+        // A commit's hook names a built image by its digest.
+        for task in plan.services.map(\.spec.task) where !task.placement.platforms.isEmpty {
+            let image = task.container.image
+            pinnedImages[image] = PinnedImage(name: image, platforms: task.placement.platforms)
+        }
+        var questions: [String: ImageLookup.Question] = [:]
+        for service in plan.services where isDue(service) {
+            let existing = objects.services.first { $0.Spec.Name == service.spec.name }
+            for image in [service.spec.task.container.image, service.preDeploy?.image].compactMap({ $0 })
+            where !image.contains("@") && questions[image] == nil {
+                questions[image] = ImageLookup.Question(
+                    image: image, headers: try policy.registry.headers(for: image), service: existing?.ID)
+            }
+        }
+        let asked = questions.values.sorted { $0.image < $1.image }
+        let notice = wait.quiet ? nil : ImageLookup.notice(of: asked.map(\.image), to: engine.output)
+        let answers = await withNotice(notice, after: CommandLimits.imageSilenceSeconds, to: engine.output) {
+            await ImageLookup(engine: engine).answers(to: asked)
+        }
+        if let warning = ImageLookup.warning(of: answers) { engine.output.warning(warning) }
+        for case (let image, .found(let pinned)) in answers { pinnedImages[image] = pinned }
+        for index in plan.services.indices where isDue(plan.services[index]) {
+            guard let image = pinnedImages[plan.services[index].spec.task.container.image] else { continue }
+            plan.services[index].spec = plan.services[index].spec.running(image)
+        }
+    }
+}

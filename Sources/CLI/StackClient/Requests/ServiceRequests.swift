@@ -1,0 +1,123 @@
+import ClusterModel
+import Compose
+package import DockerSchema
+package import SwarmClient
+
+extension EngineClient {
+    package static func stackFilter(_ name: String) -> (String, String) {
+        ("label", "\(StackLabels.namespace)=\(name)")
+    }
+
+    /// Replaces the service's spec, and prints the daemon's warnings.
+    ///
+    /// - Parameter scales: whether the spec's replica count overrides the one that autoscaling chose.
+    @discardableResult
+    package func updateService(
+        _ service: Docker.Service, to spec: Docker.ServiceSpec, resolvesImage: Bool = false, scales: Bool = false,
+        query extra: [(String, String)] = [], headers: [(String, String)] = [],
+        printsWarnings: Bool = true
+    ) async throws -> Docker.Updated {
+        var query = [("version", String(service.Version.Index))]
+        if resolvesImage { query.append(("resolveImage", "true")) }
+        if scales { query.append(("scale", "true")) }
+        query += extra
+        let answer = try await post(
+            ["services", service.ID, "update"], query,
+            spec.clearingOmissions(of: service.Spec),
+            headers: headers,
+            as: Docker.Updated.self)
+        for warning in answer.Warnings ?? [] where printsWarnings { output.error("WARNING: \(warning)") }
+        return answer
+    }
+
+    /// - Parameter attempt: computes and writes the update from the given service.
+    @discardableResult
+    package func changeService<Value>(
+        _ service: Docker.Service, _ attempt: (Docker.Service) async throws -> Value
+    ) async throws -> Value {
+        var service = service
+        var left = CommandLimits.writeAttempts
+        while true {
+            do {
+                return try await attempt(service)
+            } catch let failure as CommandFailure where failure.isStale && left > 1 {
+                left -= 1
+                service = try await get(["services", service.ID])
+            }
+        }
+    }
+
+    /// The services that the managers would refuse, if they were deployed in this order after removing others.
+    ///
+    /// - Parameter outcome: the start of the error, such as `nothing was deployed`.
+    /// - Returns: empty if the daemon is too old to tell. It checks each service again when that is written.
+    package func refusals(
+        of specs: [Docker.ServiceSpec], removing removed: [Docker.Service] = [], before outcome: String
+    ) async throws -> [(name: String, reason: String)] {
+        if specs.isEmpty { return [] }
+        let request = Docker.PlacementTrial(Services: specs, Removed: removed.map(\.ID))
+        if specs.count > 1, try DockerJSON.encode(request).count > CommandLimits.trialBytes {
+            let half = specs.count / 2
+            let first = try await refusals(of: Array(specs[..<half]), removing: removed, before: outcome)
+            return first + (try await refusals(of: Array(specs[half...]), removing: removed, before: outcome))
+        }
+        do {
+            return try await post(
+                ["services", "placement"], [("refusals", "1")], request, as: [Docker.TrialOutcome].self
+            )
+            .compactMap { trial in trial.Refusal.map { (trial.Name, $0) } }
+        } catch var failure as CommandFailure {
+            if failure.isUnknownRoute { return [] }
+            failure.message = "\(outcome): \(failure.message)"
+            throw failure
+        }
+    }
+
+    /// The nodes of these tasks. If they are many, the answer has all nodes.
+    package func nodes(of tasks: [Docker.Task]) async throws -> [Docker.Node] {
+        let ids = Set(tasks.compactMap(\.NodeID)).sorted()
+        if ids.isEmpty { return [] }
+        let filters = ids.count > CommandLimits.namedNodes ? [] : try EngineClient.filters(ids.map { ("id", $0) })
+        return try await get(["nodes"], filters, as: [Docker.Node].self)
+    }
+}
+
+extension Docker.ServiceSpec {
+    /// The spec as an update states it, so that the daemon keeps nothing of the current one.
+    func clearingOmissions(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
+        clearingOmittedAddresses(of: current).clearingOmittedHostSettings(of: current)
+    }
+
+    /// Sets omitted static addresses to the empty string, because daemons before 0.4.0 would keep them. If the service
+    /// has none, the field stays absent, for compatibility with older managers.
+    func clearingOmittedAddresses(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
+        guard current.hasOwnAddress else { return self }
+        var spec = self
+        spec.TaskTemplate?.Networks = TaskTemplate?.Networks?.map { attachment in
+            var attachment = attachment
+            attachment.IPv4Address = attachment.IPv4Address ?? ""
+            return attachment
+        }
+        return spec
+    }
+
+    /// Clears omitted host settings and hooks explicitly, because daemons before 0.4.0 would keep them.
+    func clearingOmittedHostSettings(of current: Docker.ServiceSpec) -> Docker.ServiceSpec {
+        guard let former = current.TaskTemplate?.ContainerSpec, var container = TaskTemplate?.ContainerSpec else {
+            return self
+        }
+        if former.HostConfig != nil { container.HostConfig = container.HostConfig ?? Docker.HostConfig() }
+        if former.PostStart != nil { container.PostStart = container.PostStart ?? [] }
+        if former.PreStop != nil { container.PreStop = container.PreStop ?? [] }
+        var spec = self
+        spec.TaskTemplate?.ContainerSpec = container
+        if current.TaskTemplate?.Resources?.MemorySwappiness != nil, TaskTemplate?.Resources?.MemorySwappiness == nil {
+            var resources = TaskTemplate?.Resources ?? Docker.ResourceRequirements()
+            resources.MemorySwappiness = -1
+            spec.TaskTemplate?.Resources = resources
+        }
+        return spec
+    }
+
+    var hasOwnAddress: Bool { TaskTemplate?.Networks?.contains { $0.IPv4Address?.isEmpty == false } ?? false }
+}

@@ -1,0 +1,24 @@
+package import DockerSchema
+package import SwarmClient
+
+extension Docker.ClusterVolumeList {
+    package var sortedVolumes: [Docker.ClusterVolume] { Volumes.sorted { ($0.Node, $0.Name) < ($1.Node, $1.Name) } }
+}
+
+extension EngineClient {
+    /// How much the manager asks the nodes for.
+    package enum VolumeDetail: String {
+        case stored, users, size
+    }
+
+    package func clusterVolumes(
+        _ detail: VolumeDetail, _ filters: [(String, String)] = []
+    ) async throws -> Docker.ClusterVolumeList {
+        try await newer { try await get(["swarm", "volumes"], [("detail", detail.rawValue)] + filters) }
+    }
+
+    @discardableResult
+    package func useVolume(_ query: [(String, String)]) async throws -> Docker.VolumeChosen {
+        try await newer { try await post(["swarm", "volumes", "use"], query) }
+    }
+}

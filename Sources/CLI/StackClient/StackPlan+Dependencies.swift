@@ -1,0 +1,24 @@
+import ClusterModel
+package import Compose
+
+extension StackPlan {
+    /// The label that lists a service's dependencies. The managers read it to roll back in dependency order.
+    static let dependenciesLabel = StackLabels.dependencies
+
+    package mutating func labelDependencies() {
+        for index in services.indices where !services[index].dependencies.isEmpty {
+            services[index].spec.labels[StackPlan.dependenciesLabel] =
+                services[index].dependencies.map(\.service).joined(separator: ",")
+        }
+    }
+
+    /// Disables restarts for services that others wait for to complete, so that they run once as with Compose. They
+    /// would otherwise restart forever.
+    mutating func runAwaitedServicesOnce() {
+        let awaited = Set(services.flatMap(\.dependencies).filter { $0.condition == .completed }.map(\.service))
+        for index in services.indices
+        where awaited.contains(services[index].key) && services[index].spec.task.restart.condition == .any {
+            services[index].spec.task.restart.condition = .none
+        }
+    }
+}

@@ -1,0 +1,114 @@
+import ClusterModel
+import Deploying
+import DockerSchema
+package import SwarmClient
+
+/// The client's shell of the ``StackWatch``: polls the services of a stack until they have converged.
+struct StackWait {
+    var engine: EngineClient
+    var stack: String
+    var options: Waiting
+    /// Specs that the services are to have, by id.
+    var requested: [String: RequestedSpec]
+    /// Receives the progress, for the message on interruption.
+    var notes: DeploymentNotes?
+    /// The start of the command, for the reported duration. Nil uses the start of this wait.
+    var beginning: ContinuousClock.Instant?
+    /// The plan that has written the services; empty after a rollback.
+    var plan = DeploymentPlan()
+    var binds = MissingBindWatch()
+    var scope = DeploymentScope()
+    /// The names of the services in networks that are not the stack's.
+    var guests: Set<String> = []
+
+    func run() async throws {
+        var own = self
+        try await own.watch()
+    }
+
+    /// - Throws: ``CommandFailure`` naming every service that failed, that was not done in time, or that another command has changed.
+    mutating func watch() async throws {
+        let start = ContinuousClock.now
+        var watch = StackWatch(stack: stack, timeout: options.limit, plan: plan, guests: guests)
+        var printer = ProgressPrinter(isQuiet: options.quiet, to: engine.output)
+        defer { printer.end() }
+        var data = DataWait()
+        var mistakes = MistakeNotices()
+        while true {
+            let look = try await StackSnapshot(at: stack, engine)
+            look.confirm(&requested)
+            let present = Set(look.services.map(\.ID))
+            if !present.isSuperset(of: requested.keys) || !ReplacedSpecs(among: look.services, requested).isEmpty {
+                let networks = try await engine.networkNames()
+                try scope.absorb(look.services, into: &requested, networks: networks)
+            }
+            let neighbours = scope.neighbours
+            let (progress, verdict) = watch.judge(
+                look.facts(requested), neighbours: neighbours, at: .now - start, date: LocalTime.now)
+            notes?.show(complete: progress.complete, open: progress.incomplete)
+            if progress.isWorking {
+                printer.show(
+                    progress.line(progress.incomplete), problems: progress.problems, activity: look.activity(progress))
+            }
+            if case .failed(let text) = verdict {
+                throw await error(for: CommandFailure(text, status: .notReached), progress, look)
+            }
+            let (open, own) = (progress.open, progress.open.filter { !neighbours.contains($0.name) })
+            let judged = (own.isEmpty ? open : own).map(\.facts.id)
+            var lack = binds.failure(in: look, among: judged)
+            if lack == nil {
+                lack = await data.failure(among: look.tasks.filter { judged.contains($0.ServiceID ?? "") }, engine)
+            }
+            if let lack { throw scope.error(for: lack, open: open.map(\.name)) }
+            if case .timedOut(let text) = verdict {
+                throw await error(for: CommandFailure(text, status: .timedOut), progress, look)
+            }
+            if verdict == .converged {
+                printer.end()
+                if let failure = scope.overtaken { throw failure }
+                for warning in progress.services.compactMap(\.progress.portWarning) {
+                    engine.output.warning(warning)
+                }
+                if !options.quiet { try await report(progress, after: .now - (beginning ?? start)) }
+                return
+            }
+            await mistakes.show(open.map(\.facts), tasks: look.tasks, printer, engine)
+            try await Task.sleep(for: .milliseconds(CommandLimits.pollMilliseconds))
+        }
+    }
+
+    private func error(for failure: CommandFailure, _ progress: StackProgress, _ look: StackSnapshot) async -> any Error
+    {
+        let culprits = look.culprits(among: progress.open.map(\.facts.id), requested)
+        return scope.error(for: await engine.explained(failure, by: culprits), open: progress.open.map(\.name))
+    }
+
+    /// Prints where the tasks run, and which have completed.
+    private func report(_ progress: StackProgress, after time: Duration) async throws {
+        let names = try await engine.nodeNames(reporting: progress.services.flatMap(\.progress.running))
+        let running = progress.services.reduce(0) { $0 + $1.progress.running.count }
+        let completed = progress.services.reduce(0) { $0 + $1.progress.completed }
+        var counts: [String] = []
+        if running > 0 || completed == 0 { counts.append("\(running) \(running == 1 ? "task" : "tasks") running") }
+        if completed > 0 { counts.append("\(completed) complete") }
+        let summary = "\(stack): \(counts.joined(separator: ", ")) after \(Humanize.seconds(time))"
+        DeploymentRecorder.current?.log(summary)
+        engine.output.line(summary)
+        let rows = progress.services.flatMap { service in
+            service.progress.places(of: service.name, on: names)
+                + (service.progress.end.map { [["  " + service.name, $0]] } ?? [])
+        }
+        for line in TextTable(rows: rows).lines(width: engine.output.width) { engine.output.line(line) }
+        for service in progress.services {
+            if let hint = service.progress.promotionHint(for: service.name) { engine.output.line(hint) }
+        }
+    }
+}
+
+extension EngineClient {
+    /// Waits until the stack's services have converged to their present specs.
+    package func awaitStack(_ name: String, _ wait: Waiting) async throws {
+        let requested = try await StackSnapshot(at: name, self).requested
+        try await StackWait(engine: self, stack: name, options: wait, requested: requested).run()
+    }
+}

@@ -1,0 +1,119 @@
+import AsyncHTTPClient
+import ByteStreams
+package import ClusterModel
+import DockerSchema
+import Glibc
+import NIOCore
+import NIOHTTP1
+import Primitives
+package import SwarmClient
+
+/// Fetches the last log lines of services and failed tasks.
+extension EngineClient {
+    /// - Parameter path: the API path of a service or task.
+    func lastLines(_ path: [String], _ count: Int, isRaw: Bool = false) async throws -> [String] {
+        let query = [("stdout", "1"), ("stderr", "1"), ("tail", String(count))]
+        let response = try await answer("GET", path + ["logs"], query, within: CommandLimits.nodeAnswerSeconds)
+        return try await lines(of: response, count, isRaw: isRaw)
+    }
+
+    /// Prints the end of what a hook that has passed has written.
+    ///
+    /// - Parameter isRemoved: whether its job is gone, so that only daemons since 0.7.0 have the log.
+    package func showOutput(ofHook event: DeploymentEvent, inStack stack: String, isRemoved: Bool = true) async {
+        guard event.kind == .hookEnded, let id = event.service?.description else { return }
+        let count = CommandLimits.passedHookLines
+        var query = [("stdout", "1"), ("stderr", "1"), ("tail", String(count + 1))]
+        if isRemoved { query += [("stack", stack), ("service", id), ("kept", "tasks")] }
+        do {
+            let path = isRemoved ? ["swarm", "logs"] : ["services", id, "logs"]
+            let response = try await answer("GET", path, query, within: CommandLimits.nodeAnswerSeconds)
+            if isRemoved, !response.headers.contains(name: KeptLogSelection.header) { return }
+            let lines = try await lines(of: response, count + 1, isRaw: false)
+            if lines.count > count { output.line("  … `swarmctl stack logs \(stack)` has the earlier lines") }
+            for line in lines.suffix(count) { output.line("  " + line) }
+        } catch let failure as CommandFailure where failure.httpStatus == 404 || failure.isBlockedByProxy {
+            // An older daemon knows no stack without services, and a proxy may pass no logs.
+        } catch { output.warning("the log of x-pre-deploy cannot be read: \(error)") }
+    }
+
+    private func lines(of response: HTTPClientResponse, _ count: Int, isRaw: Bool) async throws -> [String] {
+        var frames = LogDemultiplexer(isRaw: isRaw)
+        var bytes: [UInt8] = []
+        for try await piece in response.body {
+            for frame in frames.add(piece.readableBytesView) where !frame.isDaemonError(inTerminal: isRaw) {
+                bytes += frame.bytes
+            }
+        }
+        return String(decoding: bytes, as: UTF8.self).split(whereSeparator: \.isNewline).suffix(count)
+            .map { TerminalText.withoutColors(String($0.prefix(LogPieces.leadingBytes.upperBound))) }
+    }
+
+    /// Appends the logs of the tasks that caused a failure, because the exit code alone rarely explains it.
+    package func explained(_ failure: CommandFailure, by culprits: [Culprit]) async -> CommandFailure {
+        var failure = failure
+        for task in Culprit.shown(of: culprits).map(\.task) {
+            failure.message += await lastWords(of: task).map { "\n" + $0 }.joined()
+        }
+        return failure
+    }
+
+    /// The end of a task's log under a heading, and the remedy for its failure.
+    func lastWords(of task: Docker.Task) async -> [String] {
+        // Node.js, Java and .NET print the error before its stack, so only the top frame of each stack is kept.
+        func isFrame(_ line: String) -> Bool { line.first?.isWhitespace == true && line.stripped.hasPrefix("at ") }
+        let all: [String] = await lastLines(of: task)
+        let kept: [Int] = all.indices.filter { $0 == 0 || !isFrame(all[$0]) || !isFrame(all[$0 - 1]) }
+        let log: [String] = kept.suffix(CommandLimits.failureLines).map { "    " + all[$0] }
+        let heading: [String] = log.isEmpty ? [] : ["The last lines of \(task.place):"]
+        return heading + log + (task.remedy.map { [$0] } ?? [])
+    }
+
+    private func lastLines(of task: Docker.Task) async -> [String] {
+        await withTaskGroup(of: [String].self) { group in
+            let isRaw = task.Spec.ContainerSpec?.TTY == true
+            group.addTask {
+                (try? await lastLines(["tasks", task.ID], CommandLimits.searchedFailureLines, isRaw: isRaw)) ?? []
+            }
+            // Give up after a timeout: the task's node may hang, and that would delay a rollback.
+            group.addTask {
+                try? await Task.sleep(for: .seconds(CommandLimits.nodeAnswerSeconds))
+                return []
+            }
+            defer { group.cancelAll() }
+            return await group.next() ?? []
+        }
+    }
+}
+
+extension Docker.Task {
+    /// Nil for a job's task, and where the node's error has the remedy, as for ports.
+    fileprivate var remedy: String? {
+        if JobIteration != nil { return nil }
+        if Status.knownCause?.listenerFault == .badAnswer {
+            return "It gets requests after its first answer below 500. To check another path, set x-readiness."
+        }
+        switch Status.cause {
+        case .nonZeroExit?:
+            let text = "Correct the program or its settings. If it lacks a variable, set that under environment."
+            let mounts: [Docker.Mount] = Spec.ContainerSpec?.Mounts ?? []
+            guard mounts.contains(where: { $0.mountType == "bind" && $0.ReadOnly != true }) else { return text }
+            return text
+                + " If it cannot use a bound path, check that on its node: a missing one becomes a folder of root."
+        case .unhealthy?: return "If the program only needs longer to start, raise start_period in its healthcheck."
+        case .portClosed? where Status.causeSubject == TaskCause.nowhere:
+            return "A slow program needs a longer --timeout or start_period, and a repair by hand the order stop-first."
+        case .outOfMemory?:
+            guard let bytes = Spec.Resources?.Limits?.MemoryBytes, bytes > 0 else {
+                return "Its node has run out of memory: set deploy.resources.reservations.memory to what it needs."
+            }
+            return "It needs more than its \(bytes >> 20) MiB: raise deploy.resources.limits.memory or mem_limit."
+        default: return nil
+        }
+    }
+}
+
+extension Docker.UpdateStatus {
+    /// Whether the leader has taken a canary back. The message then gives the reason.
+    var isCanaryTakenBack: Bool { cause == .canaryTakenBack }
+}

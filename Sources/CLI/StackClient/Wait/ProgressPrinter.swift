@@ -1,0 +1,47 @@
+package import SwarmClient
+
+/// Prints progress as one line that is rewritten on a terminal. Elsewhere each distinct line is printed once, even if a
+/// service alternates between two states.
+package struct ProgressPrinter {
+    var isQuiet: Bool
+    private let output: CommandOutput
+    private var last = ""
+    private var printed: Set<String> = []
+
+    package init(isQuiet: Bool, to output: CommandOutput = .standard) {
+        (self.isQuiet, self.output) = (isQuiet, output)
+    }
+
+    /// - Returns: whether the line is to be printed.
+    mutating func isNew(_ line: String, onTerminal: Bool) -> Bool {
+        defer { last = line }
+        return onTerminal ? line != last : printed.insert(line).inserted
+    }
+
+    /// Joins the text with the first problem, or else with the activity.
+    ///
+    /// - Parameter width: the terminal's usable columns; nil without a terminal. The text is cut before the activity,
+    ///   whose end changes.
+    package static func line(_ text: String, problems: [String], activity: TaskActivity?, width: Int?) -> String {
+        guard problems.isEmpty, let activity else { return ([text] + problems.prefix(1)).joined(separator: "; ") }
+        guard let width else { return "\(text); \(activity.steadyLine)" }
+        let room = width - activity.line.count - "; ".count
+        if text.count <= room { return "\(text); \(activity.line)" }
+        return room < CommandLimits.columnCharacters ? activity.line : "\(text.prefix(room - 1))…; \(activity.line)"
+    }
+
+    package mutating func show(_ text: String, problems: [String], activity: TaskActivity? = nil) {
+        let width = output.isTerminal ? (output.width ?? 80) - 1 : nil
+        let line = ProgressPrinter.line(text, problems: problems, activity: activity, width: width)
+        guard !isQuiet, isNew(line, onTerminal: output.isTerminal) else { return }
+        if let width {
+            output.status(String(line.prefix(width)))
+        } else {
+            output.line(line)
+        }
+    }
+
+    package func end() {
+        if !isQuiet, output.isTerminal { output.status("") }
+    }
+}

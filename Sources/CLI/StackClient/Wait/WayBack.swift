@@ -1,0 +1,85 @@
+import Compose
+import DockerSchema
+package import SwarmClient
+
+/// The last line of a failed change, with the command that returns to what worked. Pure.
+enum WayBack {
+    /// - Parameters:
+    ///   - history: newest first.
+    ///   - before: the number of the revision at which the change began.
+    ///   - services: the present ones.
+    ///   - kind: `stack` or `service`.
+    /// - Returns: nil if there is nothing to return to, or nothing to undo.
+    static func line(
+        _ history: [Docker.Revision], before: UInt64, services: [Docker.Service] = [], kind: String, name: String
+    ) -> String? {
+        let fit = history.filter { $0.Number <= before && ($0.Failed == nil || $0.RollbackTarget == true) }
+        // Revisions from before 0.5.0 have no marks, but a paused service still has the spec that worked.
+        let proven = services.filter { $0.UpdateStatus?.State == "paused" }.compactMap(\.PreviousSpec)
+        let unmarked = fit.prefix { revision in
+            revision.Failed == nil
+                && revision.Services.contains { spec in
+                    proven.contains { $0.Name == spec.Name && !$0.hasTasks(of: spec) }
+                }
+        }
+        guard let present = history.first, history.contains(where: { $0.Failed == nil }),
+            let working = fit.dropFirst(unmarked.count).first ?? fit.first,
+            working.Number != present.Number, working.Services != present.Services
+        else { return nil }
+        return "To return to what worked before, run "
+            + "`swarmctl \(kind) rollback --to \(working.Number) \(name)`"
+    }
+}
+
+extension Docker.ServiceSpec {
+    fileprivate func hasTasks(of other: Docker.ServiceSpec) -> Bool {
+        var own = TaskTemplate
+        own?.ForceUpdate = other.TaskTemplate?.ForceUpdate
+        return own == other.TaskTemplate
+    }
+}
+
+extension StackDeployment {
+    /// Appends the way back to the failure of a deployment that is not undone.
+    func withWayBack(_ failure: CommandFailure) async -> CommandFailure {
+        let hasWaited = failure.status == .notReached || failure.status == .timedOut
+        // A rollback would also undo another deployment.
+        guard !failure.isOvertaken, failure.disconnection == nil, failure.httpStatus != 503,
+            hasWaited || memory != .nothing, memory != .refused
+        else { return failure }
+        // The revision of a deployment that ended halfway is not stored yet.
+        await rememberOutcome()
+        var before = UInt64.max
+        if case .revision(let number) = memory { before = number }
+        guard let history = try? await engine.revisions(ofStack: plan.name),
+            let look = try? await StackSnapshot(at: plan.name, engine), !hasOtherChanges(in: look)
+        else { return failure }
+        var failure = failure
+        if let line = WayBack.line(history, before: before, services: look.services, kind: "stack", name: plan.name) {
+            failure.message += "\n" + line
+        }
+        return failure
+    }
+}
+
+extension EngineClient {
+    /// Appends the way back to the failure of a service's update, promotion or rollback.
+    package func withWayBack(_ failure: CommandFailure, ofService id: String, _ requested: RequestedSpec?) async
+        -> CommandFailure
+    {
+        guard let service = try? await get(["services", id], as: Docker.Service.self), !service.hasRolledBackByItself,
+            let history = try? await revisions(ofService: id), let present = history.first
+        else { return failure }
+        // A forced update makes no revision.
+        var former = requested?.former
+        former?.TaskTemplate?.ForceUpdate = service.Spec.TaskTemplate?.ForceUpdate
+        let before = former == service.Spec ? present.Number : history.dropFirst().first?.Number ?? 0
+        var failure = failure
+        if let line = WayBack.line(
+            history, before: before, services: [service], kind: "service", name: service.Spec.Name ?? id)
+        {
+            failure.message += "\n" + line
+        }
+        return failure
+    }
+}

@@ -1,0 +1,178 @@
+import ArgumentParser
+import AsyncHTTPClient
+import ByteStreams
+import ClusterModel
+import DockerSchema
+import LinuxSystem
+import NIOCore
+import Primitives
+import StackClient
+import SwarmClient
+
+/// The options and the course of `restore --kit`.
+struct KitRestoreOptions: ParsableArguments {
+    @Option(help: "Bring back the state, images and data with this file of `swarmctl kit create`") var kit: String?
+    @Flag(help: "Rehearse: write no backups, contact nobody, and give tasks no way out") var drill = false
+    @Flag(help: "Only check the repository and show the plan") var dryRun = false
+    @Option(help: "Use the last backups up to this time: yesterday, '2026-03-01 14:00', '3 hours ago'") var at: String?
+    @Option(help: "Use the backup with this ID for its volume, folder or the state") var backup: [String] = []
+    @Option(help: "Keep the data of this lost machine for a node that joins with its host name") var keepFor: [String] =
+        []
+    @Option(help: "Do not restore this volume or folder") var without: [String] = []
+    @Option(help: "Read the storage's variables from this file, if the kit's are outdated") var envFile: String?
+
+    private static let path = ["swarm", "restore", "kit"]
+    private static let pollInterval = Duration.milliseconds(200)
+    /// The wait for services ends when nothing has changed for so long: if some are starting, if these may depend on
+    /// others that need the user, and if only the latter are left.
+    private static let timeouts = (
+        starting: Duration.seconds(300), mixed: Duration.seconds(30), waiting: Duration.seconds(5)
+    )
+
+    func validate() throws {
+        if kit == nil, drill || dryRun || at != nil || envFile != nil || !(backup + keepFor + without).isEmpty {
+            throw ValidationError("--drill, --dry-run, --at, --backup, --keep-for, --without and --env-file need --kit")
+        }
+        if backup.contains(where: { $0.count < BackupMoment.idCharacters }) {
+            throw ValidationError("--backup takes an ID of at least \(BackupMoment.idCharacters) digits")
+        }
+    }
+
+    func run(_ file: String, addresses: Docker.RecoveryRequest, force: Bool, _ engine: EngineClient) async throws {
+        let began = ContinuousClock.now
+        var request = Docker.KitRestore(Kit: try KitFile(path: file))
+        (request.Addresses, request.Drill, request.DryRun, request.Force) = (addresses, drill, dryRun, force)
+        (request.Backups, request.KeepFor, request.Without) = (backup, keepFor, without)
+        if let envFile {
+            let access = try RepositoryOptions.parse(["--env-file=" + envFile])
+            let (old, new) = (request.Kit.Repository.Env, try access.request(for: request.Kit.Repository.Location).Env)
+            request.Kit.Repository.Env = (old ?? [:]).merging(new ?? [:]) { $1 }
+            if request.Kit.StateRepository?.Env == old {
+                request.Kit.StateRepository?.Env = (old ?? [:]).merging(new ?? [:]) { $1 }
+            }
+        }
+        if let at, !BackupMoment.isNewest(at) {
+            guard case .until(let time) = try BackupMoment(at, now: Clock.wallTime, offset: BackupText.offset(at:))
+            else {
+                throw CommandFailure("--at takes a time here: name a volume's backup with --backup")
+            }
+            request.Until = time.rfc3339
+        }
+        let interruption = await CommandInterruption { "interrupted: run the same command again to go on" }
+        defer { interruption.end() }
+        let isNew = try await send(request, engine)
+        if dryRun { return Console.line("\nThis was a dry run: nothing was changed.") }
+        if isNew {
+            Console.line("The cluster has started after \(Humanize.seconds(.now - began)); waiting for its services")
+        }
+        let progress = try await awaitServices(engine)
+        let open = progress.Starting.merging(progress.Waiting) { $1 }
+        Console.line(
+            "\nThe \(isNew ? "" : "rest of the ")\(drill ? "drill" : "recovery") took \(Humanize.seconds(.now - began)): "
+                + "\(progress.Services - open.count) of \(progress.Services) services are back.")
+        for (name, reason) in open.sorted(by: <) { Console.line("  \(name): \(BackupText.printable(named(reason)))") }
+        let renewal = Docker.Remedy(
+            "Put the new credentials into the kit", "swarmctl", "kit", "create", file, "--to",
+            request.Kit.repository.name)
+        show(progress.Steps + (envFile == nil || drill ? [] : [renewal]))
+        if !progress.Faults.isEmpty {
+            throw CommandFailure(progress.Faults.map(BackupText.printable).joined(separator: "\n"))
+        }
+        if !progress.Starting.isEmpty {
+            throw CommandFailure("not all services have started: `swarmctl status` shows why")
+        }
+    }
+
+    /// - Returns: false if an earlier run has started the cluster.
+    private func send(_ request: Docker.KitRestore, _ engine: EngineClient) async throws -> Bool {
+        var (lines, reason, hasPlan) = (JSONLines(), "", false)
+        do {
+            let body = HTTPClientRequest.Body.bytes(ByteBuffer(bytes: try DockerJSON.encode(request)))
+            for try await piece in try await engine.stream(
+                "POST", Self.path, headers: [("Content-Type", "application/json")], body: body)
+            {
+                for bytes in lines.add(piece.readableBytesView) {
+                    let line = try DockerJSON.decode(Docker.KitRestoreLine.self, answer: bytes)
+                    if line.Done == true { return hasPlan }
+                    if line.Plan != nil { hasPlan = true }
+                    if line != .init() { try show(line) }
+                }
+            }
+        } catch let failure as CommandFailure {
+            throw failure.httpStatus == 404
+                ? CommandFailure("this node's swarmd is too old for kits: upgrade it") : failure
+        } catch { reason = " (\(error))" }
+        throw CommandFailure("the connection to swarmd has ended\(reason): run the same command again to go on")
+    }
+
+    private func show(_ line: Docker.KitRestoreLine) throws {
+        let text = BackupAnswer.withLocalTimes(line.Error ?? line.Status ?? "")
+        if Console.isErrorTerminal {
+            let sizes = [line.Current, line.Total].compactMap { $0.map { Humanize.size(Int64(clamping: $0)) } }
+            Console.status(line.Total == nil ? "" : "\(text) \(sizes.joined(separator: "/"))", toError: true)
+        }
+        if line.Error != nil { throw CommandFailure(text) }
+        if let plan = line.Plan { try show(plan) } else if line.Total == nil { Console.line(text) }
+    }
+
+    private func show(_ plan: Docker.KitPlan) throws {
+        let now = Clock.wallTime
+        func dated(_ time: String) -> String {
+            "\(BackupText.localTime(time)) (\(Humanize.ago(time, now: now).lowercased()))"
+        }
+        Console.line("\(dryRun ? "Would restore" : "Restoring") the state of \(dated(plan.SavedAt))")
+        if !plan.Stacks.isEmpty {
+            Console.line("  stacks: \(BackupText.printable(plan.Stacks.joined(separator: ", ")))")
+        }
+        Console.line(
+            "  services: \(plan.Services), secrets: \(plan.Secrets), users: \(plan.Users), certificates: \(plan.Certificates), "
+                + "images and shipped files: \(plan.Images)\n")
+        let rows = plan.Data.map { item in
+            [
+                "DATA": item.Name, "FROM": item.From, "TO": item.To ?? "(waits)",
+                "BACKUP": BackupText.short(item.Backup),
+                "SIZE": Humanize.size(Int64(clamping: item.Size)), "TIME": dated(item.Time),
+            ].mapValues(BackupText.printable)
+        }
+        if !rows.isEmpty {
+            let columns = ["DATA", "FROM", "TO", "BACKUP", "SIZE", "TIME"].map { ($0, $0) }
+            try Listing(columns: columns, rows: rows).print(try OutputOptions.parse([]))
+            if !dryRun { Console.line("") }
+        }
+        for warning in plan.Warnings { Console.error("WARNING: \(BackupAnswer.withLocalTimes(warning))") }
+        if dryRun { show(plan.Steps) }
+    }
+
+    private func show(_ steps: [Docker.Remedy]) {
+        if !steps.isEmpty { Console.line(dryRun ? "\nLeft to do afterwards:" : "\nLeft to do:") }
+        for step in steps {
+            Console.line("  - \(BackupText.printable(step.Purpose))\(step.Command.isEmpty ? "." : ":")")
+            for command in step.Command.split(separator: "\n") {
+                Console.line("      " + BackupText.printable(named(String(command))))
+            }
+        }
+    }
+
+    /// swarmd does not know the file's name.
+    private func named(_ text: String) -> String {
+        text.replacing("--kit FILE", with: Docker.Remedy("", "--kit", kit ?? "").Command)
+    }
+
+    private func awaitServices(_ engine: EngineClient) async throws -> Docker.KitProgress {
+        var (changed, fewest, restoring) = (ContinuousClock.now, Int.max, [String]())
+        while true {
+            let progress = try await engine.get(Self.path, as: Docker.KitProgress.self)
+            let open = progress.Starting.count + progress.Waiting.count
+            for title in progress.Restoring where !restoring.contains(title) {
+                Console.line("Restoring \(BackupText.printable(title))")
+            }
+            restoring = progress.Restoring
+            if open < fewest || !restoring.isEmpty { (changed, fewest) = (.now, open) }
+            let timeout =
+                progress.Waiting.isEmpty
+                ? Self.timeouts.starting : progress.Starting.isEmpty ? Self.timeouts.waiting : Self.timeouts.mixed
+            if restoring.isEmpty, open == 0 || changed + timeout < .now { return progress }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+    }
+}

@@ -1,0 +1,35 @@
+import Primitives
+
+/// The request that a new task without a readiness probe must answer with a status below 500 before it gets clients.
+///
+/// It is a label of the container, so it reaches the nodes with the task, and those before 0.7.0 ignore it.
+public struct FirstAnswer: Hashable, Sendable, CustomStringConvertible {
+    public static let label = "swarm.first-answer"
+
+    public let host: String
+    /// A route's port, or ``HTTPRoute/exposedPort``.
+    public let port: UInt16
+    public let path: String
+
+    /// The request of a visitor at the route's root.
+    public init(_ route: HTTPRoute) {
+        let name = route.hosts.first { !$0.isWildcard } ?? route.hosts[0]
+        host = name.isWildcard ? "www\(name.description.dropFirst())" : name.description
+        port = route.port
+        path = route.stripsPath ? "/" : route.path + "/"
+    }
+
+    /// - Parameter text: `shop.example.com:8000/api/`; without a port for a route that names none.
+    public init?(_ text: String) {
+        guard text.utf8.allSatisfy({ (0x21...0x7e).contains($0) }), let slash = text.firstIndex(of: "/") else {
+            return nil
+        }
+        let parts = text[..<slash].split(separator: ":", maxSplits: 1)
+        guard let name = parts.first, let number = parts.count == 1 ? HTTPRoute.exposedPort : UInt16(parts[1]) else {
+            return nil
+        }
+        (host, port, path) = (String(name), number, String(text[slash...]))
+    }
+
+    public var description: String { host + (port == HTTPRoute.exposedPort ? "" : ":\(port)") + path }
+}

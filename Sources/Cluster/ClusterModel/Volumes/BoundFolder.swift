@@ -1,0 +1,74 @@
+public import Primitives
+
+/// The part of a ``StoredVolume`` that makes it the record of a bind: a service uses this path on this node.
+public struct BoundFolder: Hashable, Sendable {
+    public enum Use: UInt8, FieldEnum, Hashable, Sendable, CaseIterable {
+        /// A task was sent to the node, and may have started.
+        case assigned = 0
+        /// The node has ended that task without starting it.
+        case refused = 1
+        case started = 2
+    }
+
+    /// A service of the same name has another id after `stack rm`.
+    public var serviceID = ServiceID(value: 0)
+    public var stack = ""
+    public var use = Use.assigned
+    /// The creation time of the first task that started on the folder.
+    public var since = Timestamp.zero
+    /// The cluster has created the folder, for this service or another.
+    public var isCreated = false
+    /// Tasks do not start without its files on another node.
+    public var isHeld = false
+    /// ``PathState/mountDepth`` at the last assignment.
+    public var mountDepth: UInt32 = 0
+    /// The hostname of a node whose files the assigned task goes on without; empty once that is a ``DataLoss``.
+    public var leftOn = ""
+    /// For a task that has come from another node: the folder's ``PathState/localID``, and the time of the move.
+    public var localID: UInt64 = 0
+    public var movedAt = Timestamp.zero
+
+    public init() {}
+}
+
+extension BoundFolder: StructMessage {
+    public static let blank = BoundFolder()
+
+    public mutating func fields(_ coder: inout MessageCoder) throws(MessageError) {
+        try coder.field(1, "service_id", &serviceID)
+        try coder.field(2, "stack", &stack)
+        try coder.field(3, "use", &use)
+        try coder.field(4, "since", &since)
+        try coder.field(5, "is_created", &isCreated)
+        try coder.field(6, "is_held", &isHeld)
+        try coder.field(7, "mount_depth", &mountDepth)
+        try coder.field(8, "left_on", &leftOn)
+        try coder.field(9, "local_id", &localID)
+        try coder.field(10, "moved_at", &movedAt)
+        coder.uses(.boundFolder, if: true)
+    }
+}
+
+extension ServiceSpec {
+    /// A service label: the targets of the binds whose missing source is created once, separated by colons. Compose's
+    /// short syntax has no colon in a target.
+    public static let createdBindsLabel = "swarm.stack.create"
+
+    public var createdBindTargets: Set<String> {
+        get { Set((labels[Self.createdBindsLabel] ?? "").split(separator: ":").map { String($0).plainPath }) }
+        set {
+            let targets = Set(newValue.filter { !$0.contains(":") }.map(\.plainPath))
+            labels[Self.createdBindsLabel] = targets.isEmpty ? nil : targets.sorted().joined(separator: ":")
+        }
+    }
+}
+
+extension Mount {
+    /// The source of a bind; nil for other mounts.
+    public var boundPath: String? { if case .bind(let path, _, _) = source { path } else { nil } }
+}
+
+extension String {
+    /// An absolute path without `.`, `..`, and repeated or trailing slashes.
+    public var plainPath: String { "/" + pathNames.joined(separator: "/") }
+}

@@ -1,0 +1,138 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+/// Advances the records of binds by what nodes report of their tasks. The scheduler stores a record with an
+/// assignment; tasks that ran before all nodes could read records get theirs here.
+struct FolderLedger: Sendable {
+    private var due: Set<ServiceID> = []
+
+    mutating func run(
+        _ tables: ClusterTables, changes: [StateChange]?, now: Timestamp, _ batch: inout ChangeBatch,
+        _ random: inout SeededRandom
+    ) {
+        note(changes, tables)
+        if due.isEmpty { return }
+        let services = exchange(&due, with: []).sorted()
+        guard StoredFeature.refusal(of: [.boundFolder], in: tables) == nil else { return }
+        let all = tables.storedVolumes { $0.folder != nil }
+        let byService = Dictionary(grouping: all, by: \.service)
+        for service in services.compactMap({ tables.services[$0] }) {
+            let units = units(of: service, byService[service.spec.name] ?? [], tables, now: now, &random)
+            if !units.isEmpty { due.insert(service.id) }
+            for unit in units where !batch.isFull { batch.add(unit) }
+        }
+        let idle = all.filter { $0.folder?.isHeld == false && tables.service(named: $0.service) == nil }
+        for record in idle.sorted(by: { $0.meta.version > $1.meta.version }).dropFirst(FolderLimits.idleRecords)
+        where !batch.isFull {
+            batch.add(record.deletion)
+        }
+    }
+
+    private mutating func note(_ changes: [StateChange]?, _ tables: ClusterTables) {
+        var needsScan = changes == nil
+        for change in changes ?? [] {
+            switch (change.before, change.after) {
+            case (.task(let before), .task(let after)):
+                if after.status.state >= .starting, before.status.state != after.status.state, after.spec.hasBinds {
+                    due.insert(after.serviceID)
+                }
+            case (_, .service(let service)): if service.spec.task.hasBinds { due.insert(service.id) }
+            case (.node(let before), .node(let after)):
+                if before.description?.engineVersion != after.description?.engineVersion { needsScan = true }
+            case (.node, nil): needsScan = true
+            default: break
+            }
+        }
+        guard needsScan else { return }
+        tables.services.forEachUnordered { if $0.spec.task.hasBinds { due.insert($0.id) } }
+    }
+
+    /// The changes of a service's records, in units that are stored together.
+    private func units(
+        of service: Service, _ records: [StoredVolume], _ tables: ClusterTables, now: Timestamp,
+        _ random: inout SeededRandom
+    ) -> [[Change]] {
+        let (spec, tasks) = (service.spec, tables.tasks(of: service.id))
+        let wanted = PathNeed.all(of: spec.task.container, in: spec).filter(\.isRecorded)
+        if wanted.isEmpty { return [] }
+        var (units, known): ([[Change]], [StoredVolume]) = ([], records)
+        for task in lastStarted(among: tasks) {
+            guard let node = task.nodeID else { continue }
+            for need in PathNeed.all(of: task.spec.container, in: spec) where need.isRecorded {
+                var record = need.record(of: task, on: node, among: known, tables, id: VolumeID(using: &random))
+                var folder = record.folder ?? BoundFolder()
+                if folder.use == .started, folder.serviceID == service.id { continue }
+                let replaced = known.filter { $0.isReplaced(by: record) }
+                // The tasks of a slot are not always deleted in their order.
+                let isOutdated = replaced.contains { $0.folder?.since ?? .zero > task.meta.createdAt }
+                if isOutdated, !(need.isOfSlot && task.isRunning) { continue }
+                let leftOn = exchange(&folder.leftOn, with: "")
+                (folder.serviceID, folder.stack) = (service.id, spec.stack ?? "")
+                (folder.use, folder.since) = (.started, task.meta.createdAt)
+                if known.contains(where: { $0.name == record.name && $0.folder?.isCreated == true }) {
+                    folder.isCreated = true
+                }
+                folder.isHeld = need.isHeld(folder, by: spec)
+                record.folder = folder
+                known = known.filter { $0.id != record.id } + [record]
+                var unit = [tables.storing(record)] + replaced.filter { tables.volumes[$0.id] != nil }.map(\.deletion)
+                if !leftOn.isEmpty {
+                    var (next, loss) = (
+                        service, DataLoss(slot: task.slot, volume: need.target, hostname: leftOn, time: now)
+                    )
+                    loss.isFolder = true
+                    next.dataLosses = (next.dataLosses + [loss]).suffix(OrchestrationLimits.dataLossesPerService)
+                    unit.append(.update(.service(next), bySpec: false))
+                }
+                units.append(unit)
+            }
+        }
+        guard units.isEmpty else { return units }
+        return records.compactMap { record in
+            guard var folder = record.folder else { return nil }
+            if let need = wanted.first(where: { $0.target == record.binding.target }) {
+                folder.isHeld = need.isHeld(folder, by: spec)
+            }
+            if folder.use == .assigned, folder.serviceID == service.id,
+                case let sent = tasks.filter({ $0.nodeID == record.binding.node && !$0.isUnassigned }), !sent.isEmpty,
+                sent.allSatisfy(\.hasEndedUnstarted)
+            {
+                folder.use = .refused
+            }
+            var next = record
+            next.folder = folder
+            return next == record ? nil : [tables.storing(next)]
+        }
+    }
+
+    /// For each slot the task that runs, or else the last one that may have run.
+    private func lastStarted(among tasks: [ClusterTask]) -> [ClusterTask] {
+        let started = tasks.filter {
+            $0.status.state >= .starting && $0.status.container != nil && !$0.hasEndedUnstarted
+        }
+        return Dictionary(grouping: started) { TaskSlot(of: $0) }.sorted { $0.key < $1.key }
+            .compactMap { $0.value.latest(preferring: \.isRunning) }
+    }
+}
+
+extension StoredVolume {
+    fileprivate var deletion: Change { .delete(.volume(id), version: meta.version) }
+
+    /// Whether the mount has gone on to the other record's node or path. A held folder that the mount has left for
+    /// another path keeps its record, for a rollback.
+    fileprivate func isReplaced(by other: StoredVolume) -> Bool {
+        guard id != other.id, binding.target == other.binding.target, binding.slot == other.binding.slot,
+            binding.slot > 0 || binding.node == other.binding.node
+        else { return false }
+        return folder?.use == .started && (name == other.name || folder?.isHeld == false)
+    }
+}
+
+extension ClusterTask {
+    fileprivate var isRunning: Bool { isActive && status.state == .running }
+}
+
+extension TaskSpec {
+    fileprivate var hasBinds: Bool { container.mounts.contains { $0.boundPath != nil } }
+}

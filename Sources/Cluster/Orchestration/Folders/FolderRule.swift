@@ -1,0 +1,321 @@
+public import ClusterModel
+import ClusterState
+import Primitives
+
+/// The rule for one path of a task: the section "Folders of a node" of `docs/apps/placement.md`.
+struct FolderRule {
+    enum Verdict: Equatable {
+        case use
+        case create
+        /// The node would reject the task.
+        case lack
+        case wait(FolderWait)
+    }
+
+    let need: PathNeed
+    private let task: ClusterTask
+    private let spec: ServiceSpec
+    private let tables: ClusterTables
+    /// The nodes that the task's placement allows, whatever their state; sorted.
+    private let fitting: [NodeID]
+    /// The records of this path, and for one that may be created, of the held folders above and below it.
+    private var same: [StoredVolume] = []
+    private var nested: [StoredVolume] = []
+    private var answers = PathSurvey.Answers()
+    /// The answers to ``comparisons(among:)``.
+    var inventories = PathSurvey.Answers()
+    /// The ids of those records whose folder may have files, or is about to get some.
+    private var standing: Set<VolumeID> = []
+    /// The records whose files the task must see.
+    private var ties: [StoredVolume] = []
+    /// A fitting node that has the path, or may have it.
+    private var holder: NodeID?
+
+    init(
+        _ need: PathNeed, of task: ClusterTask, _ spec: ServiceSpec, fitting: [NodeID], records: [StoredVolume],
+        _ tables: ClusterTables
+    ) {
+        (self.need, self.task, self.spec, self.fitting, self.tables) = (need, task, spec, fitting, tables)
+        for record in records where task.nodeID == nil || record.binding.node == task.nodeID {
+            let own = path(on: record.binding.node)
+            if record.name == own {
+                same.append(record)
+            } else if need.creation == .once, record.folder?.isHeld == true,
+                record.name.hasPrefix(own + "/") || own.hasPrefix(record.name + "/")
+            {
+                nested.append(record)
+            }
+        }
+    }
+
+    var questions: [(node: NodeID, path: String)] {
+        fitting.map { ($0, path(on: $0)) } + (same + nested).map { ($0.binding.node, $0.name) }
+    }
+
+    mutating func take(_ answers: PathSurvey.Answers) {
+        self.answers = answers
+        standing = Set((same + nested).filter(stands).map(\.id))
+        guard spec.staysWithFolders else { return }
+        let present = same.filter { standing.contains($0.id) }
+        // A service without a record may be a removed one under another name.
+        let isHeir = need.isProtected && spec.mode == .replicated(1) && !same.contains(where: isOwn)
+        ties = present.filter { record in
+            guard let folder = record.folder else { return false }
+            if isOwn(record) { return need.isHeld(folder, by: spec) }
+            let isInReach = record.service == spec.name || fits(record) || tables.nodes[record.binding.node] == nil
+            return folder.isHeld && isInReach && (folder.isCreated || isHeir && !isLive(record))
+        }
+        // The empty folder of a failed attempt or of a removed stack does not count.
+        let abandoned = same.filter { $0.folder?.isCreated == true && !standing.contains($0.id) }.map(\.binding.node)
+        let holders = fitting.filter { node in
+            let state = state(on: node)
+            return state.isUnmounted
+                || state.content != .missing && !(state.content == .empty && abandoned.contains(node))
+        }
+        holder = holders.first { state(on: $0).content != .unknown } ?? holders.first
+    }
+
+    /// - Parameter sharesDisk: whether the node shows the files of another folder that was created for the task.
+    func verdict(on node: NodeID, sharesDisk: Bool) -> Verdict {
+        let state = state(on: node)
+        let isHome = ties.contains { $0.binding.node == node }
+        // A home that is merely slow must not lose its task to an outdated copy.
+        if let slow = ties.first(where: {
+            self.state(of: $0).content == .unknown && tables.nodes[$0.binding.node]?.isAvailable == true && fits($0)
+        }), !isHome || state.content == .unknown {
+            return wait(for: slow)
+        }
+        if state.content == .filled { return verdict(onFilesOf: node) }
+        if isHome || need.creation == .once && state.content == .missing, lacksDisk(on: node) {
+            return wait(.unmounted, on: node)
+        }
+        if let full = ties.first(where: { self.state(of: $0).content == .filled }) { return wait(for: full) }
+        if let tie = ties.first, !isHome {
+            let isShared =
+                sharesDisk && !need.isProtected
+                || state.stamp != 0 && ties.contains { self.state(of: $0).stamp == state.stamp }
+            return state.content == .empty && isShared ? .use : wait(for: tie)
+        }
+        guard state.content == .missing else {
+            let isOpen = state.content == .unknown && need.creation == .once && !same.contains(where: isOwn)
+            return isOpen && !isHome ? wait(.unanswered, on: node) : .use
+        }
+        let local = same.filter { $0.binding.node == node && standing.contains($0.id) }
+        if isHome || need.creation == .once, let used = local.first(where: { $0.folder?.use == .started }) {
+            return wait(for: used)
+        }
+        switch need.creation {
+        case .never: return .lack
+        case .always: return .use
+        case .once:
+            let verdict = local.isEmpty && spec.staysWithFolders ? firstCreation(on: node) : .create
+            guard verdict == .create, spec.waitsForBackups, let folder = tables.awaitedFolder(around: path(on: node)),
+                state.depth < folder.pathNames.count
+            else { return verdict }
+            return wait(.onlyInBackup, on: node)
+        }
+    }
+
+    private func firstCreation(on node: NodeID) -> Verdict {
+        if let record = same.first(where: { standing.contains($0.id) }) { return wait(for: record) }
+        if let holder {
+            let state = state(on: holder)
+            return wait(
+                state.isUnmounted ? .unmounted : state.content == .unknown ? .unanswered : .elsewhere, on: holder)
+        }
+        // Creating the folder would put a part of a held one on a second node, or bring a missing one back empty.
+        let related = nested.filter { standing.contains($0.id) }
+        for record in related {
+            let isPresent = state(on: node).depth >= record.name.pathNames.count
+            if record.binding.node == node {
+                if !isPresent, record.folder?.use == .started { return wait(for: record) }
+            } else if !isPresent || fits(record),
+                !related.contains(where: { $0.name == record.name && $0.binding.node == node })
+            {
+                return wait(for: record)
+            }
+        }
+        return .create
+    }
+
+    /// Whether the node shows the files of a folder that the cluster has created.
+    func showsCreatedFiles(on node: NodeID) -> Bool {
+        state(on: node).content == .filled && ties.contains { $0.folder?.isCreated == true }
+    }
+
+    func wasUsed(on node: NodeID) -> Bool { ties.contains { $0.binding.node == node } }
+
+    /// The record to store when the task is assigned to the node; nil if there is none, or it stays as it is.
+    ///
+    /// - Parameter task: this rule's task, or another of the same version without records of its own.
+    func record(
+        of task: ClusterTask, on node: NodeID, creates: Bool, among known: [StoredVolume], id: VolumeID, now: Timestamp
+    )
+        -> StoredVolume?
+    {
+        guard need.isRecorded else { return nil }
+        let former = need.record(of: task, on: node, among: known, tables, id: id)
+        var folder = former.folder ?? BoundFolder()
+        let state = state(on: node)
+        if !standing.contains(former.id) {
+            (folder.serviceID, folder.stack, folder.use) = (task.serviceID, spec.stack ?? "", .assigned)
+            folder.leftOn = state.content == .empty || state.content == .missing ? nodeLeft(by: task, for: node) : ""
+        }
+        // A task that was released from its folder has no ties, and may still move to a copy.
+        let isReleased = !spec.staysWithFolders && state.content == .filled
+        let sources = isReleased ? same.filter(isOwn) : ties
+        if state.content == .filled, !sources.isEmpty, !sources.contains(where: { $0.binding.node == node }) {
+            (folder.localID, folder.movedAt) = (state.localID, now)
+        }
+        let relatives = same + nested.filter { $0.folder?.stack == folder.stack }
+        let origins = sources + relatives.filter { $0.binding.node == node }
+        folder.isCreated = creates || origins.contains { $0.folder?.isCreated == true }
+        folder.isHeld = need.isHeld(folder, by: spec)
+        if state.content != .unknown { folder.mountDepth = state.mountDepth }
+        guard folder != former.folder else { return nil }
+        var record = former
+        record.folder = folder
+        return record
+    }
+
+    /// The hostname of the slot's last node if that may have files; otherwise empty.
+    private func nodeLeft(by task: ClusterTask, for node: NodeID) -> String {
+        guard spec.staysWithFolders, !task.isOfJob, ties.isEmpty else { return "" }
+        let own = same.first { isOwn($0) && $0.binding.slot > 0 && $0.folder?.use == .started }
+        guard let last = own?.binding.node ?? tables.placeOfBinds(of: task), last != node,
+            [.filled, .unknown].contains(state(on: last).content)
+        else { return "" }
+        return tables.nodes[last]?.hostname ?? own?.hostname ?? ""
+    }
+
+    // MARK: Copies
+
+    /// The questions for the inventories of the copies that these nodes have, and of their originals.
+    func comparisons(among nodes: [NodeID]) -> [(node: NodeID, path: String)] {
+        nodes.flatMap { node -> [NodeID] in
+            guard let original = original(ofCopyOn: node), !isBeingLeft(original) else { return [] }
+            return state(of: original).content == .filled ? [node, original.binding.node] : [node]
+        }.map { ($0, PathState.inventoryPrefix + path(on: $0)) }
+    }
+
+    /// The folder that tasks have used last, if the node has other files at that path, on a disk of its own.
+    private func original(ofCopyOn node: NodeID) -> StoredVolume? {
+        let (own, used) = (state(on: node), ties.filter { $0.folder?.use == .started })
+        guard own.content == .filled, own.localID != 0,
+            let last = used.max(by: { ($0.folder?.movedAt ?? .zero) < ($1.folder?.movedAt ?? .zero) }),
+            let folder = last.folder, last.binding.node != node, folder.movedAt != .zero || !isInUse(on: node),
+            own.localID != folder.localID, own.localID != state(of: last).localID
+        else { return nil }
+        // Any other folder may differ between nodes on purpose, unless its task has had to wait for it.
+        let isData = folder.isCreated || task.spec.container.hasDatabaseFiles(at: need.target)
+        return isData || task.status.cause == .folderUnavailable ? last : nil
+    }
+
+    private func isInUse(on node: NodeID) -> Bool {
+        wasUsed(on: node) || same.contains { $0.binding.node == node && $0.service == spec.name && isLive($0) }
+    }
+
+    /// Whether a drain has yet to stop the slot's task, which may write until then.
+    private func isBeingLeft(_ original: StoredVolume) -> Bool {
+        let home = original.binding.node
+        return tables.nodes[home]?.spec.availability == .drain && state(of: original).content == .filled
+            && tables.tasks(in: TaskSlot(of: task)).contains { $0.nodeID == home && $0.status.state == .running }
+    }
+
+    /// A copy takes the task if it equals its original. Without an original, it must be finished and not outdated.
+    private func verdict(onFilesOf node: NodeID) -> Verdict {
+        guard let record = original(ofCopyOn: node), let folder = record.folder else { return .use }
+        if isBeingLeft(record) { return self.wait(for: record) }
+        func inventory(_ node: NodeID) -> FolderInventory? {
+            inventories[node]?[PathState.inventoryPrefix + path(on: node)]?.inventory
+        }
+        func wait(_ fault: FolderWait.CopyFault) -> Verdict {
+            self.wait(for: record, .copy(on: tables.nodes[node]?.hostname ?? "", fault))
+        }
+        guard let copy = inventory(node) else { return wait(.unread) }
+        if state(of: record).content == .filled {
+            guard let original = inventory(record.binding.node) else { return wait(.unread) }
+            if copy.digest == original.digest, copy.timeSum == original.timeSum { return .use }
+            // A copy that has not kept the files' times has later ones.
+            if copy.digest == original.digest, copy.timeSum > original.timeSum, copy.writtenAt >= original.writtenAt {
+                return copy.isChanging && !isInUse(on: node) ? wait(.changing) : .use
+            }
+            // Constraints that exclude the original's node may lead to other files on purpose.
+            if fits(record) || folder.isCreated, !isInUse(on: node) { return wait(.different) }
+        }
+        if copy.writtenAt < folder.movedAt { return wait(.outdated) }
+        if isInUse(on: node) { return .use }
+        if copy.isChanging { return wait(.changing) }
+        // The operator may keep a folder of their own mirrored, as with DRBD, so that the task fails over unasked.
+        let isMirror = !folder.isCreated && (copy.writtenAt > folder.since || !fits(record))
+        let isRemoved = tables.nodes[record.binding.node] == nil
+        let hasRejoined = isRemoved && record.hostname == tables.nodes[node]?.hostname
+        if isMirror || hasRejoined, copy.changedAt < task.meta.createdAt { return .use }
+        // An earlier copy must not replace an original that may return.
+        return copy.sealedAt > (isRemoved ? .zero : task.meta.createdAt) ? .use : wait(.unsealed)
+    }
+
+    // MARK: Records and answers
+
+    func path(on node: NodeID) -> String { need.path(for: task, on: node, tables) }
+    func state(on node: NodeID) -> PathState { answers[node]?[path(on: node)] ?? .blank }
+    private func state(of record: StoredVolume) -> PathState { answers[record.binding.node]?[record.name] ?? .blank }
+    private func fits(_ record: StoredVolume) -> Bool { fitting.contains(record.binding.node) }
+    private func isLive(_ record: StoredVolume) -> Bool {
+        record.folder.flatMap { tables.services[$0.serviceID] } != nil
+    }
+
+    /// A service's only task may get another slot when it is scaled or deployed again.
+    private func isOwn(_ record: StoredVolume) -> Bool {
+        guard record.service == spec.name else { return false }
+        return record.binding.slot == task.slot || !need.isOfSlot
+            || spec.mode == .replicated(1) && !same.contains { $0.service == spec.name && $0.binding.slot == task.slot }
+    }
+
+    private func stands(_ record: StoredVolume) -> Bool {
+        guard let folder = record.folder else { return false }
+        let state = state(of: record)
+        if state.content == .filled || folder.use == .started && isLive(record) { return true }
+        if folder.use == .refused { return false }
+        if tables.nodes[record.binding.node] == nil { return folder.isHeld }
+        if folder.isHeld, state.content == .missing, record.hasLostDisk(by: state) { return true }
+        // A record that differs from the stored one belongs to a task that this round has assigned.
+        return state.content == .unknown || state.isUnmounted || tables.volumes[record.id] != record
+            || tables.tasks(of: folder.serviceID).contains {
+                $0.nodeID == record.binding.node && !$0.isUnassigned && !$0.isGone
+            }
+    }
+
+    /// Whether fstab or an earlier start shows that a disk is missing below the path.
+    private func lacksDisk(on node: NodeID) -> Bool {
+        let state = state(on: node)
+        return state.isUnmounted
+            || same.contains { $0.binding.node == node && standing.contains($0.id) && $0.hasLostDisk(by: state) }
+    }
+
+    private func wait(for record: StoredVolume, _ known: FolderWait.Reason? = nil) -> Verdict {
+        let (node, state) = (record.binding.node, state(of: record))
+        var reason = FolderWait.Reason.elsewhere
+        if state.content == .missing, record.folder?.use == .started {
+            reason = .gone(isFinal: record.folder?.serviceID == task.serviceID)
+        }
+        if [.missing, .empty].contains(state.content), record.name == path(on: node), lacksDisk(on: node) {
+            reason = .unmounted
+        }
+        let hostname = tables.nodes[node]?.hostname ?? record.hostname
+        return .wait(FolderWait(reason: known ?? reason, path: record.name, node: node, hostname: hostname))
+    }
+
+    private func wait(_ reason: FolderWait.Reason, on node: NodeID) -> Verdict {
+        .wait(
+            FolderWait(reason: reason, path: path(on: node), node: node, hostname: tables.nodes[node]?.hostname ?? ""))
+    }
+}
+
+extension StoredVolume {
+    /// Whether the folder was on a file system that is not mounted now. A missing mount point was deleted instead.
+    public func hasLostDisk(by state: PathState) -> Bool {
+        guard state.content != .unknown, let depth = folder?.mountDepth, depth > state.mountDepth else { return false }
+        return state.content != .missing || depth != name.pathNames.count
+    }
+}

@@ -1,0 +1,174 @@
+public import ClusterModel
+public import ClusterState
+import Deploying
+public import Primitives
+
+/// Where the data of lost machines goes, and which tasks wait for it.
+extension ClusterTables {
+    public var lostData: [LostData] { cluster?.recovery?.data ?? [] }
+
+    /// The next data that one of the nodes can take. Data that services used together on one machine stays together.
+    public func nextRecovery(on nodes: [Node]) -> (group: [LostData], node: Node)? {
+        var groups: [[LostData]] = []
+        for item in lostData {
+            let split = groups.partition { group in
+                group.contains { $0.node == item.node && $0.services.contains(where: item.services.contains) }
+            }
+            groups = Array(groups[..<split]) + [groups[split...].flatMap { $0 } + [item]]
+        }
+        groups = groups.filter { $0.allSatisfy(\.fault.isEmpty) }
+            .sorted { ($0[0].usedBy, $0[0].title) < ($1[0].usedBy, $1[0].title) }
+        for isNamesake in [true, false] {
+            for group in groups {
+                let node = nodes.first { node in
+                    (node.hostname == group[0].hostname) == isNamesake && group.allSatisfy { takes($0, node) }
+                }
+                if let node { return (group, node) }
+            }
+        }
+        return nil
+    }
+
+    public var availableNodes: [Node] { nodes.sorted.filter(\.isAvailable) }
+
+    private func takes(_ item: LostData, _ node: Node) -> Bool {
+        if needsNamesake(item), node.hostname != item.hostname { return false }
+        if item.services.isEmpty, lostData.contains(where: { $0.name == item.name && !$0.services.isEmpty }) {
+            return false
+        }
+        let folders = storedVolumes { $0.folder?.isCreated == true && $0.binding.node == node.id }
+        if folders.contains(where: { item.includes($0.name) || item.name.hasPrefix($0.name + "/") }) { return false }
+        // A volume that an interrupted attempt has restored is no obstacle.
+        let volumes = node.volumes.filter { $0.data?.origin != .restore || $0.usedBy != item.usedBy }
+        if item.isNamesakeBack, volumes.named(item.name) != nil {
+            return false
+        }
+        return specs(using: item).filter { !isCompleted($0) }.allSatisfy { spec in
+            let limit = spec.task.placement.maxReplicasPerNode
+            let slots = Set(volumes.filter { $0.isOf(service: spec.name) }.map(\.usedBy)).subtracting([item.usedBy])
+            return node.satisfies(spec.task.placement) && (limit == 0 || item.user != spec.name || slots.count < limit)
+        }
+    }
+
+    private func isCompleted(_ spec: ServiceSpec) -> Bool {
+        guard spec.mode.isJob, spec.schedule == nil, let job = service(named: spec.name) else { return false }
+        return tasks(of: job.id).allSatisfy(\.status.state.isTerminal)
+    }
+
+    /// Whether only a node with the lost one's host name can take the data.
+    public func needsNamesake(_ item: LostData) -> Bool {
+        item.isReserved || item.isNamesakeBack && !item.isOfSlot
+            || specs(using: item).flatMap(\.task.container.mounts).contains {
+                ($0.folderName ?? $0.boundPath)?.contains(".Node.") == true
+            }
+    }
+
+    /// The name that the data's tasks use on the node, which differs if a placeholder gave it the lost node's id.
+    public func restoredName(of item: LostData, on node: NodeID) -> String {
+        let sources = specs(using: item).flatMap(\.task.container.mounts).compactMap { $0.folderName ?? $0.boundPath }
+        let former = item.node.description
+        if sources.isEmpty || sources.contains(where: { $0.contains(former) }) { return item.name }
+        return item.name.replacing(former, with: node.description)
+    }
+
+    func specs(using item: LostData) -> [ServiceSpec] { item.services.compactMap { service(named: $0)?.spec } }
+
+    /// Why the task, job or hook may not start yet; nil if all its data is back.
+    func recoveryWait(of task: ClusterTask) -> String? {
+        if lostData.isEmpty { return nil }
+        let node = task.nodeID.flatMap { nodes[$0] }
+        let place = NodeNames(node?.id ?? NodeID(value: 0), node?.description)
+        let names = task.spec.container.mounts.compactMap { $0.folderName ?? $0.boundPath?.plainPath }
+            .map { task.expanded($0, on: place) }
+        let awaited = lostData.first { item in
+            let isUser = item.services.contains(task.serviceName)
+            let (isMounted, isLast) = (
+                names.contains(where: item.includes), item.usedBy == "\(task.serviceName).\(task.slot)"
+            )
+            if let node, node.hostname == item.hostname, isMounted || isUser { return true }
+            if isUser, isLast, item.isOfSlot { return true }
+            return isMounted && (!item.isNamesakeBack || isUser && node == nil && item.user != task.serviceName)
+        }
+        return awaited.map {
+            "it waits for the backup of \($0.title)\($0.fault.isEmpty ? "" : ", whose download has failed"): "
+                + "`swarmctl restore --kit FILE` shows what is left to do"
+        }
+    }
+
+    /// Why the service is not back; nil if it is.
+    public func recoveryDelay(of service: Service) -> (reason: String, needsUser: Bool)? {
+        var known = facts(of: service, for: .blank)
+        // An update that had failed before the loss says nothing about the recovery.
+        known.update = nil
+        let (state, all) = (Convergence(known), tasks(of: service.id))
+        let open = all.filter { $0.isActive && !$0.status.state.isTerminal }
+        if state.verdict == .converged || state.isJob && open.isEmpty { return nil }
+        if all.isEmpty, service.spec.mode == .global { return ("no node fits it", true) }
+        // A drill rejects tasks that would reach beyond the machine.
+        let spec = service.spec.task
+        if cluster?.isDrill == true,
+            spec.predefinedNetwork == .host
+                || all.flatMap(\.networks).contains(where: { networks[$0.network]?.spec.isOverlay == false })
+                || spec.container.mounts.contains(where: {
+                    if case .volume(_, _, let volume) = $0.source { !volume.isFolder } else { false }
+                }),
+            let task = all.first(where: { $0.status.state == .rejected })
+        {
+            return (task.status.error, true)
+        }
+        if let stuck = open.first(where: { $0.status.state == .pending && !$0.status.error.isEmpty }),
+            !all.contains(where: { $0.status.state == .failed || $0.status.state == .rejected })
+        {
+            return (stuck.status.error, true)
+        }
+        return (state.problems.first ?? state.summary, false)
+    }
+
+    /// Whether a task waits for something that no further node brings, such as data without a backup.
+    public func isStuckAfterRecovery(_ service: Service) -> Bool {
+        let round = SchedulingRound(self, for: [], now: .zero)
+        return tasks(of: service.id).contains { task in
+            task.isSchedulable && recoveryWait(of: task) == nil && task.spec.networkOwner == nil
+                && round.obstacles(to: Demand(task), of: service.id, on: task.nodeID) == nil
+        }
+    }
+
+    /// The arguments of the commands after which the node satisfies the constraints of all services that fit no node.
+    public func commands(toRunAllOn node: Node) -> [[String]] {
+        var (host, commands) = (node, [[String]]())
+        // An update would run a completed job again.
+        let specs = services.sorted.map(\.spec).filter { !isCompleted($0) }
+        var kept = specs.filter { node.satisfies($0.task.placement) }.flatMap(\.task.placement.constraints)
+        for spec in specs where !nodes.sorted.contains(where: { $0.satisfies(spec.task.placement) }) {
+            if spec.task.placement.avoidsManagers, node.spec.role == .manager { continue }
+            var removed: [String] = []
+            for constraint in spec.task.placement.constraints {
+                var labeled = host
+                if !constraint.isSatisfied(by: host), case .nodeLabel(let key) = constraint.key,
+                    case .equal(let value) = constraint.condition, host.spec.labels[key] == nil
+                {
+                    labeled.spec.labels[key] = value
+                }
+                if (kept + [constraint]).allSatisfy({ $0.isSatisfied(by: labeled) }) {
+                    host = labeled
+                    kept.append(constraint)
+                } else {
+                    removed += ["--constraint-rm", constraint.description]
+                }
+            }
+            if !removed.isEmpty { commands.append(["service", "update", "--detach"] + removed + [spec.name]) }
+        }
+        let labels = host.spec.labels.filter { node.spec.labels[$0.key] == nil }.map { "\($0.key)=\($0.value)" }
+            .sorted()
+        return (labels.isEmpty ? [] : [["node", "update"] + labels.flatMap { ["--label-add", $0] } + [node.hostname]])
+            + commands
+    }
+}
+
+extension LostData {
+    /// Whether this is the volume or folder, or a folder above it.
+    func includes(_ other: String) -> Bool { other == name || isFolder && other.hasPrefix(name + "/") }
+    /// The name of the service that used it last.
+    var user: String { usedBy.split(separator: ".").dropLast().joined(separator: ".") }
+    var isOfSlot: Bool { !usedBy.isEmpty && !usedBy.hasSuffix(".0") }
+}

@@ -1,0 +1,47 @@
+import ClusterModel
+import ClusterState
+import Primitives
+
+extension UpdatePass {
+    /// Exchanges new tasks that find no room next to their old ones for prepared successors, which may use the old task's
+    /// room. A version that fits nowhere still leaves the old task running. See ``UpdateOrder/fallbackLabel``.
+    ///
+    /// - Returns: whether the update's next step has to wait.
+    mutating func fallBackToStopFirst(_ random: inout SeededRandom) -> Bool {
+        guard service.spec.labels[UpdateOrder.fallbackLabel] == UpdateOrder.fallbackValue else { return false }
+        let overlapping = progress.slots.filter {
+            $0.current.count == 1 && $0.current[0].desiredState == .running && $0.outdated.contains(where: \.isInPlace)
+        }
+        // A slot that has found room frees its old task's soon. On other nodes, that does not help a global service.
+        let isAnyPlaced = overlapping.contains { !$0.current[0].isUnassigned }
+        let before = batch.count
+        for slot in overlapping where slot.current[0].findsNoNode && !batch.isFull {
+            let task = slot.current[0]
+            if isAnyPlaced && task.nodeID == nil || !tables.canPrepareSuccessors { continue }
+            guard lacksRoom(task) else {
+                progress.wake(at: now + OrchestrationLimits.freedRoomInterval)
+                continue
+            }
+            let successor = TaskFactory.task(
+                of: service, slot: slot.key, desired: .preparing, now: now, random: &random)
+            // The old tasks are written unchanged, so that this fails if another loop has just replaced one.
+            let checked: [Change] = (slot.outdated + [task.desiring(.remove)]).map { .update($0) }
+            batch.add(checked + [.create(.task(successor))])
+        }
+        guard batch.count != before else { return false }
+        write(.updating, "update in progress: tasks are stopped first, because no node has room for a second one")
+        return true
+    }
+
+    /// Whether the task fits no node, and no stopping task is about to change that.
+    private func lacksRoom(_ task: ClusterTask) -> Bool {
+        // Host ports and limits of replicas are known before the task is created.
+        let hasAffinity = service.spec.labels.keys.contains { $0.hasPrefix(Affinity.labelPrefix) }
+        if task.spec.reservations == Resources(), !hasAffinity { return false }
+        let isRoomFreed = [TaskState.shutdown, .remove].flatMap { tables.tasks(desiring: $0) }.contains {
+            tables.isStopping($0) && $0.spec.reservations != Resources()
+        }
+        if isRoomFreed, now < task.meta.createdAt.past(at: now) + OrchestrationLimits.freedRoomTimeout { return false }
+        return !tables.hasRoom(for: task, now: now) { task.nodeID == nil || task.nodeID == $0.id }
+    }
+}

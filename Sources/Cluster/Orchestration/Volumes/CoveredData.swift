@@ -1,0 +1,193 @@
+public import ClusterModel
+public import ClusterState
+import Primitives
+
+/// A written volume or a writable bind of one node, and how a recovery kit treats it.
+public struct CoveredData: Sendable {
+    public enum Cover: Hashable, Sendable {
+        case kit
+        /// The volume has `x-backup`.
+        case own
+        /// The folder is in the backup of the one with this path.
+        case inside(String)
+        case skipped(Reason)
+    }
+
+    public enum Reason: String, Sendable {
+        case optedOut = "x-backup is false"
+        case preview = "belongs to a preview"
+        case driver = "has a driver or options"
+        case leftBehind = "no task will use it again"
+        case foreign = "not created by the cluster"
+    }
+
+    /// A volume's name, or a bind's path.
+    public var name: String
+    public var cover = Cover.kit
+    public var services: [Service] = []
+    public var stack = ""
+    /// Its services are removed, and may have opted out. Its backups continue, but only a user's request begins them.
+    public var isOrphan = false
+
+    public var isFolder: Bool { name.hasPrefix("/") }
+}
+
+extension ClusterTables {
+    /// The kit's order for the data; nil without a kit, in a drill, and for data that it does not back up.
+    public func kitOrder(for data: CoveredData) -> BackupOrder? {
+        guard data.cover == .kit, let cluster, !cluster.isDrill, let kit = cluster.kit,
+            let repository = cluster.kitRepository
+        else { return nil }
+        let labels = [
+            BackupPolicy.Label.repository.rawValue: repository.name, BackupPolicy.Label.keep.rawValue: RecoveryKit.keep,
+        ]
+        var order = BackupOrder(
+            volume: data.name, service: data.services.first?.id ?? ServiceID(value: 0), labels: labels,
+            repository: repository, incarnation: cluster.incarnation)
+        order.kit = kit.id
+        order.isConfined = data.isFolder && (data.isOrphan || data.services.contains(where: \.spec.task.isConfined))
+        return order
+    }
+
+    public func kitOrders(on node: Node) -> [BackupOrder] {
+        guard cluster?.kit != nil else { return [] }
+        return coverage(on: node).filter { !$0.isOrphan || node.kitBackup(of: $0.name) != nil }.compactMap(kitOrder)
+    }
+
+    /// The node's volumes and then its binds, each sorted by name. It depends on no task, so that stopped services and
+    /// jobs stay covered.
+    public func coverage(on node: Node) -> [CoveredData] { volumeCoverage(on: node) + folderCoverage(on: node) }
+
+    /// A service with the target at which it mounts the data.
+    private struct Use {
+        var service: Service
+        var target: String
+        /// Nil for an image's volume.
+        var mount: Mount?
+    }
+
+    private func volumeCoverage(on node: Node) -> [CoveredData] {
+        // A volume with an image's volume inside has only a mount point, and its task still waits for it.
+        let nesting = Set(node.volumes.filter { $0.data?.target.isEmpty == false && !$0.usedBy.isEmpty }.map(\.usedBy))
+        let volumes = node.volumes.filter {
+            $0.isMounted
+                || $0.copy == nil && isOwn($0, of: node.id)
+                    && ($0.data?.isWritten != false || nesting.contains($0.usedBy))
+        }
+        if volumes.isEmpty { return [] }
+        var (named, templates) = ([String: [Use]](), [(pattern: String, use: Use)]())
+        for service in services.sorted {
+            for mount in service.spec.task.container.mounts {
+                guard case .volume(let name, _, _) = mount.source, !name.isEmpty else { continue }
+                let use = Use(service: service, target: mount.bindingTarget, mount: mount)
+                if name.contains("{{") { templates.append((name, use)) } else { named[name, default: []].append(use) }
+            }
+        }
+        return volumes.map { volume in
+            var uses = named[volume.name] ?? []
+            uses += templates.filter { volume.isOf(service: $0.use.service.spec.name) && volume.fits($0.pattern) }.map(
+                \.use)
+            let target = volume.data?.target ?? ""
+            let isSpare = !target.isEmpty || volume.data?.asideOf.isEmpty == false
+            if uses.isEmpty, !volume.usedBy.isEmpty, volume.data?.asideOf == "",
+                let owner = volume.service.flatMap({ services[$0] }), !target.isEmpty
+            {
+                uses = [Use(service: owner, target: target)]
+            }
+            var data = covered(volume.name, by: uses, stack: volume.stack)
+            data.isOrphan = uses.isEmpty && !volume.usedBy.isEmpty
+            if volume.isMounted {
+                data.cover = .skipped(.driver)
+            } else if uses.isEmpty && isSpare || isLeft(volume.name, on: node, by: data.services) {
+                data.cover = .skipped(.leftBehind)
+            } else if uses.contains(where: { $0.service.spec.backupLabels[$0.mount?.folderName ?? ""] != nil }) {
+                data.cover = .own
+            }
+            return data
+        }
+    }
+
+    /// Whether all users have gone on with a namesake on another node, whose backups this one must not outdate.
+    private func isLeft(_ name: String, on node: Node, by users: [Service]) -> Bool {
+        let servers = users.filter { $0.spec.labels[ServiceSpec.hookLabel] == nil }
+        return !servers.isEmpty
+            && servers.allSatisfy { service in
+                let homes = service.volumeBindings.filter { $0.volume == name }.map(\.node)
+                return service.spec.localVolumeTie == .firm && !homes.isEmpty && !homes.contains(node.id)
+            }
+    }
+
+    private func folderCoverage(on node: Node) -> [CoveredData] {
+        let records = storedVolumes { $0.binding.node == node.id && $0.folder?.use == .started }
+        var found: [CoveredData] = []
+        for (path, same) in Dictionary(grouping: records, by: \.name).sorted(by: { $0.key < $1.key }) {
+            let uses = same.compactMap { record -> Use? in
+                guard let service = service(named: record.service) else { return nil }
+                let mount = service.spec.task.container.mounts.first { mount in
+                    guard let source = mount.boundPath, mount.target.plainPath == record.binding.target else {
+                        return false
+                    }
+                    return source.contains("{{") || source.plainPath == path
+                }
+                return mount.map { Use(service: service, target: record.binding.target, mount: $0) }
+            }
+            var data = covered(path, by: uses, stack: same[0].folder?.stack ?? "")
+            data.isOrphan = uses.isEmpty
+            let isCreated = same.contains { $0.folder?.isCreated == true }
+            if !isCreated, uses.isEmpty { continue }
+            if let outer = found.first(where: {
+                $0.cover == .kit && (data.isOrphan || !$0.isOrphan) && path.hasPrefix($0.name + "/")
+            }) {
+                data.cover = .inside(outer.name)
+            } else if !isCreated, data.cover == .kit {
+                data.cover = .skipped(.foreign)
+            }
+            found.append(data)
+        }
+        return found
+    }
+
+    /// Data is left out only if all of its writers say so.
+    private func covered(_ name: String, by uses: [Use], stack owner: String) -> CoveredData {
+        var data = CoveredData(name: name, stack: owner)
+        for use in uses where !data.services.contains(where: { $0.id == use.service.id }) {
+            data.services.append(use.service)
+        }
+        let writers = uses.filter { $0.mount?.readOnly != true }
+        let deciding = writers.isEmpty ? uses : writers
+        let stacks = deciding.isEmpty ? [data.stack] : deciding.map { $0.service.spec.stack ?? "" }
+        if stacks.allSatisfy({ stack(named: $0)?.source?.previewOf.isEmpty == false }) {
+            data.cover = .skipped(.preview)
+        } else if !uses.isEmpty, deciding.allSatisfy({ !$0.service.spec.kitSkips.isDisjoint(with: ["*", $0.target]) }) {
+            data.cover = .skipped(.optedOut)
+        }
+        return data
+    }
+
+    /// Whether the change of a service or record may alter the ``kitOrders(on:)`` of any node.
+    public func altersKitOrders(_ change: StateChange) -> Bool {
+        guard cluster?.kit != nil else { return false }
+        switch (change.before, change.after) {
+        case (.service(let before), .service(let after)):
+            return before.spec.task.container.mounts != after.spec.task.container.mounts
+                || before.spec.labels != after.spec.labels || before.volumeBindings != after.volumeBindings
+                || before.spec.localVolumeTie != after.spec.localVolumeTie
+                || before.spec.task.isConfined != after.spec.task.isConfined
+        case (nil, .service(let service)): return !service.spec.task.container.mounts.isEmpty
+        case (.service, nil): return true
+        case (.volume(let record), _), (_, .volume(let record)): return record.folder != nil
+        default: return false
+        }
+    }
+}
+
+extension NodeVolume {
+    /// Whether the name may be an expansion of one with placeholders.
+    public func fits(_ template: String) -> Bool {
+        let texts = template.split(separator: "{{", omittingEmptySubsequences: false).map { part in
+            part.firstRange(of: "}}").map { part[$0.upperBound...] } ?? part
+        }
+        return texts.count > 1 && name.hasPrefix(texts[0]) && name.hasSuffix(texts[texts.count - 1])
+            && texts.allSatisfy { $0.isEmpty || name.contains($0) }
+    }
+}

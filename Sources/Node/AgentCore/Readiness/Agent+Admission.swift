@@ -1,0 +1,28 @@
+public import ClusterModel
+import Primitives
+
+/// Sends this node's clients to its own tasks that become ready while no manager can announce them.
+extension Agent {
+    public var hasManager: Bool { aloneSince == nil }
+
+    /// Whether ``routedEndpoints()`` may change without new assignments.
+    public var admitsOwnTasks: Bool { aloneSince != nil || !admitted.isEmpty }
+
+    /// The managers' endpoints, sorted, with this node's admissions. Each of those lasts until the managers have caught
+    /// up, since their first assignments still show the task as starting.
+    public mutating func routedEndpoints() -> [NetworkEndpoint] {
+        var all = endpoints.sorted { $0.key < $1.key }.map(\.value.value)
+        guard admitsOwnTasks else { return all }
+        let former = exchange(&admitted, with: [])
+        for (index, endpoint) in all.enumerated() where !endpoint.isServing && !endpoint.isStopping {
+            guard aloneSince != nil || former.contains(endpoint.task), let record = records[endpoint.task],
+                record.phase == .running, record.isWantedRunning, record.status.isServing
+            else { continue }
+            admitted.insert(endpoint.task)
+            (all[index].isServing, all[index].lacksPort) = (true, record.status.lacksPort)
+            all[index].httpPorts = record.task.httpPorts(in: record.status.container)
+            all[index].ownNames.removeAll { $0 == "tasks." + endpoint.serviceName }
+        }
+        return all
+    }
+}

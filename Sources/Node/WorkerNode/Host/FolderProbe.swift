@@ -1,0 +1,144 @@
+import ClusterModel
+import Glibc
+import LinuxSystem
+import Primitives
+import Synchronization
+
+/// Answers the managers' questions about this node's paths. Each path is read on a thread of its own, because a share
+/// may hang.
+final class FolderProbe: Sendable {
+    /// A path stays unknown after this time. It is shorter than the managers' timeouts.
+    private static let timeout = Duration.seconds(2)
+    private static let pollInterval = Duration.milliseconds(2)
+    private static let threadsMax = 64
+    /// A folder with more directories than this counts as having files.
+    private static let visitedFoldersMax = 64
+    /// Entries that a new file system or a checkout puts into a folder without data.
+    static let placeholders = PathState.placeholders.union([".", "..", "lost+found"])
+    private static let localFileSystems: Set = ["ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "tmpfs", "overlay"]
+
+    private final class Findings: Sendable {
+        let states = Mutex<[String: PathState]>([:])
+    }
+
+    private let sockets: APISockets
+    private let busy = Mutex<Set<String>>([])
+    private let inventories = FolderInventories()
+
+    init(_ sockets: APISockets) { self.sockets = sockets }
+
+    func answer(_ inquiry: PathInquiry) async throws -> PathInquiry {
+        let (findings, deadline) = (Findings(), Clock.now + Self.timeout)
+        let disks = try await OwnThread.run("paths") { try Disks() }
+        let compared = inquiry.states.map(\.path).filter { $0.hasPrefix(PathState.inventoryPrefix) }
+        var waiting = Set(inquiry.states.map(\.path)).subtracting(compared)
+        let count = waiting.count
+        while Clock.now < deadline, findings.states.withLock({ $0.count }) < count {
+            waiting = try waiting.filter { try !begin($0, disks, findings) }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+        var answer = inquiry
+        answer.states = findings.states.withLock { Array($0.values) }
+        answer.states += try await inventories.answer(compared)
+        return answer
+    }
+
+    /// Returns false while an earlier reading of the path lasts, or all threads are taken.
+    private func begin(_ path: String, _ disks: Disks, _ findings: Findings) throws -> Bool {
+        guard busy.withLock({ $0.count < Self.threadsMax && $0.insert(path).inserted }) else { return false }
+        do {
+            try SystemThread.start(name: "paths") { [self] in
+                var state = Self.state(of: sockets.source(ofBind: path), disks)
+                state.path = path
+                findings.states.withLock { [state] in $0[path] = state }
+                busy.withLock { _ = $0.remove(path) }
+            }
+        } catch {
+            busy.withLock { _ = $0.remove(path) }
+            throw error
+        }
+        return true
+    }
+
+    /// The mount points that the machine has, and those of fstab that it lacks.
+    struct Disks: Sendable {
+        let mounted: [[Substring]]
+        let unmounted: [[Substring]]
+        /// The mount points of file systems that other machines may have too.
+        private(set) var shares: [[Substring]] = []
+
+        init() throws {
+            let mounts = try MountInfo.ofProcess("self")
+            self.init(
+                fstab: File.exists("/etc/fstab") ? try File.readText("/etc/fstab") : "",
+                mountPoints: mounts.map(\.mountPoint))
+            shares = mounts.filter { !FolderProbe.localFileSystems.contains($0.fileSystem) }.map(\.mountPoint.pathNames)
+        }
+
+        init(fstab: String, mountPoints: [String]) {
+            let present = mountPoints.map(\.pathNames)
+            mounted = present
+            unmounted = fstab.split(separator: "\n").compactMap { line in
+                let fields = line.split(whereSeparator: \.isWhitespace)
+                guard fields.count > 2, !fields[0].hasPrefix("#"), fields[1].hasPrefix("/"), fields[2] != "swap" else {
+                    return nil
+                }
+                let point = fields[1].split(separator: "\\040").joined(separator: " ")
+                // Only a point that seems unmounted is resolved, because a mounted one may hang.
+                if point == "/" || present.contains(point.pathNames) { return nil }
+                let real = FolderProbe.resolved(point).names
+                return present.contains(real) ? nil : real
+            }
+        }
+    }
+
+    static func state(of path: String, _ disks: Disks) -> PathState {
+        var (state, status, budget) = (PathState(path: path, .filled), stat(), visitedFoldersMax)
+        if stat(path, &status) != 0 {
+            // A share may deny root what it allows the container's user.
+            state.content = errno == EACCES ? .filled : [ENOENT, ENOTDIR, ELOOP].contains(errno) ? .missing : .unknown
+        } else if status.st_mode & S_IFMT == S_IFDIR, !hasFiles(path, &budget) {
+            state.content = .empty
+            let time = status.st_mtim.tv_sec &* 1_000_000_000 &+ status.st_mtim.tv_nsec
+            state.stamp = UInt64(truncatingIfNeeded: time) ^ UInt64(status.st_ino).byteSwapped
+        }
+        let (names, depth) = resolved(path)
+        let mountDepth = disks.mounted.filter { names.starts(with: $0) }.map(\.count).max() ?? 0
+        (state.depth, state.mountDepth) = (UInt32(depth), UInt32(mountDepth))
+        if status.st_mode & S_IFMT == S_IFDIR, !disks.shares.contains(Array(names.prefix(mountDepth))) {
+            // Machines that were set up alike have equal numbers for devices and inodes.
+            var system = statvfs()
+            let disk = statvfs(path, &system) == 0 ? UInt64(system.f_fsid) : 0
+            state.localID = UInt64(status.st_ino) ^ (UInt64(status.st_dev) &+ disk).byteSwapped
+        }
+        state.isUnmounted =
+            state.content != .filled && disks.unmounted.contains { $0.count > mountDepth && names.starts(with: $0) }
+        return state
+    }
+
+    /// The path with the links in its existing part resolved, and the number of names in that part.
+    private static func resolved(_ path: String) -> (names: [Substring], depth: Int) {
+        let names = path.pathNames
+        for depth in (0...names.count).reversed() {
+            guard let real = realpath("/" + names.prefix(depth).joined(separator: "/"), nil) else { continue }
+            defer { free(real) }
+            return (String(cString: real).pathNames + names.dropFirst(depth), depth)
+        }
+        return (names, 0)
+    }
+
+    /// True also for anything that cannot be read as a folder.
+    private static func hasFiles(_ path: String, _ budget: inout Int) -> Bool {
+        guard budget > 0, let stream = opendir(path) else { return true }
+        defer { closedir(stream) }
+        budget -= 1
+        while let entry = readdir(stream) {
+            let name = withUnsafePointer(to: &entry.pointee.d_name) { tuple in
+                tuple.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
+            }
+            if placeholders.contains(name) { continue }
+            if Int(entry.pointee.d_type) == DT_LNK || hasFiles("\(path)/\(name)", &budget) { return true }
+        }
+        return false
+    }
+}
