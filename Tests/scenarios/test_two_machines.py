@@ -1,0 +1,52 @@
+"""What two machines cannot survive is said, and the advised commands help."""
+
+import shlex
+
+from harness import IMAGE, LabCase, slow
+
+
+class TwoMachines(LabCase):
+    workers, budget_seconds = 1, 60
+
+    def advice(self, name: str) -> list[dict]:
+        return [item for item in self.bed.get("/swarm/problems").get("Advice") or [] if item["ID"] == name]
+
+    def follow(self, name: str) -> None:
+        self.becomes(lambda: len(self.advice(name)), 1)
+        self.swarmctl(*shlex.split(self.advice(name)[0]["Remedies"][0]["Command"])[1:])
+        self.becomes(lambda: self.advice(name), [])
+
+    def crowd(self, **top: object) -> None:
+        """Deploys two replicas while only one node takes tasks."""
+        deploy = {"replicas": 2, "update_config": {"monitor": "100ms"}}
+        web = {"image": IMAGE, "command": "sleep 1d", "init": True, "deploy": deploy}
+        self.swarmctl("node", "update", "--availability=pause", "n2")
+        self.deploy({"services": {"web": web}, **top})
+        self.assertEqual(self.advice(f"one-node/{self.name}_web"), [])
+        self.swarmctl("node", "update", "--availability=active", "n2")
+
+    def node_count(self) -> int:
+        return len({task["NodeID"] for task in self.tasks(f"{self.name}_web")})
+
+    def test_replicas_on_one_node(self) -> None:
+        self.crowd()
+        self.follow(f"one-node/{self.name}_web")
+        self.becomes(self.node_count, 2)
+
+    @slow
+    def test_replicas_spread_again_with_the_edition(self) -> None:
+        self.crowd(**{"x-swarm-edition": 2027})
+        self.becomes(self.node_count, 2, seconds=300)
+
+    def test_a_second_manager(self) -> None:
+        self.assertEqual(self.advice("two-managers/cluster"), [])
+        self.swarmctl("node", "promote", "n2")
+        self.becomes(lambda: "Reachable" in self.swarmctl("node", "ls").text, True)
+        self.follow("two-managers/cluster")
+        self.becomes(lambda: self.bed.get("/nodes/n2").get("ManagerStatus"), None)
+
+    def test_a_standby_copy(self) -> None:
+        db = {"image": IMAGE, "command": "sleep 1d", "init": True, "volumes": ["data:/data"]}
+        self.deploy({"services": {"db": db}, "volumes": {"data": {"x-standby": "30s"}}})
+        self.becomes(lambda: len(self.advice(f"no-failover/{self.name}_data")), 1)
+        self.assertIn("If manager n1 dies", self.swarmctl("status", must_succeed=False).text)
