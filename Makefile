@@ -1,4 +1,4 @@
-# Everything is a target here; `make help` lists them.
+# Everything is a target here; `make help` lists the main ones, and `make help-all` all.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
@@ -57,8 +57,18 @@ BENCH_DEPS := etcd-server openssl docker.io runc crun docker-registry
 BENCH_DEPS += rsync restic postgresql-15 xfsprogs btrfs-progs
 BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 
+# Prints the heading $(1), and the comments of the targets $(2).
+describe = echo "$(1)"; $(foreach name,$(2),awk -F ':.*\#\# ' '/^$(name):.*\#\# / {printf "  make %-10s %s\n", $$1, $$2}' Makefile;)
+
 .PHONY: help
-help: ## Show this list.
+help:
+	@$(call describe,Use,demo demo-down build install uninstall package)
+	@$(call describe,Change,fmt lint test test-one simulate clean)
+	@$(call describe,Longer,test-all fuzz release)
+	@$(call describe,More,help-all)
+
+.PHONY: help-all
+help-all: ## List all targets, with each suite and benchmark.
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F ':.*## ' '{printf "  make %-17s %s\n", $$1, $$2}'
 
 .PHONY: deps
@@ -95,7 +105,7 @@ check-tools:
 	    echo "xterm.js is missing, which the dashboard's shell uses; on Debian install it with: sudo make deps" >&2; exit 1; }
 
 .PHONY: build
-build: check-tools ## Build swarmd, swarmctl and container-init, optimized. DEBUG_INFO=dwarf adds line numbers for profiles.
+build: check-tools ## Build swarmd, swarmctl and container-init, optimized.
 	$(SWIFT_RELEASE)
 
 .PHONY: build-arm64
@@ -104,7 +114,7 @@ build-arm64: deps ## Build the programs for ARM64 on x86-64, in .build/arm64.
 	@deploy/cross/build.sh
 
 .PHONY: clean
-clean: ## Remove .build, and the compiled objects that all checkouts share.
+clean: ## Remove .build, and the objects that all checkouts share.
 	Tests/scripts/mirror.py --clean
 	@folder=$$(Tests/scripts/cache-folder.sh)/test-all; [ ! -d "$$folder" ] || \
 	    flock --nonblock "$$folder/lock" rm -rf --one-file-system "$$folder/copy" || echo "$$folder/copy is in use, and stays"
@@ -112,11 +122,11 @@ clean: ## Remove .build, and the compiled objects that all checkouts share.
 	rm -rf --one-file-system .build
 
 .PHONY: package
-package: deps build$(CROSS:%=-%) ## Make a Debian package and an archive in .build/packages, for this machine or ARCH=arm64.
+package: deps build$(CROSS:%=-%) ## Make a Debian package and an archive, also for ARCH=arm64.
 	@deploy/package.sh $(if $(CROSS),.build/$(CROSS),$(RELEASE)) .build/packages
 
 .PHONY: release
-release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY. Options: RELEASE_URL, and ARCH=arm64 to add it.
+release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY.
 	@[ -n "$${KEY:-}" ] || { echo "name the key that signs: make release KEY=FINGERPRINT" >&2; exit 1; }
 	@Tests/scripts/install.sh "for a release" gnupg openssh-client ca-certificates
 	@# Link again: the build does not notice updates of the static libraries.
@@ -125,14 +135,14 @@ release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY. Op
 	@deploy/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY" $(CROSS:%=.build/%)
 
 .PHONY: install
-install: deps ## Install the programs with their systemd service, manual and completions: PREFIX, DESTDIR.
+install: deps ## Install programs, services and manual to PREFIX (/usr/local).
 	@# Swift may not be in the PATH of root: `make build && sudo make install`.
 	@if command -v swift >/dev/null || [ ! -x $(RELEASE)/swarmd ]; then $(MAKE) --no-print-directory build; fi
 	@deploy/install.sh $(RELEASE) "$(DESTDIR)" "$(PREFIX)"
 	@deploy/activate.sh install "$(DESTDIR)" "$(PREFIX)"
 
 .PHONY: uninstall
-uninstall: ## Stop the node's containers, and remove what `make install` has installed. Data and settings stay.
+uninstall: ## Stop the containers and uninstall. Data and settings stay.
 	@[ -e "$(DESTDIR)$(PREFIX)/bin/swarmd" ] || { \
 	    echo "there is no $(DESTDIR)$(PREFIX)/bin/swarmd: use the PREFIX and DESTDIR of its installation" >&2; exit 1; }
 	@deploy/activate.sh uninstall "$(DESTDIR)" "$(PREFIX)"
@@ -154,15 +164,15 @@ demo-down: ## Remove what `make demo` left running.
 	@programs=$(RELEASE); [ -e $$programs/swarmctl ] || programs=$(UNOPTIMIZED); $$programs/swarmctl lab down --dir $(LAB_DIR)
 
 .PHONY: test
-test: test-deps build ## Run the tests that every change must pass, including those that need root.
+test: test-deps build ## Run the tests that every change must pass; some need root.
 	@Tests/scripts/test.sh
 
 .PHONY: test-one
-test-one: ## Run the tests whose names match T. They start the programs of the last `make build`.
+test-one: ## Run the tests that match T, with the last build's programs.
 	@Tests/scripts/test-one.sh '$(value T)'
 
 .PHONY: test-all
-test-all: test-deps ## Run all tests in pieces, the oldest results first: for MINUTES, only STEPS, with built PROGRAMS.
+test-all: test-deps ## Run all tests, or only STEPS, or as many as fit in MINUTES.
 	@Tests/scripts/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
 
 .PHONY: test-promise
@@ -290,7 +300,7 @@ simulate-mutants: ## Check that the simulator finds each deliberate bug.
 	@Tests/scripts/mutants.py $(MUTANTS)
 
 .PHONY: fuzz
-fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test, from seed FUZZ_FIRST on.
+fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test.
 	swift build --product swarmPackageTests
 	@echo "FUZZ_FIRST=$(FUZZ_FIRST)"
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) FUZZ_FIRST=$(FUZZ_FIRST) \
@@ -418,7 +428,7 @@ lint-deps: ## Install those of shellcheck, ruff, mypy and eslint that have a fil
 	@Tests/scripts/linters.py --install
 
 .PHONY: lint
-lint: lint-deps ## Check format, generated code, imports, known compiler bugs, scripts, and the documents' links.
+lint: lint-deps ## Check format, imports, generated code, scripts and documents.
 	Protocols/check.sh
 	Tests/scripts/layers.sh
 	Tests/scripts/foundation.py
