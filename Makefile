@@ -58,7 +58,9 @@ BENCH_DEPS += rsync restic postgresql-15 xfsprogs btrfs-progs
 BENCH_DEPS += haproxy nginx-light wrk nghttp2-client
 
 # Prints the heading $(1), and the comments of the targets $(2).
-describe = echo "$(1)"; $(foreach name,$(2),awk -F ':.*\#\# ' '/^$(name):.*\#\# / {printf "  make %-10s %s\n", $$1, $$2}' Makefile;)
+define describe
+echo "$(1)"; $(foreach name,$(2),awk -F ':.*## ' '/^$(name):.*## / {printf "  make %-10s %s\n", $$1, $$2}' Makefile;)
+endef
 
 .PHONY: help
 help:
