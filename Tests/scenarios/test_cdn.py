@@ -86,6 +86,7 @@ class BehindCDN(CDNCase):
         self.becomes(self.visit, "This host is waiting for its certificate.\n503")
         self.point_at_cdn(self.host)
         self.becomes(self.visit, "hello\n200")
+        self.cdn.mode = "strict"
         self.swarmctl("stack", "maintenance", "on", self.name)
         first = self.revoke()
         # A changed setting makes the leader ask at once.
