@@ -87,7 +87,7 @@ import Testing
                 .filter { $0.hasPrefix("    http-") && !$0.contains("txn.held") }
         }
         #expect(rules("web.1.canary") == rules("web.1"))
-        #expect(rules("web.1.canary").first?.hasSuffix(" table web.1") == true)
+        #expect(rules("web.1.canary").first { $0.contains("http-request") }?.hasSuffix(" table web.1") == true)
         #expect(
             lines.compactMap { $0.contains("use_backend web.1.canary ") ? $0.split(separator: " lt 0 } ").last : nil }
                 == ["{ req.hdr(X-Try) -i always }", "{ rand(100) lt 10 } !{ req.hdr(X-Try) -i never }"])

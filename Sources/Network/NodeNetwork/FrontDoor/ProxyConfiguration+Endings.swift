@@ -192,12 +192,12 @@ extension ProxyConfiguration {
     /// would also count refused connections, and a silent end would make the client repeat the request.
     ///
     /// HAProxy evaluates these rules for each connection that a task accepts. Their wait ends before the task's timeout,
-    /// which keeps its status 504.
+    /// which keeps its status 504. The second condition never holds: it marks the first attempt.
     private mutating func addAttemptRules() {
         add(
             """
             tcp-response inspect-delay \(ProxyLimits.taskSilenceSeconds - 1)s
-            tcp-response content lua.await_answer if { var(txn.sent,0),add(1),set-var(txn.sent) -m int gt 1 }
+            tcp-response content lua.await_answer if { var(txn.sent) -m found } || !{ int(1),set-var(txn.sent) -m found }
             """)
     }
 

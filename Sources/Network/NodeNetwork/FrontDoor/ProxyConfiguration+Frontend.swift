@@ -170,7 +170,8 @@ extension ProxyConfiguration {
         if hasProxies { return }
         let strict = Set(ambiguity.strictHosts).union(plan.placeholderHosts)
         let hasTLS = plan.hasHTTP2Tasks ? "{ var(sess.scheme) -m str https }" : "{ ssl_fc }"
-        for (port, condition) in zip(FrontDoor.ports, ["!" + hasTLS, hasTLS]) {
+        let noChallenge = plan.door.settings.acme.thumbprint.isEmpty ? "" : " !{ path_beg \(Self.challengePrefix) }"
+        for (port, condition) in zip(FrontDoor.ports, ["!" + hasTLS, hasTLS]).reversed() {
             let lines = backends.flatMap { host, paths -> [String] in
                 let needsTLS = port == FrontDoor.ports[0] && plan.certificates[host] != nil
                 guard let backend = Self.onlyBackend(among: paths), !host.isWildcard, !strict.contains(host), !needsTLS
@@ -178,10 +179,9 @@ extension ProxyConfiguration {
                 return ["\(host) \(backend)", "\(host):\(port) \(backend)"]
             }
             let map = file("direct-\(port).map", lines)
-            add("http-request set-var(txn.backend) req.fhdr(host),map_str(\(map)) if \(condition)")
+            let isDirect = "{ req.fhdr(host),map_str(\(map)),set-var(txn.backend) -m found }"
+            add("http-request allow if \(condition) \(isDirect) !\(Self.hasSpecialHeader)\(noChallenge)")
         }
-        let noChallenge = plan.door.settings.acme.thumbprint.isEmpty ? "" : " !{ path_beg \(Self.challengePrefix) }"
-        add("http-request allow if \(Self.isKnown) !\(Self.hasSpecialHeader)\(noChallenge)")
     }
 
     private mutating func addHostRules(_ backends: Backends) {
