@@ -87,6 +87,14 @@ class RouteOptions(LabCase):
         with self.request("plain.test", "/page") as answer:
             self.assertEqual(answer.read(), PAGE)
 
+    def test_a_task_gets_back_its_own_tag_of_a_compressed_page(self) -> None:
+        for own in ('"v1"', 'W/"v1"'):
+            with self.request("site.test", "/tagged?" + own) as answer:
+                self.assertEqual(answer.getheader("Content-Encoding"), "gzip")
+                tag = answer.getheader("ETag")
+            conditions = ("-H", f"If-Match: {tag}", "-H", f"If-None-Match: {tag},{tag}")
+            self.assertEqual(self.curl("http://site.test/tagged", *conditions), [own, f"{own},{own}"])
+
     def test_a_line_of_a_stream_arrives_before_the_next(self) -> None:
         for kind in ("text/event-stream", "text/plain", "application/json", "application/x-ndjson"):
             with self.request("site.test", "/stream?" + kind) as answer:

@@ -10,8 +10,8 @@ LINE = b"data: the first line\n"
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
-    def answer(self, body: bytes, before: bytes = b"") -> None:
-        head = b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: %d\r\n\r\n" % len(body)
+    def answer(self, body: bytes, before: bytes = b"", headers: bytes = b"") -> None:
+        head = b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: %d\r\n%b\r\n" % (len(body), headers)
         self.wfile.write(before + head + body)
 
     def do_GET(self) -> None:
@@ -22,6 +22,9 @@ class Handler(BaseHTTPRequestHandler):
         elif path == "/stream":
             head = f"HTTP/1.1 200 OK\r\nContent-Type: {query}\r\nTransfer-Encoding: chunked\r\n\r\n{len(LINE):x}\r\n"
             self.wfile.write(head.encode() + LINE + b"\r\n")
+        elif path == "/tagged":
+            conditions = [self.headers.get(name, "") for name in ("If-Match", "If-None-Match")]
+            self.answer("\n".join(conditions).encode(), headers=f"ETag: {query}\r\n".encode())
         elif path == "/hints":
             self.answer(PAGE, before=b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\n")
         else:

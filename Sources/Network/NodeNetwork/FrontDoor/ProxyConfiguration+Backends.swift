@@ -89,6 +89,7 @@ extension ProxyConfiguration {
         addGuards(of: route)
         addBodyLimit(of: route, isTwin: isTwin)
         addRedirects(of: route)
+        addEntityTagRules(of: route)
         addUpgradeRules(of: route)
         if route.canary != nil { countFailedCalls() }
         if settings.stripsPath {

@@ -46,6 +46,18 @@ extension ProxyConfiguration {
             """, before: Self.flushingVersion)
     }
 
+    /// HAProxy weakens the ETag of a response that it compresses, and a weak one fails every `If-Match`. A suffix tells
+    /// those from the task's own weak ones, so that the task gets back the tag that it has sent.
+    mutating func addEntityTagRules(of route: ProxyPlan.Route) {
+        guard route.settings.compresses else { return }
+        let suffix = "-swarm-gzip"
+        add(#"http-response replace-header etag '^"(.*)"$' 'W/"\1\#(suffix)"' if { res.comp }"#)
+        // `If` is WebDAV's. `If-Range` keeps the suffix, because the task's ranges are not those of the compressed body.
+        for header in ["if-match", "if-none-match", "if"] {
+            add(#"http-request replace-value \#(header) '^(.*?)(?:W/)?("[^"]*)\#(suffix)(".*)' '\1\2\3'"#)
+        }
+    }
+
     // MARK: Cookies
 
     /// The cookie's value is a hash of the service's name and the task's address and port, so all entry nodes agree.
