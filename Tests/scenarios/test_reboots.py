@@ -12,6 +12,7 @@ from postgres import build_postgres
 from test_older_deployers import release
 
 ANSWERS = {"test": "wget -qO- http://127.0.0.1/", "start_period": "120s", "start_interval": "200ms"}
+START_FIRST = {"update_config": {"order": "start-first"}}
 ONE_ATTEMPT = {"restart_policy": {"condition": "on-failure", "delay": "0s", "max_attempts": 1}}
 # Kills the processes in a node's cgroups, supervisors first. A lab sees no others than its own.
 POWER_CUT = """pids=$(grep -l "/$0/" /proc/[0-9]*/cgroup | cut -d / -f 3 | grep -vx $$)
@@ -31,6 +32,7 @@ def client(request: str, **keys: Any) -> dict[str, Any]:
 
 class RebootCase(LabCase):
     def web(self, before: str = "sleep 3", **keys: Any) -> dict[str, Any]:
+        keys = {"deploy": START_FIRST} | keys
         return service(f"{before}; exec httpd -f -h /www", ports=[f"{self.port}:80"], healthcheck=ANSWERS) | keys
 
     def shut_down(self, node: str) -> None:
@@ -125,14 +127,16 @@ class RebootOfSingleInstances(RebootCase):
         """As in 0.6.0, a task that needs some seconds to start does not meet its predecessor."""
         script = "trap 'echo ends; exit 0' TERM; sleep 8; echo starts; httpd -f -h /www & wait"
         one = service(script, healthcheck=ANSWERS | {"start_interval": "2s"})
+        stated = {"update_config": {"order": "stop-first"}}
         waits = {"stop-after": "30s", "replace-after": "40s"}
         alone = {
-            "bot": one | {"depends_on": ["store"]},
-            "shard": one | {"environment": ["SHARD={{.Task.Slot}}"], "deploy": {"replicas": 2}, "networks": ["a"]},
-            "site": one | {"ports": [f"{self.port}:80"], "x-disconnect": waits, "networks": ["b"]},
+            "bot": one,
+            "shard": one | {"environment": ["SHARD={{.Task.Slot}}"], "deploy": {"replicas": 2}},
+            "site": one | {"ports": [f"{self.port}:80"], "deploy": stated},
+            "fenced": one | {"x-disconnect": waits, "deploy": START_FIRST},
         }
         self.swarmctl("node", "update", "--availability=pause", "n1")
-        self.deploy({"services": alone | {"store": service("sleep 9999")}, "networks": {"a": {}, "b": {}}})
+        self.deploy({"services": alone})
         self.swarmctl("node", "update", "--availability=active", "n1")
         self.shut_down("n2")
         self.boot("n2")

@@ -9,8 +9,7 @@ extension Node {
 
 /// Replaces the serving tasks of a machine that shuts down, each before it stops.
 ///
-/// The update order does not apply, since a successor never waits for a task on a node that is down. Services with
-/// data are left out. The node limits the time.
+/// Services with data are left out, and so are single instances unless they are start-first. The node limits the time.
 public struct ShutdownHandover {
     enum Step {
         case createSuccessor(Service)
@@ -80,28 +79,15 @@ public struct ShutdownHandover {
             service.spec.memberGroup == nil, task.spec.networks.allSatisfy({ $0.address == nil }),
             !tables.sharesNetwork(service)
         else { return false }
-        // An instance without clients, such as a scheduler or a shard's worker, loses no request and may have to be alone.
+        // A single instance may have to be alone, and a stored spec does not show whether stop-first was stated.
         let hasEquals = replicas > 1 && !task.spec.container.namesSlot
-        guard hasEquals || service.spec.update.order == .startFirst || mayHaveClients(task, of: service),
+        guard hasEquals || service.spec.update.order == .startFirst,
             !PathNeed.all(of: task.spec.container, in: service.spec).contains(where: { $0.isRecorded && $0.isOfSlot }),
             !task.spec.writtenStores.contains(where: { $0.source.contains(".Task.Slot") })
         else { return false }
         let known = hasNoVolumes[service.id] ?? (tables.volumeTie(of: service) == .none)
         hasNoVolumes[service.id] = known
         return known
-    }
-
-    /// Whether the task is published, or listens where more than its own dependencies can reach it.
-    private func mayHaveClients(_ task: ClusterTask, of service: Service) -> Bool {
-        if !task.ports.isEmpty || !task.spec.httpPorts.isEmpty { return true }
-        guard task.status.container?.listeningPorts.isEmpty == false else { return false }
-        let networks = Set(task.spec.networks.map(\.network))
-        if networks.contains(where: { tables.networks[$0]?.spec.isAttachable == true }) { return true }
-        let dependencies = service.spec.dependencyKeys.flatMap { service.spec.namesakes(of: String($0)) }
-        return tables.services.sorted.contains { other in
-            other.id != service.id && !dependencies.contains(other.spec.name)
-                && other.spec.task.networks.contains { networks.contains($0.network) }
-        }
     }
 
     /// Empty once one has failed: it may need a lock that the old task holds.
