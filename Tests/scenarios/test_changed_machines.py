@@ -148,22 +148,38 @@ class CopiedMachines(CaseWithSpareMachine):
         self.swarmctl("image", "rm", "app:1", node="n2")
         self.is_well()
 
-    def test_copy_of_the_manager_gets_no_worker_while_the_original_reboots(self) -> None:
-        before = self.serve("node.hostname==n2")
+    def clone_manager(self) -> None:
         for node in ("n3", "n1"):
             self.kill(node)
+        self.shell("n3", "cd /var/lib/swarm; rm -rf identity raft")
         self.shell("n3", f"cd {self.lab.folder}/n1/lib; cp -a identity raft /var/lib/swarm")
-        for node in ("n1", "n3"):
-            self.start(node)
-        self.becomes(lambda: "may be a copy" in (Path(self.lab.folder) / "n3/swarmd.log").read_text(), True)
-        for node in ("n1", "n3"):
-            self.kill(node)
-        self.start("n3")
+
+    def worker_stays_with_the_original(self, before: list[str]) -> None:
         self.says("Node n2 is down", node="n3")
         self.says(f"(it asks {self.bed.address('n1')}:2377)", "info", "n2")
         self.start("n1")
         self.becomes(self.page, "hello")
         self.assertEqual(self.running(), before)
+
+    def test_copy_of_the_manager_gets_no_worker_if_it_boots_first(self) -> None:
+        before = self.serve("node.hostname==n2")
+        self.clone_manager()
+        self.start("n3")
+        self.says("calls no workers", node="n3")
+        self.worker_stays_with_the_original(before)
+
+    def test_copy_of_unknown_hardware_gets_no_worker_while_the_original_reboots(self) -> None:
+        before = self.serve("node.hostname==n2")
+        self.clone_manager()
+        settings = Path(self.lab.folder) / "n3/lib/identity/node.conf"
+        self.execute("sed", "-i", "/^hardware=/d", str(settings))
+        for node in ("n1", "n3"):
+            self.start(node)
+        self.becomes(lambda: "moved-from" in settings.read_text(), False)
+        for node in ("n1", "n3"):
+            self.kill(node)
+        self.start("n3")
+        self.worker_stays_with_the_original(before)
 
     def test_former_name_goes_to_the_node_that_takes_it(self) -> None:
         self.serve("node.hostname==n2")
@@ -187,6 +203,7 @@ class MovingGuide(CaseWithSpareMachine):
         self.write("bin/ssh", SSH).chmod(0o755)
         names = {
             "ssh://root@new": self.bed.socket("n3"),
+            "ssh://root@worker": self.bed.socket("n2"),
             "root@old": "n1",
             "root@new": "n3",
             "/mnt/disk": str(self.folder),

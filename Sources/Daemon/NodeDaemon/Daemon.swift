@@ -185,7 +185,13 @@ public actor Daemon {
     /// change.
     func pickUp(_ known: NodeMembership, _ identity: PeerIdentity) async throws -> LocalAgent {
         var membership = Relocation(told: nil, interfaces: Interfaces.all()).notingInterfaces(of: known)
-        if membership.text != known.text { try folder.write(membership.text, to: "identity/node.conf") }
+        if membership.hardware.isEmpty { membership.noteHardware() }
+        if membership.text != known.text {
+            // The node must start on a full disk too. The next start tries again.
+            do { try folder.write(membership.text, to: "identity/node.conf") } catch {
+                log.warning("cannot record this node's interfaces: \(error)")
+            }
+        }
         membership.absent = Relocation.absentAddresses(of: membership)
         let tasks = try await machine.tasks(for: membership, identity)
         return try await LocalAgent.pickUp(

@@ -84,6 +84,25 @@ enum Interfaces {
         return result.filter(isIPv4) + result.filter { !isIPv4($0) }
     }
 
+    /// The MAC address of each interface that has one, in hexadecimal.
+    static func hardwareAddresses() -> [String: String] {
+        var list: UnsafeMutablePointer<ifaddrs>?
+        guard getifaddrs(&list) == 0 else { return [:] }
+        defer { freeifaddrs(list) }
+        var result: [String: String] = [:]
+        var next = list
+        while let entry = next?.pointee {
+            next = entry.ifa_next
+            guard let link = entry.ifa_addr, link.pointee.sa_family == sa_family_t(AF_PACKET) else { continue }
+            // In `sockaddr_ll` of packet(7), byte 11 is the length of the address that follows it.
+            let bytes = UnsafeRawBufferPointer(start: link, count: 18)
+            guard bytes[11] == 6 else { continue }
+            let value = bytes[12...].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+            result[String(cString: entry.ifa_name)] = String(value, radix: 16)
+        }
+        return result
+    }
+
     /// The 4 or 16 address bytes in network order, or nil for other address families.
     private static func rawAddress(_ address: UnsafeMutablePointer<sockaddr>?) -> [UInt8]? {
         switch address?.pointee.sa_family {

@@ -11,8 +11,9 @@ import WorkerNode
 
 /// Both ends of the call by which a manager tells the workers its new address.
 ///
-/// A copy of the manager's disk has moved too, as far as it knows. So both ends look for the original at the former
-/// addresses. Once it has answered, the copy never calls again, or it would take the workers at the original's reboot.
+/// A copy of the manager's disk has moved too, as far as it knows, and the workers' tasks would write to its volumes. So
+/// a manager calls only from the machine that the workers know. A copy may keep the MAC address, so both ends also look
+/// for the original at the former addresses. Once it has answered, the copy never calls again.
 struct MoveAnnouncement: RegistrableRPCService {
     let record: MembershipRecord
     let slot: ManagerSlot
@@ -38,8 +39,10 @@ struct MoveAnnouncement: RegistrableRPCService {
         guard let former = membership.movedFrom.last, let roster = slot.manager?.roster, roster.managers.count == 1,
             roster.nodes.sorted.contains(where: { $0.status.state == .down })
         else { return nil }
-        return
-            "it has moved from \(former) to \(membership.advertiseAddress), and keeps calling the workers that are down"
+        let move = "it has moved from \(former) to \(membership.advertiseAddress)"
+        return membership.isOnOtherMachine
+            ? "\(move) on another machine, and calls no workers, because it may be a copy"
+            : "\(move), and keeps calling the workers that are down"
     }
 
     // MARK: The manager
@@ -64,8 +67,9 @@ struct MoveAnnouncement: RegistrableRPCService {
             let pending = tables.nodes.sorted.filter { node in
                 node.manager == nil && !told.contains(node.id) && !(isSettled && node.status.state == .ready)
             }.compactMap(\.contact)
-            if pending.isEmpty || tables.cluster?.isDrill == true { return finish() }
-            for outcome in await call(pending, with: move, as: own) {
+            if tables.cluster?.isDrill == true { return finish() }
+            if pending.isEmpty { return finish(hasWorkers: true) }
+            for outcome in await call(record.value.isOnOtherMachine ? [] : pending, with: move, as: own) {
                 switch outcome {
                 case .told(let node): told.insert(node)
                 case .unanswered: break
@@ -78,10 +82,15 @@ struct MoveAnnouncement: RegistrableRPCService {
         }
     }
 
-    private func finish() {
+    private func finish(hasWorkers: Bool = false) {
         // The file belongs to the node's next start by now.
         if Task.isCancelled { return }
-        do { try record.update { $0.movedFrom = [] } } catch {
+        do {
+            try record.update {
+                $0.movedFrom = []
+                if hasWorkers { $0.noteHardware() }
+            }
+        } catch {
             log.warning("cannot record the end of a move: \(error)")
         }
     }

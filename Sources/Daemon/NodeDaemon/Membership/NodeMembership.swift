@@ -25,10 +25,18 @@ struct NodeMembership: Sendable {
     var replacedDataPaths: [String] = []
     /// This manager's earlier `HOST:PORT`s, until every worker knows the present one.
     var movedFrom: [String] = []
+    /// A MAC address of the machine on which the workers know this node. A cloned machine has another one.
+    var hardware = ""
     /// The addresses that the machine lacked when the node started, sorted. They are not persisted.
     var absent: [String] = []
 
     var host: String { (try? HostPort.split(advertiseAddress))?.host ?? advertiseAddress }
+
+    var isOnOtherMachine: Bool { !hardware.isEmpty && !Interfaces.hardwareAddresses().values.contains(hardware) }
+
+    mutating func noteHardware() {
+        hardware = Interfaces.hardwareAddresses()[interface.isEmpty ? dataPathInterface : interface] ?? ""
+    }
 
     var listenHost: String { (try? HostPort.split(listenAddress))?.host ?? listenAddress }
 
@@ -86,7 +94,7 @@ struct NodeMembership: Sendable {
     private var optionalLines: String {
         let lists = [
             ("data-path-interface", [dataPathInterface]), ("replaced", replacedHosts),
-            ("replaced-data-paths", replacedDataPaths), ("moved-from", movedFrom),
+            ("replaced-data-paths", replacedDataPaths), ("moved-from", movedFrom), ("hardware", [hardware]),
         ]
         return lists.map { "\($0.0)=\($0.1.joined(separator: ","))\n" }.filter { !$0.hasSuffix("=\n") }.joined()
     }
@@ -117,6 +125,7 @@ struct NodeMembership: Sendable {
         dataPathInterface = values["data-path-interface"] ?? ""
         (replacedHosts, replacedDataPaths) = (list("replaced"), list("replaced-data-paths"))
         movedFrom = list("moved-from")
+        hardware = values["hardware"] ?? ""
     }
 
     init(
