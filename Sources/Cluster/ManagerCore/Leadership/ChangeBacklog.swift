@@ -1,3 +1,4 @@
+import ClusterModel
 public import ClusterState
 
 /// Applied changes that the leader's control loops have not processed yet.
@@ -8,7 +9,15 @@ public struct ChangeBacklog: Sendable {
     public init() {}
 
     /// The changes that a leader has to process.
-    public static func relevant(_ changes: [StateChange]) -> [StateChange] { changes.filter { !$0.isUnused } }
+    public static func relevant(_ changes: [StateChange]) -> [StateChange] {
+        changes.filter { !$0.isUnused || maintenance(in: $0.before) != maintenance(in: $0.after) }
+    }
+
+    /// The only part of a stack's record that nodes get.
+    private static func maintenance(in object: ClusterObject?) -> StackMaintenance? {
+        guard case .stack(let record) = object else { return nil }
+        return record.maintenance
+    }
 
     /// - Parameter new: changes filtered by ``relevant(_:)``.
     public mutating func add(_ new: [StateChange]) {
