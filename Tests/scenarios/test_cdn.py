@@ -32,8 +32,10 @@ class CDNCase(LabCase):
         settings = {"listenAddress": f":{PORT}", "managementListenAddress": f":{MANAGEMENT_PORT}", "httpPort": 80}
         settings |= {"certificate": str(pem), "privateKey": str(pem)}
         (work / "pebble.json").write_text(json.dumps({"pebble": settings}))
-        # On the node, Pebble shares its file of hosts.
-        command = [cls.lab.swarmctl, "lab", "exec", "--dir", cls.lab.folder, "n1", "--", "env", "PEBBLE_VA_NOSLEEP=1"]
+        # On the node, Pebble shares its file of hosts, and would notice a later change only after seconds.
+        on_node = [cls.lab.swarmctl, "lab", "exec", "--dir", cls.lab.folder, "n1", "--"]
+        run(*on_node, "sh", "-c", f"echo {cls.host_address} shop.example.com blog.example.com >>/etc/hosts")
+        command = [*on_node, "env", "PEBBLE_VA_NOSLEEP=1"]
         command += ["PEBBLE_WFE_NONCEREJECT=0", "PEBBLE_AUTHZREUSE=0", "pebble", "-config", work / "pebble.json"]
         cls.addClassCleanup(cls.enterClassContext(subprocess.Popen(command)).terminate)
         eventually(lambda: run("curl", "-fsS", "-o", cls.roots, f"https://{node}:{MANAGEMENT_PORT}/roots/0"))
@@ -44,11 +46,8 @@ class CDNCase(LabCase):
         cls.lab.on("n1", "http", "set", directory, f"--acme-cacert={public}")
 
     def setUp(self) -> None:
-        self.host = f"{self.name}.example.com"
+        self.host = "blog.example.com"
         self.cdn.mode, self.cdn.always_uses_https = "full", True
-
-    def point_at_cdn(self, host: str) -> None:
-        self.on("n1", "sh", "-c", f"echo {self.host_address} {host} >>/etc/hosts")
 
     def serve(self) -> None:
         web = {"image": IMAGE, "init": True, "command": "httpd -f -h /www", "x-http": {"host": self.host, "port": 80}}
@@ -82,9 +81,12 @@ class BehindCDN(CDNCase):
     budget_seconds = 40
 
     def test_a_certificate_arrives_and_is_renewed_on_request_during_maintenance(self) -> None:
+        self.cdn.mode = "strict"
         self.serve()
-        self.becomes(self.visit, "This host is waiting for its certificate.\n503")
-        self.point_at_cdn(self.host)
+        eventually(lambda: self.assertIn("turn off Always Use HTTPS", self.swarmctl("http", "ls").output))
+        direct = self.visit("-k", "--connect-to", f"::{self.bed.address('n1')}:")
+        self.assertEqual(direct, "This host is waiting for its certificate.\n503")
+        self.cdn.mode = "full"
         self.becomes(self.visit, "hello\n200")
         self.cdn.mode = "strict"
         self.swarmctl("stack", "maintenance", "on", self.name)
@@ -100,19 +102,8 @@ class BehindCDN(CDNCase):
 class CDNSettings(CDNCase):
     budget_seconds = 240
 
-    def test_a_strict_cdn_that_redirects_is_named(self) -> None:
-        self.cdn.mode = "strict"
-        self.point_at_cdn(self.host)
-        self.serve()
-        eventually(lambda: self.assertIn("turn off Always Use HTTPS", self.swarmctl("http", "ls").output))
-        self.cdn.always_uses_https = False
-        self.becomes(self.visit, "hello\n200")
-        self.cdn.mode = "flexible"
-        self.assertEqual(self.visit(), "308")
-
     def test_the_guide(self) -> None:
         self.cdn.mode, self.cdn.always_uses_https, self.host = "strict", False, "shop.example.com"
-        self.point_at_cdn(self.host)
         self.write("Dockerfile", f"FROM {IMAGE}\nRUN echo shop, version 1 >/www/index.html\nCMD httpd -f -h /www\n")
         self.swarmctl("build", "--push", "-t", "shop-web:1", ".")
         variables = {"PATH": f"{self.programs}:{os.environ['PATH']}", "SWARM_HOST": self.bed.socket()}
@@ -121,9 +112,10 @@ class CDNSettings(CDNCase):
         self.swarmctl("stack", "maintenance", "on", "shop", "--allow", "127.0.0.2")
         self.assertRegex(self.visit("--interface", "127.0.0.2"), "200$")
         self.assertRegex(self.visit("-H", "X-Forwarded-For: 127.0.0.2"), "503$")
+        self.cdn.mode = "flexible"
+        self.assertEqual(self.visit(), "308")
 
     def test_the_leader_asks_again_and_outlasts_a_refused_replacement(self) -> None:
-        self.point_at_cdn(self.host)
         self.serve()
         self.becomes(self.visit, "hello\n200")
         self.authority.refuses_replacements = True
