@@ -1,5 +1,5 @@
 #!/bin/bash
-# install.sh PROGRAMS ROOT PREFIX: installs the programs, systemd units, manual pages, completions, settings and
+# install.sh PROGRAMS ROOT PREFIX: installs the programs, systemd units, manual, man pages, completions, settings and
 # examples to PREFIX below the directory ROOT. `make install` and deploy/package.sh call it.
 # install.sh --remove ROOT PREFIX: removes them, except for the settings.
 set -eu
@@ -24,13 +24,22 @@ may_write() {
     [ -w "$folder" ] || { echo "install.sh: $(id -un) may not write to $folder: run this with sudo" >&2; exit 1; }
 }
 
+# install_folder FROM TO: in a clone it copies only tracked files, because trying an example can leave passwords there.
+install_folder() {
+    local file mode
+    (cd "$1" && { git ls-files --error-unmatch . 2>/dev/null || find . -type f; }) | while read -r file; do
+        if [ -x "$1/$file" ]; then mode=755; else mode=644; fi
+        install -D -m $mode "$1/$file" "$2/$file"
+    done
+}
+
 if [ "$1" = --remove ]; then
     may_write "${2%/}$3/bin"
     for unit in deploy/systemd/*.service; do rm -f "${2%/}$(system_folder "$3")/systemd/system/$(basename "$unit")"; done
     (cd "${2%/}$(system_folder "$3")" && rm -f sysusers.d/swarmd.conf sysctl.d/{00,60}-swarmd.conf)
     rm -f "${2%/}/$(needrestart_file "$3")"
     cd "${2%/}$3"
-    rm -rf share/doc/swarmd/examples
+    rm -rf share/doc/swarmd/{examples,manual}
     rm -f lib/swarm/sshd-setup
     # Only the archive has these.
     rm -f share/doc/swarmd/{copyright,notices.gz} lib/swarm/libisal.so.2
@@ -63,7 +72,14 @@ install -D -m 755 deploy/sshd-setup "$to/lib/swarm/sshd-setup"
 install -D -m 644 deploy/sysctl.conf "$system/sysctl.d/00-swarmd.conf"
 rm -f "$system/sysctl.d/60-swarmd.conf"
 install -D -m 644 deploy/needrestart.conf "$root/$(needrestart_file "$prefix")"
-for file in deploy/observe/*; do install -D -m 644 "$file" "$to/share/doc/swarmd/examples/observe/$(basename "$file")"; done
+doc=$to/share/doc/swarmd
+rm -rf "$doc/manual"
+install_folder docs "$doc/manual"
+install_folder deploy/examples "$doc/examples"
+install_folder deploy/observe "$doc/examples/observe"
+# Links between manual and examples follow the new names. Links to the rest of the source become plain text.
+find "$doc" -name '*.md' -exec sed -i -E -e 's|\.\./\.\./docs/|../manual/|g' -e 's|\.\./deploy/examples/|../examples/|g' \
+    -e 's#\[([^]]*)\]\((\.\./)+(Sources|Tests|Protocols|CONTRIBUTING|CHANGELOG)[^)]*\)#\1#g' {} +
 # Keep existing settings.
 [ -e "$root/etc/swarm/swarmd.conf" ] || install -D -m 644 deploy/swarmd.conf "$root/etc/swarm/swarmd.conf"
 

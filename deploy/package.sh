@@ -9,7 +9,7 @@ mkdir -p "$2"
 folder=$(realpath "$2")
 export LC_ALL=C TZ=UTC
 umask 022
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct -- Sources Protocols Package.swift deploy 2>/dev/null || true)}
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct -- Sources Protocols Package.swift deploy docs 2>/dev/null || true)}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-0}
 . deploy/target.sh
 version=${PACKAGE_VERSION:-$(programs_version)}

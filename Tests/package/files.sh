@@ -16,12 +16,26 @@ echo "# the same files elsewhere"
 does "a clone of the source" git clone --quiet "file://$PWD" "$clone"
 git diff --binary HEAD | git -C "$clone" apply --allow-empty
 mkdir "$work/again"
+# This file must reach neither the package nor the installation.
+echo secret >"$clone/deploy/examples/wordpress/password"
 (umask 077 && cd / && TZ=Asia/Tokyo LC_ALL=C.UTF-8 "$clone/deploy/package.sh" "$programs" "$work/again" >/dev/null)
 for file in "$packages"/*; do
     does "the same programs make the same ${file##*.}, whoever does it and where" cmp "$file" "$work/again/${file##*/}"
 done
 
 same "the package starts no trigger of sysctl.d" "" "$(dpkg-deb --contents "$packages"/*.deb | grep -F sysctl.d)"
+
+echo "# manual and examples"
+dpkg-deb --extract "$packages"/*.deb "$work/unpacked"
+doc=$work/unpacked/usr/share/doc/swarmd
+does "the package has the manual" test -s "$doc/manual/README.md"
+does "and the examples, with executable scripts" test -x "$doc/examples/patroni/start.sh"
+dead_links() {
+    grep -roP --include='*.md' '\]\(\K[\w./-]+(?=[#)])' "$doc" | while IFS=: read -r page target; do
+        [ -e "${page%/*}/$target" ] || echo "$page: $target"
+    done
+}
+same "their links lead to installed files" "" "$(dead_links)"
 
 echo "# make install"
 # The programs are there: nothing is built.
