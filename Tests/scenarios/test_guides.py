@@ -63,6 +63,9 @@ class GuideCase(LabCase):
 class Guides(GuideCase):
     budget_seconds = 120
 
+    def test_readme(self) -> None:
+        self.follow("README.md", ("nginx", "shop-web:1"))
+
     def test_deploy(self) -> None:
         self.follow("docs/apps/deploy.md")
 
