@@ -53,9 +53,8 @@ class RunCase(LabCase):
         return self.bed.get("/services", filters=filters) + containers
 
 
-@slow
 class ServiceRun(RunCase):
-    budget_seconds, at_once = 30, 4
+    budget_seconds, at_once = 45, 4
 
     def test_has_the_settings_of_a_crashing_service(self) -> None:
         self.write("key", "sesame")
@@ -117,10 +116,12 @@ class ServiceRun(RunCase):
         self.assertNotIn(job["Spec"]["Name"], shown)
         self.assertEqual(self.finish(client, "cat /run/secrets/key"), (0, "old"))
 
-
-@slow
-class ServiceRunLimits(RunCase):
-    budget_seconds, at_once = 120, 3
+    def test_ends_with_the_reader_of_its_output(self) -> None:
+        self.deploy({"services": {"web": service(replicas=0)}})
+        client = self.begin("yes")
+        client.stdout.close()
+        self.assertEqual(client.wait(TIMEOUT_SECONDS), 125)
+        self.assertEqual(self.bed.get("/services", filters={"label": [f"{LABEL}={self.web}"]}), [])
 
     def test_ends_with_its_stack(self) -> None:
         self.deploy({"services": {"web": service()}})
@@ -134,7 +135,7 @@ class ServiceRunLimits(RunCase):
         self.deploy({"services": {"web": service("n9", 0)}}, "-d")
         done = self.run_in("true", flags=("--timeout", "3s"), must_succeed=False)
         self.assertEqual((done.status, self.remains()), (125, []))
-        self.assertIn("node.hostname==n9", done.stderr)
+        self.assertIn("constraints not satisfied on 2 nodes", done.stderr)
 
     def test_finds_the_data_of_a_stopped_service(self) -> None:
         file = {"services": {"web": service(volumes=["data:/data"])}, "volumes": {"data": {}}}

@@ -62,7 +62,7 @@ struct CommandSession: Sendable {
         ]
         let copying = ClientStreams(
             hasFrames: !hasTerminal, input: hasInput, output: true,
-            detachKeys: hasTerminal ? try DetachKeys(option: Self.escapeKeys) : nil)
+            detachKeys: hasTerminal ? try DetachKeys(option: Self.escapeKeys) : nil, exitsWhenUnread: false)
         let code = try await engine.hijack("POST", container.path("attach"), query) { connection -> Int32 in
             let waiting = try await engine.waiting(for: container, "not-running")
             guard try await copying.copy(&connection) == .ended else {

@@ -20,6 +20,8 @@ struct ClientStreams {
     /// The keys that detach; nil if the program has no terminal. If set, a local terminal that supplies the input is
     /// put into raw mode.
     var detachKeys: DetachKeys?
+    /// Whether a closed pipe (`| head`) ends this process with 0, instead of failing the copy.
+    var exitsWhenUnread = true
 
     func copy(_ connection: inout EngineConnection) async throws -> Ending {
         let isRaw = detachKeys != nil && input && LocalTerminal.isInput
@@ -72,11 +74,13 @@ struct ClientStreams {
 
     /// - Returns: false if the output ends within a frame.
     private func receiveOutput(from connection: inout EngineConnection) async throws -> Bool {
-        var output = ProgramOutput(hasFrames: hasFrames)
+        var output = ProgramOutput(hasFrames: hasFrames, exitsWhenUnread: exitsWhenUnread)
         do {
             while let bytes = try await connection.next() { try await output.write(bytes) }
         } catch let failure as CommandFailure {
             throw failure
+        } catch is OutputWriter.Unread {
+            throw CommandFailure("the command was interrupted: the program that reads its output has ended")
         } catch let error as ChannelError where error == .alreadyClosed || error == .ioOnClosedChannel {
             // `sendInput` closed the connection, because the user detached.
         } catch {

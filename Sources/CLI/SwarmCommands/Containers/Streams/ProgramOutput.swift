@@ -6,14 +6,16 @@ import SwarmClient
 struct ProgramOutput {
     private let hasFrames: Bool
     private var frames = OutputFrames()
-    private let output = OutputWriter(STDOUT_FILENO)
-    private let error = OutputWriter(STDERR_FILENO)
+    private let output: OutputWriter
+    private let error: OutputWriter
     /// Whether the daemon has reported an error of its own in the stream.
     private(set) var hasDaemonError = false
 
     /// - Parameter hasFrames: false if the program has a terminal.
-    init(hasFrames: Bool) {
+    init(hasFrames: Bool, exitsWhenUnread: Bool = true) {
         self.hasFrames = hasFrames
+        output = OutputWriter(STDOUT_FILENO, exitsWhenUnread: exitsWhenUnread)
+        error = OutputWriter(STDERR_FILENO, exitsWhenUnread: exitsWhenUnread)
     }
 
     var isWithinFrame: Bool { frames.isWithinFrame }
