@@ -127,7 +127,7 @@ const stories = {
     await see("[aria-label=Backups] table", other);
     await press(`Back up ${other.replace(/other$/, "uploads")}`);
     await confirmWith("Back up", "swarmctl kit backup");
-    await see("[aria-label=Backups] table", text("#notice").match(/uploads in .* as (\w+)/)[1]);
+    await see("[aria-label=Backups] table", text("#notice").match(/uploads.* in .* as (\w+)/)[1]);
     await check("data");
     return text("[aria-label=Backups] > .command");
   },

@@ -26,7 +26,9 @@ class ApplicationInTheDashboard(LabCase):
     def setUp(self) -> None:
         PICTURES.mkdir(parents=True, exist_ok=True)
         self.write("password", PASSWORD).chmod(0o600)
-        command = self.command("swarmctl", "dashboard", "--password-file", self.folder / "password")
+        # Tickets are redeemed at a socket that only the node sees.
+        on_node = [self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"]
+        command = [*on_node, self.lab.swarmctl, "dashboard", "--password-file", self.folder / "password"]
         server = self.spawn(command, stderr=subprocess.STDOUT, text=True)
         self.link = next(filter(None, (re.search(r"http://127\.0\.0\.1:\S+", line) for line in server.stdout)))[0]
 
@@ -38,8 +40,8 @@ class ApplicationInTheDashboard(LabCase):
             self.swarmctl("user", "add", "-q", story, f"--{role}", self.name)
             given["ticket"] = self.swarmctl("user", "ticket", story).text
         script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "application.js"))
-        return self.execute(
-            SCRIPTS.parent / "scripts/browser.py", self.folder / story, f"{self.link}#/stacks/{self.name}{tab}",
+        return self.on(
+            "n1", SCRIPTS.parent / "scripts/browser.py", self.folder / story, f"{self.link}#/stacks/{self.name}{tab}",
             input=f"const given = {json.dumps(given)};\n{script}").text
 
     def site(self, **keys: object) -> None:
