@@ -14,13 +14,16 @@ struct WaitFacts {
     var unheard: Set<NodeID> = []
     /// The databases that have started a task from after the restore.
     var resumed: Set<String> = []
+    /// The node that has got each database's last task.
+    var lastNodes: [String: NodeID] = [:]
 }
 
 /// Tells ``WaitChecker`` what waits, and finds the reasons on the workers' disks. It calls none of the product's rules.
 extension Simulation {
     private typealias Place = (node: NodeID, folder: SimulatedVolumes.Folder)
 
-    /// The manual's 25 s from the loss of a node, and the 55 s without a lease, each with the time for reports.
+    /// The manual's 25 s from the loss of a node, and the 55 s without a lease from the copy's node, each with the time
+    /// for reports.
     private static let leasedTakeover: Microseconds = 25_000_000 + WaitChecker.reportTime
     private static let unleasedTakeover: Microseconds = 55_000_000 + WaitChecker.reportTime
 
@@ -110,6 +113,10 @@ extension Simulation {
         }
         let choice = choices.first
         if let choice, isAway(choice.node, tables) { return .nodeAway }
+        // A node that was removed before it answered may have run its task on the chosen data.
+        if let choice, tables.nodes[choice.node] == nil, waits.lastNodes[mount.database] == choice.node {
+            return .dataMissing
+        }
         // A task that the managers cannot reach may create the volume, or write to the data that an operator has left.
         if choice != nil || dueContent(of: mount, task)?.writes.isEmpty != false {
             let isUnsettled = tables.tasks.sorted.contains { other in
@@ -210,7 +217,9 @@ extension Simulation {
         guard isCopied, isCovered, tasks.contains(where: { tables.services[$0.serviceID]?.spec.standbyInterval != nil })
         else { return nil }
         let isLeased = transfer.slots.allSatisfy { slot in
-            tables.cluster?.leases.contains { $0.slot == slot && $0.node == source.id && $0.isAcknowledged } == true
+            tables.cluster?.leases.contains {
+                $0.slot == slot && $0.node == source.id && $0.isAcknowledged && $0.grantor != nil
+            } == true
         }
         coverage.note(.takeoverAwaited)
         return WaitChecker.Wait(

@@ -5,8 +5,8 @@ public enum SeedKind: String, Sendable {
 }
 
 extension SimulationOptions {
-    /// Whether clients run commands in new containers of services. Only long runs reach these seeds.
-    var hasCommands: Bool { seed > 2_000 && seed % 24 == 2 && kind == .services && !hasSchedules }
+    /// Whether clients run commands in new containers of services.
+    var hasCommands: Bool { seed % 24 == 2 && kind == .services && !hasSchedules }
 
     public var kind: SeedKind {
         if deployments > 0 { return .deployments }

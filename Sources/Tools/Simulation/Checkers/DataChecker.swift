@@ -24,6 +24,8 @@ struct DataChecker {
         /// The name in the task's spec; nil for an anonymous volume.
         var volume: String?
         var content: WriteHistory
+        /// Its node is stopping it, because the managers no longer assign it.
+        var isForgotten = false
     }
 
     /// Data that a database may continue with, although it lacks some of its writes. An offer holds for one
@@ -95,6 +97,8 @@ struct DataChecker {
     private var offers: [String: [OpenOffer]] = [:]
     /// When the leader gave each task its node.
     private var placements: [TaskID: Microseconds] = [:]
+    /// The tasks that were placed between a backup and its restore. The managers cannot wait for their end.
+    private var undone: Set<TaskID> = []
     /// For each database: when an operator last went on without a node, and so vouched that its tasks have ended.
     private var overruled: [String: [NodeID: Microseconds]] = [:]
     /// The origins of the data that databases have started on by an offer.
@@ -133,6 +137,7 @@ struct DataChecker {
             databases[name]?.placedAt = 0
             limit.noteRestore(of: name, moves: backup.databases[name]?.lastMove ?? 0, backup.limit, at: time)
         }
+        undone.formUnion(placements.keys.filter { backup.placements[$0] == nil })
         // The backup has the choices that were open at its time.
         offers.merge(backup.offers, uniquingKeysWith: +)
     }
@@ -237,8 +242,10 @@ struct DataChecker {
                 let (own, others) = (try placement(of: writer), try placement(of: other))
                 if isOverruled(writer, own) || isOverruled(other, others) { continue }
             }
-            // An operator has given one of two services other data. They share no files any more.
-            if other.service != writer.service, other.content.origin != writer.content.origin,
+            // An operator has given other data to one of two services, or to the successor of a task that a restore has
+            // undone. They share no files any more.
+            let isUndone = other.isForgotten && undone.contains(other.task) && other.node != writer.node
+            if other.service != writer.service || isUndone, other.content.origin != writer.content.origin,
                 isOffered(writer) || !accepted.isDisjoint(with: [writer.content.origin, other.content.origin])
             {
                 continue

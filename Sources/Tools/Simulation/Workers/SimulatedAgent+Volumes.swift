@@ -31,8 +31,7 @@ extension SimulatedAgent {
             guard let content = volumes.folders[name]?.content else { return nil }
             return .init(
                 task: task, service: claim.task.serviceID, database: mount.database, isServer: claim.task.spec.isServer,
-                node: id,
-                volume: mount.name, content: content)
+                node: id, volume: mount.name, content: content, isForgotten: records[task]?.isForgotten == true)
         }
     }
 

@@ -26,7 +26,7 @@ final class SimulatedAgent {
     private let clockOffset: Microseconds
     /// Nil while the daemon is down.
     var daemon: Agent?
-    private var records: [TaskID: TaskRecord] = [:]
+    private(set) var records: [TaskID: TaskRecord] = [:]
     /// Each task's last synced record. A power loss reverts a record younger than ``unsynced`` to it.
     private var earlierRecords: [TaskID: TaskRecord] = [:]
     var containers: [TaskID: Container] = [:]
@@ -361,6 +361,8 @@ extension SimulatedAgent {
             if record.status.isServing {
                 return try world.withdrawalChecker.checkLast(record.task, on: description.hostname)
             }
+            // A program without its port refuses clients whether it runs or not, and leaves them to others unasked.
+            if record.status.lacksPort, ListenerChecker.isDeaf(record.task.spec.container) { return }
             try world.withdrawalChecker.checkStop(
                 of: record.task, on: description.hostname,
                 ledBy: others.filter { $0.led.contains(id) }.map { ($0.id, $0.description.hostname) }, at: world.now,
