@@ -188,6 +188,28 @@ class SecondCluster(CopyCase):
 
 
 @slow
+class VolumeNamedAfterItsNode(RecoveryCase):
+    def test_new_cluster_warns_or_with_the_edition_waits(self) -> None:
+        def stack(name: str, version: str) -> dict[str, Any]:
+            volume = self.saved | {"name": name + "-{{.Node.Hostname}}"}
+            return {"services": {"web": self.service(version, node="", ports=[])}, "volumes": {"data": volume}}
+
+        for name in ("plain", "dated"):
+            self.deploy(stack(name, "v1"), stack=name)
+            eventually(partial(self.type, "volume", "backup", f"{name}-n1"))
+        self.type("leave", "--force")
+        eventually(lambda: self.type("volume", "rm", "--force", "plain-n1", "dated-n1"))
+        self.type("init", "--advertise-addr", self.bed.address("n1"))
+        self.add_repository("n1")
+        self.assertRegex(self.deploy(stack("plain", "v2"), stack="plain").output, "has its backup .*: it starts empty")
+        printed = self.deploy(stack("dated", "v2"), EDITION, "--detach", stack="dated").output
+        self.assertIn("wait for `swarmctl volume restore dated-n1`", printed)
+        eventually(lambda: self.assertIn("volume restore", self.type("service", "ps", "--no-trunc", "dated_web").text))
+        self.type("volume", "restore", "dated-n1")
+        self.becomes(lambda: self.type("exec", "dated_web.1", "ls", "/data").text.split(), ["v1", "v2"])
+
+
+@slow
 class NodeThatWasCutOff(RecoveryCase):
     workers = 1
 
