@@ -52,8 +52,12 @@ extension BackupRequests {
         }
     }
 
-    /// A restored cluster may have a host name twice. Only a ready node can take a volume.
+    /// A restored cluster may have a host name twice, or a volume on a lost node and on its successor. Only a ready node
+    /// can take a volume.
     private func reference(_ text: String) throws -> VolumeReference {
+        let holders = tables.holders(ofVolume: text)
+        let heard = holders.filter { $0.description?.restoredAt == nil }
+        if holders.count > 1, heard.count == 1 { return try VolumeReference("\(heard[0].id)/\(text)", in: tables) }
         let host = text.prefix { $0 != "/" }
         let ready = tables.nodes.sorted.filter { $0.hostname == host && $0.status.state == .ready }
         guard ready.count == 1, host != text, !host.isEmpty else { return try VolumeReference(text, in: tables) }
