@@ -108,7 +108,10 @@ class Variables(GitCase):
         self.deploy(idle(environment=["A", "B=$A"]))
         self.write(".env", "B=$A/\nC=$B\n")
         mount = {"volumes": ["${C:-data}:/data:ro"]}
-        for keys in [mount, {"env_file": "$A/.env"}, {"extends": {"file": "$A"}}, {"environment": ["$A"]}]:
+        uses = [mount, {"env_file": "$A/.env"}, {"extends": {"file": "$A"}}, {"environment": ["$A"]}]
+        uses += [{"label_file": self.write(name, text).name} for name, text in [("bare", "A"), ("line", "x=$C")]]
+        uses += [{"build": {"dockerfile_inline": f"FROM {IMAGE}", "args": args}} for args in (["A"], {"C": None})]
+        for keys in [*uses, {"post_start": [{"command": "true", "environment": ["A"]}]}]:
             self.assertIn("a deployer has stored A", self.deploy(idle(**keys), must_succeed=False).stderr)
         self.write("compose.yml", idle(**mount))
         self.assertIn(str(self.folder), self.swarmctl("stack", "config", "--decrypt").stdout)

@@ -73,6 +73,14 @@ extension ComposeLoader {
     }
 }
 
+extension ComposeError {
+    fileprivate static func untrusted(_ name: String, in setting: String, at place: Place) -> ComposeError {
+        ComposeError(
+            "a deployer has stored \(name), which would decide \(setting) with your rights: check it with "
+                + "`swarmctl stack config --decrypt`, and store it yourself", at: place)
+    }
+}
+
 extension Element {
     /// Checks a file as it is written, before any other that it names is read.
     func checkUses(ofUntrusted origins: [String: String], at path: [String] = []) throws(ComposeError) {
@@ -94,9 +102,7 @@ extension Element {
             if keys != ["content"] { names += Element.variableNames(in: written) }
         }
         guard let name = names.compactMap({ origins[$0] }).first else { return }
-        throw ComposeError(
-            "a deployer has stored \(name), which would decide \(path.isEmpty ? "the stack" : path.joined(separator: ".")) "
-                + "with your rights: check it with `swarmctl stack config --decrypt`, and store it yourself", at: place)
+        throw ComposeError.untrusted(name, in: path.isEmpty ? "the stack" : path.joined(separator: "."), at: place)
     }
 
     /// The names of the variables that it may take, by interpolation or by a name without a value.
@@ -116,6 +122,12 @@ extension Element {
 }
 
 extension ServiceReader {
+    /// Checks a variable that a setting takes without a `$` in the compose file.
+    func checkTrust(of name: String, in field: Field) throws(ComposeError) {
+        guard let origin = stack.diagnostics.untrustedVariables[name] else { return }
+        throw ComposeError.untrusted(origin, in: field.path, at: field.place)
+    }
+
     /// The stored values that the service takes, itself or through the lines of env files.
     var storedValues: [String] {
         if stack.loader.stored.isEmpty { return [] }

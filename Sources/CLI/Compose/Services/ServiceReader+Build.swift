@@ -170,6 +170,7 @@ extension ServiceReader {
     private func arguments(_ field: Field) throws(ComposeError) -> [String: String] {
         var arguments: [String: String] = [:]
         for pair in try field.pairs() {
+            if pair.value == nil { try checkTrust(of: pair.key, in: field) }
             if let value = pair.value ?? stack.environment(at: pair.field.place)[pair.key] {
                 arguments[pair.key] = value
             }

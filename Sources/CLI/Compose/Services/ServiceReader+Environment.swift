@@ -113,7 +113,10 @@ extension ServiceReader {
                 file.text, file: file.name, environment: stack.environment(at: item.place),
                 diagnostics: &stack.diagnostics)
             labels.merge(found) { $1 }
-            for name in found.keys.sorted() { warnIfServiceLabel(name, in: "label_file", at: item.place) }
+            for name in found.keys.sorted() {
+                try checkTrust(of: name, in: item)
+                warnIfServiceLabel(name, in: "label_file", at: item.place)
+            }
         }
         for pair in try service["labels"]?.pairs() ?? [] {
             warnIfServiceLabel(pair.key, in: "labels", at: pair.field.keyPlace)

@@ -280,6 +280,7 @@ extension ServiceReader {
                 case "working_dir": hook.workingDirectory = try field.text()
                 case "environment":
                     for pair in try field.pairs() {
+                        if pair.value == nil { try checkTrust(of: pair.key, in: field) }
                         let outside = stack.environment(at: pair.field.place)
                         guard let value = pair.value ?? outside[pair.key] else { continue }
                         hook.environment.append("\(pair.key)=\(value)")
