@@ -61,6 +61,15 @@ class Variables(GitCase):
         for part in ("variables", "variables/values"):
             self.assertEqual(self.view(f"/stacks/{self.name}/{part}", "POST")[0], 403)
 
+    def test_public_label_is_refused_unless_the_value_is_an_address(self) -> None:
+        self.env("set", "A=zebra.test")
+        header = {"traefik.http.middlewares.a.headers.customrequestheaders.X-Pin": "$A"}
+        network = idle() | {"networks": {"default": {"labels": {"pin": "$A"}}}}
+        for file in [idle(labels=header), idle(labels={"caddy.tls.dns": "cloudflare $A"}), network]:
+            self.assertIn("viewers would read the stored variable A", self.deploy(file, must_succeed=False).stderr)
+        said = self.deploy(idle(labels=header | {"traefik.http.routers.a.rule": "Host(`$A`)"}), "--dry-run").output
+        self.assertIn("viewers can read the stored variable A", said)
+
     def test_shell_and_env_file_come_first_and_dot_env_last(self) -> None:
         advice = self.env("set", "--env-file", "-", input="A=stored\nB=stored\nexport C='stored'\n")
         self.assertIn(f"`swarmctl stack deploy {self.name}`", advice)

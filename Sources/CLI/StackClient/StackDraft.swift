@@ -25,7 +25,7 @@ package struct StackDraft: Codable, Hashable {
         } catch { throw CommandFailure(error.description) }
         guard !plan.isBlank else { throw CommandFailure("no services to deploy: add some under services:") }
         plan.labelEncryptedSettings()
-        plan.warnings += plan.exposures().map { ComposeWarning($0, at: Place(file: "compose.yml"), cause: .hint) }
+        plan.warnings += try plan.exposures().map { ComposeWarning($0, at: Place(file: "compose.yml"), cause: .hint) }
         return plan
     }
 

@@ -36,14 +36,17 @@ extension StackPlan {
 
     /// A message for each hidden variable that viewers can read all the same, such as an image's tag. It searches
     /// what the daemon would show them, so the settings must be labelled already.
-    package func exposures(of decrypted: [String: Set<String>] = [:]) -> [String] {
+    ///
+    /// - Throws: ``CommandFailure`` for a stored value that only labels would show. Unlike a name or an address, it may
+    ///   be a secret.
+    package func exposures(of decrypted: [String: Set<String>] = [:]) throws -> [String] {
         let used = Set(services.flatMap(\.storedValues))
         let stored = storedSecrets.filter { used.contains($0.value) }
         let variables = decrypted.merging(stored.mapValues { Set([$0]) }) { $1 }
         guard !variables.isEmpty else { return [] }
         let outlines = services.map { ($0.key, SpecFields(Docker.ServiceSpec($0.spec.outline())) { $0 }) }
         let others = textsBesideSpecs
-        return variables.sorted { $0.key < $1.key }.compactMap { name, values in
+        return try variables.sorted { $0.key < $1.key }.compactMap { name, values -> String? in
             let sought = values.map(Self.words).filter { !$0.isEmpty }
             func shows(_ text: String) -> Bool { sought.contains { $0.allSatisfy { text.contains($0) } } }
             var places = outlines.flatMap { key, fields in
@@ -51,9 +54,15 @@ extension StackPlan {
                     "services.\(key).\($0)"
                 }
             }
-            places += others.filter { $0.texts.contains(where: shows) }.map(\.place)
+            places += others.filter { ($0.names + $0.labels).contains(where: shows) }.map(\.place)
             guard !places.isEmpty else { return nil }
             if stored[name] != nil {
+                let labels = outlines.flatMap { $0.1.names { Self.isFreeLabel($0) && shows($1) } }
+                if labels.count + others.count(where: { $0.labels.contains(where: shows) }) == places.count {
+                    throw CommandFailure(
+                        "viewers would read the stored variable \(name) in \(places.joined(separator: ", ")): pass it "
+                            + "under environment or secrets. If it is no secret, write it into the compose file")
+                }
                 return "viewers can read the stored variable \(name) in \(places.joined(separator: ", ")): if it is "
                     + "a secret, pass it under environment or secrets"
             }
@@ -62,25 +71,36 @@ extension StackPlan {
         }
     }
 
+    /// Whether a setting is a label other than those that say where a service is reached.
+    private static func isFreeLabel(_ setting: String) -> Bool {
+        let parts = setting.lowercased().split(separator: ".").drop { $0 == "deploy" }.map { String($0) }
+        guard parts.count > 2, parts[0] == "labels" else { return false }
+        if parts[1] == "traefik" { return parts.count > 3 && parts[3] == "middlewares" }
+        return parts[1].hasPrefix("caddy") && parts.last?.contains("reverse_proxy") == false
+    }
+
     /// The names, labels and options that viewers see of networks, secrets and configs, and of their uses.
-    private var textsBesideSpecs: [(place: String, texts: [String])] {
+    private var textsBesideSpecs: [(place: String, names: [String], labels: [String])] {
         func texts(_ pairs: [String: String]) -> [String] { Array(pairs.keys) + Array(pairs.values) }
-        var found: [(place: String, texts: [String])] = []
+        var found: [(place: String, names: [String], labels: [String])] = []
         for service in services {
-            found.append(("services.\(service.key).networks", service.networks.flatMap(\.aliases)))
-            found.append(("services.\(service.key).secrets", service.secrets.map(\.target)))
-            found.append(("services.\(service.key).configs", service.configs.map(\.target)))
+            found.append(("services.\(service.key).networks", service.networks.flatMap(\.aliases), []))
+            found.append(("services.\(service.key).secrets", service.secrets.map(\.target), []))
+            found.append(("services.\(service.key).configs", service.configs.map(\.target), []))
         }
         for network in networks {
-            var shown = [network.name]
-            if case .created(let spec) = network { shown += texts(spec.labels.outline) + texts(spec.driverOptions) }
-            found.append(("network \(network.name)", shown))
+            var (names, labels): ([String], [String]) = ([network.name], [])
+            if case .created(let spec) = network {
+                names += texts(spec.driverOptions)
+                labels = texts(spec.labels.outline)
+            }
+            found.append(("network \(network.name)", names, labels))
         }
         for (kind, payloads) in [("secret", secrets), ("config", configs)] {
             for payload in payloads {
-                var shown = [payload.name]
+                var shown: [String] = []
                 if case .created(let labels, _, _) = payload.source { shown += texts(labels.outline) }
-                found.append(("\(kind) \(payload.name)", shown))
+                found.append(("\(kind) \(payload.name)", [payload.name], shown))
             }
         }
         return found

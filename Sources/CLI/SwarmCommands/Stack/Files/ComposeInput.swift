@@ -89,7 +89,7 @@ struct ComposeInput {
         let secrets = values.filter { value in !texts.contains { $0.contains(value) } }
         plan.labelEncryptedSettings(values: values, secrets: secrets)
         let variables = clearText.variables.mapValues { $0.intersection(secrets) }
-        plan.warnings += plan.exposures(of: variables).map {
+        plan.warnings += try plan.exposures(of: variables).map {
             clearText.masked(ComposeWarning($0, at: Place(file: files.first?.name ?? ""), cause: .hint))
         }
         // The daemon's refusals may quote a value with escapes.
