@@ -3,15 +3,16 @@
 import json
 import re
 import shlex
+import shutil
 import subprocess
 
 from harness import IMAGE, TIMEOUT_SECONDS, LabCase, slow
+from harness.commands import eventually
 from harness.forge import Repository
 
-# Stands in for ssh and sshd. It gets a host and the command, and keeps the manager's cache in the test's folder.
+# Stands in for ssh and sshd. It gets a host and the command.
 SSH = """#!/bin/sh
-exec {enter} unshare --mount sh -c 'mount --bind "$0" /var/tmp && exec "$@"' {cache} \\
-    env SSH_ORIGINAL_COMMAND="$2" {swarmctl} system ssh-command {fingerprint}
+exec {enter} env SSH_ORIGINAL_COMMAND="$2" {swarmctl} system ssh-command {fingerprint}
 """
 
 
@@ -28,14 +29,17 @@ class Pushes(LabCase):
     def setUpClass(cls) -> None:
         super().setUpClass()
         cls.bed.on("n1", "swarmctl", "image", "push", IMAGE)
+        # The labs of a machine share /var/tmp.
+        cls.cache = cls.bed.work / "cache"
+        cls.cache.mkdir(0o700)
+        cls.bed.on("n1", "mount", "--bind", "--mkdir=0700", str(cls.cache), "/var/tmp/swarm-git-0")
 
     def setUp(self) -> None:
         self.execute("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "key")
         self.swarmctl("user", "add", f"dev-{self.name}", "--deploy", self.name, "--ssh-key", "key.pub")
         fingerprint = self.execute("ssh-keygen", "-l", "-f", "key.pub").text.split()[1]
         enter = shlex.join([self.lab.swarmctl, "lab", "exec", "--dir", self.lab.folder, "n1", "--"])
-        (cache := self.folder / "cache").mkdir()
-        script = SSH.format(enter=enter, cache=cache, swarmctl=self.lab.swarmctl, fingerprint=fingerprint)
+        script = SSH.format(enter=enter, swarmctl=self.lab.swarmctl, fingerprint=fingerprint)
         self.repository = Repository(self.folder / "repository")
         self.repository.git("config", "core.sshCommand", self.write("ssh", script))
         self.repository.git("config", "ssh.variant", "simple")
@@ -75,18 +79,46 @@ class Pushes(LabCase):
         self.assertIn("deployed although", self.push("-o", "approve"))
         self.assertEqual((self.state(), self.version()), (("deployed", second), ""))
 
-    @slow
-    def test_same_commit_is_pushed_again_with_a_changed_variable(self) -> None:
+    def store(self, word: str) -> str:
+        return self.swarmctl("stack", "env", "set", self.name, f"WORD={word}").stdout
+
+    def test_changed_variable_deploys_the_pushed_commit_again(self) -> None:
         web = service("${WORD}") | {"deploy": {"replicas": 0}}
         self.deploy({"services": {"web": web}}, WORD="by hand")
         commit = self.commit(web=web)
         self.assertIn("swarmctl stack env set", self.push(status=1))
-        self.swarmctl("stack", "env", "set", self.name, "WORD=one")
+        self.assertIn("`git push`", self.store("one"))
         self.push()
-        self.assertIn("`git push`", self.swarmctl("stack", "env", "set", self.name, "WORD=$two").stdout)
-        self.assertEqual((self.state(), self.version()), (("drifted", commit), "one"))
+        for word in ("two", "$three"):
+            self.assertIn("swarmctl stack wait", self.store(word))
+        self.swarmctl("stack", "wait", self.name)
+        self.assertEqual((self.state(), self.version()), (("deployed", commit), "$three"))
+
+    def test_changed_variable_needs_a_push_after_a_change_by_hand_or_without_the_commit(self) -> None:
+        commit = self.commit(web=service("${WORD}") | {"deploy": {"replicas": 0}})
         self.push()
-        self.assertEqual((self.state(), self.version()), (("deployed", commit), "$two"))
+        for word, obstacle in [
+            ("one", lambda: self.swarmctl("service", "update", "--label-add", "a=b", f"{self.name}_web")),
+            ("two", lambda: shutil.rmtree(self.cache / self.name)),
+        ]:
+            obstacle()
+            self.assertIn("`git push`", self.store(word))
+            self.assertEqual(self.state(), ("drifted", commit))
+            self.push()
+            self.assertEqual((self.state(), self.version()), (("deployed", commit), word))
+
+    def test_only_an_administrator_repeats_the_push_of_an_administrator(self) -> None:
+        self.swarmctl("user", "update", f"dev-{self.name}", "--admin")
+        self.commit(web=service("${WORD}") | {"deploy": {"replicas": 0}, "cap_add": ["NET_ADMIN"]})
+        self.push()
+        invitation = self.swarmctl("user", "add", "-q", "ann", "--deploy", self.name).text
+        ann = ("env", f"DOCKER_CONFIG={self.folder}", self.lab.swarmctl)
+        eventually(lambda: self.execute(*ann, "context", "add", "ann", invitation))
+        said = self.execute(*ann, "--context", "ann", "stack", "env", "set", self.name, "WORD=one").stdout
+        self.assertIn("`git push`", said)
+        self.store("two")
+        self.swarmctl("stack", "wait", self.name)
+        self.assertEqual(self.version(), "two")
 
     def test_host_name_is_refused_before_the_build(self) -> None:
         build = {"context": ".", "dockerfile_inline": f"FROM {IMAGE}"}

@@ -30,6 +30,10 @@ public enum FollowLimits {
     public static let takeoverInterval = Duration.seconds(2)
     public static let rememberedDeployments = 10
 
+    /// The wait for a manager to repeat a push with changed variables.
+    public static let repeatChecks = 50
+    public static let repeatCheckInterval = Duration.milliseconds(100)
+
     public static let noticeAttempts = 8
 
     public static let usualPreviews: UInt64 = 5

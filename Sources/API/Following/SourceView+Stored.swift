@@ -20,7 +20,11 @@ extension SourceView {
         Host = source.host.isEmpty ? nil : source.host
         (Deployed, Attempt) = (source.deployed.map(Deployment.init), source.attempt.map(Deployment.init))
         SkippedPreviews = source.skippedPreviews
-        AwaitsPoll = source.awaitsPoll ? true : nil
+        // A push is repeated right after the run before it, or not at all.
+        let lastRun = (source.attempt ?? source.deployed)?.time ?? .zero
+        let isExpected =
+            source.isFollowed || now < lastRun + FollowLimits.repeatCheckInterval * FollowLimits.repeatChecks
+        AwaitsPoll = source.awaitsPoll && isExpected ? true : nil
         DeployKey = source.repository.flatMap { $0.publicKey.isEmpty ? nil : $0.publicKey }
         // During an unfinished deployment the differences are the deployment's own.
         Drift = source.returnRevision == nil ? drift : []
@@ -32,11 +36,15 @@ extension SourceView {
         } else if State == .deployed, let first = SkippedPreviews.first {
             Why = "no preview of " + first
         }
-        // The cluster does not keep a pushed commit. Drift lets the same one be pushed again.
+        // Drift lets the same commit be pushed again, in case no manager repeats its push.
         guard kind == .pushed, let deployed = source.deployed, deployed.request < source.deployRequests else { return }
-        if State != .deploying { Drift.append("stored variables") }
+        if State != .deploying { Drift.append(SourceView.variablesDrift) }
         if State == .deployed { (State, Why) = (.drifted, "its stored variables have changed: push again") }
     }
+
+    private static let variablesDrift = "stored variables"
+
+    public var isChangedByHand: Bool { Drift.contains { $0 != SourceView.variablesDrift } }
 
     private static func phase(of source: StackSource, pollFault: SourceFault?, now: Timestamp) -> (Phase, SourceFault?)
     {

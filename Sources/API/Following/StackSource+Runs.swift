@@ -25,6 +25,9 @@ extension StackSource {
     /// Whether a run has begun, and has no outcome yet.
     public var isDeploying: Bool { attempt.map { $0.fault == nil } ?? false }
 
+    /// Whether the pushed commit is due to be deployed again. A pushed stack has no polls, so `awaitsPoll` asks for that.
+    public var awaitsRepeat: Bool { !isFollowed && awaitsPoll && !isDeploying && returnRevision == nil }
+
     /// Asks for a poll. The request may announce the image that a commit waits for, so that commit is tried again.
     public mutating func requestPoll(deploys: Bool, now: Timestamp) {
         pollRequests &+= 1
@@ -117,7 +120,7 @@ extension StackSource {
             if isDeploying { forgetDigest() }
             var run = SourceDeployment()
             (run.runID, run.commit, run.time, run.runs, run.runner) = (push.ID, push.Commit, now, 1, user)
-            run.request = deployRequests
+            (run.request, awaitsPoll) = (deployRequests, false)
             run.author = push.Author.clipped(to: FollowLimits.textBytes)
             run.subject = push.Subject.clipped(to: FollowLimits.textBytes)
             (attempt, branch, returnRevision) = (run, push.Branch, returnRevision ?? revision)

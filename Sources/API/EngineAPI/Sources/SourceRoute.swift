@@ -47,7 +47,8 @@ enum SourceRoute: SubjectRoute {
             let settings = try await exchange.body(SourceSettings.self).value
             try await api.follow(name, settings, isComplete: exchange.query.flag("complete"))
             return try await api.sourceInspect(name, knowsHeld: knowsHeld)
-        case .push(let name): return try await api.notePush(name, try await exchange.body(PushUpdate.self).value)
+        case .push(let name):
+            return try Reply.json(try await api.notePush(name, try await exchange.body(PushUpdate.self).value))
         case .unfollow(let name): try await api.unfollow(name)
         case .pause(let name):
             try await api.changeFollowed(name) { source, now in
@@ -105,7 +106,7 @@ extension EngineAPI {
         return try Reply.json(view)
     }
 
-    private func view(of record: StackRecord, _ services: [ServiceSpec], _ tables: ClusterTables, knowsHeld: Bool)
+    func view(of record: StackRecord, _ services: [ServiceSpec], _ tables: ClusterTables, knowsHeld: Bool)
         -> SourceView?
     {
         guard let source = record.source?.settled(in: tables, now: cluster.now()) else { return nil }
@@ -245,7 +246,10 @@ extension EngineAPI {
         try await cancelUnattendedDeployments(ofStack: name)
     }
 
-    fileprivate func notePush(_ name: String, _ push: PushUpdate) async throws -> Response {
+    /// - Parameter former: the deployed push, if this one takes the lease to repeat it.
+    func notePush(_ name: String, _ push: PushUpdate, repeating former: SourceDeployment? = nil) async throws
+        -> PushAnswer
+    {
         let before = try await managerTables()
         func settled(_ stored: StackSource?, _ tables: ClusterTables) -> StackSource {
             let source = stored ?? StackSource()
@@ -260,16 +264,20 @@ extension EngineAPI {
         var answer = PushAnswer()
         try await changeSource(name) { stored, tables in
             var source = settled(stored, tables)
+            if let former, !source.awaitsRepeat || source.deployed?.runID != former.runID {
+                throw Failure(.alreadyExists, "another push has begun")
+            }
             // A failure of this push undoes an interrupted one too, but not what a user has made of the stack since.
             if source.attempt?.runID != push.ID, source.returnRevision != nil, wasChangedByHand(name, tables) {
                 source.returnRevision = nil
             }
-            try source.apply(push, by: caller.author.name, revision: revision, in: tables, now: cluster.now())
+            try source.apply(
+                push, by: former?.runner ?? caller.author.name, revision: revision, in: tables, now: cluster.now())
             answer = PushAnswer(DeployedCommit: source.deployed?.commit, ReturnTo: source.returnRevision)
             answer.Baseline = source.baseline(in: tables)
             stored = source
         }
-        return try Reply.json(answer)
+        return answer
     }
 
     /// Whether the stack has been removed, or its last change is a user's and comes from no commit.

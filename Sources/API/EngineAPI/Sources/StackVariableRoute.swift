@@ -37,13 +37,21 @@ enum StackVariableRoute: SubjectRoute {
         case .change(let name):
             let change = try await exchange.body(StackVariableChange.self).value
             var list = StackVariableList(Names: [], Overridden: [])
+            var repeatsPush = false
             try await api.changeRecord(ofStack: name) { record, tables in
                 if record.variables.isEmpty { try api.checkRoomForVariables(in: tables) }
                 let step = try record.apply(
                     change, byAdministrator: api.caller.isAdministrator, in: tables, now: api.cluster.now())
                 list = record.variableList(in: tables)
                 list.Next = step
+                guard step == .push else { return }
+                // A deployer starts no deployment with an administrator's rights.
+                let runs = [record.source?.deployed, record.source?.attempt].compactMap { $0 }
+                let isUnconfined = runs.contains { tables.user(named: $0.runner)?.isAdministrator == true }
+                repeatsPush = api.pusher(of: record, in: tables) != nil && (api.caller.isAdministrator || !isUnconfined)
+                record.source?.awaitsPoll = repeatsPush
             }
+            if repeatsPush, try await api.awaitRepeatedPush(ofStack: name) { list.Next = .wait }
             return try Reply.json(list)
         }
     }

@@ -34,7 +34,10 @@ struct DeployCommitCommand: EngineCommand {
             engine: engine, job: job, repository: repository,
             commit: CommitFacts(id: job.Commit, author: "", subject: ""), folder: folder + "/checkout")
         do {
-            deployment.commit = try await repository.fetch(branch: job.Branch, from: job.URL)
+            // For a repeated push, the daemon lends git the objects.
+            deployment.commit =
+                try await job.URL.isEmpty
+                ? repository.facts(of: job.Commit) : repository.fetch(branch: job.Branch, from: job.URL)
         } catch let failure as CommandFailure {
             // Fetching the same commit again would not make it smaller.
             if failure == GitRepository.tooLarge { return await deployment.run(refusal: failure) }

@@ -4,8 +4,8 @@ import LinuxSystem
 import StackClient
 import SwarmClient
 
-/// A stack's repository on this manager. It only saves uploads: the cluster knows which commit is deployed, and the
-/// repository is kept only while it has that commit with all its history.
+/// A stack's repository on this manager. It saves uploads, and swarmd deploys changed variables from it. The cluster
+/// knows which commit is deployed, and the repository is kept only while it has that commit with all its history.
 struct PushCache {
     private let folder: String
     /// Locked until the process ends.
@@ -20,6 +20,8 @@ struct PushCache {
     /// - Parameter isWaiting: called once if other pushes have both folders.
     init(stack: String, isWaiting: () -> Void) async throws {
         let root = try PushCache.root()
+        // The root is private. swarmd lends the objects to a child with another user id.
+        umask(0o022)
         // The name of a stack has no dot.
         let folders = ["\(root)/\(stack)", "\(root)/\(stack).spare"]
         (folder, lock) = try await PushCache.lockOne(of: folders, stack: stack, isWaiting: isWaiting)

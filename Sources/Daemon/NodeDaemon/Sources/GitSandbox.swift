@@ -39,6 +39,8 @@ struct GitSandbox: Sendable {
     var folder: String?
     /// The API's socket for the program.
     var socket: String?
+    /// A folder of git's objects, which the program's repositories read too.
+    var objects: String?
 
     /// - Parameter preferred: a folder to search first.
     static func locate(_ name: String, preferring preferred: String? = nil) throws(Failure) -> String {
@@ -114,7 +116,8 @@ struct GitSandbox: Sendable {
             getenv(name).map { "\(name)=\(String(cString: $0))" }
         }
         let path = GitSandbox.programFolders.joined(separator: ":")
-        return ["PATH=\(path)", "HOME=/tmp", "TMPDIR=\(workingFolder)", "LC_ALL=C"] + proxies
+        let alternates: [String] = objects == nil ? [] : ["GIT_ALTERNATE_OBJECT_DIRECTORIES=/tmp/objects"]
+        return ["PATH=\(path)", "HOME=/tmp", "TMPDIR=\(workingFolder)", "LC_ALL=C"] + proxies + alternates
             + (remote?.variables(folder: "/tmp") ?? [])
     }
 
@@ -146,6 +149,10 @@ struct GitSandbox: Sendable {
         if let folder {
             try File.createFolders("\(stage)/work")
             try bind(folder, at: "\(stage)/work")
+        }
+        if let objects {
+            try File.createFolders("\(stage)/objects")
+            try bind(objects, at: "\(stage)/objects")
         }
         try bind(stage, at: "/tmp")
         if chdir(workingFolder) == -1 { throw Errno.current }

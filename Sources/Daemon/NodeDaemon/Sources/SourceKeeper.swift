@@ -13,6 +13,8 @@ import SourceSchema
 actor SourceKeeper {
     /// The pause after a write that has failed.
     private static let writeRetry = Duration.seconds(1)
+    /// The user ids of repeated pushes, far above those of the follower's jobs.
+    private static let pushUsers = (GitSandbox.firstUser + 500)..<(GitSandbox.firstUser + 516)
 
     private let manager: Manager
     private let node: NodeID
@@ -22,6 +24,10 @@ actor SourceKeeper {
     private var follower: Follower?
     /// The running children and notices, by a user id that each holds.
     private var jobs: [UInt32: (stack: String?, task: Task<Void, Never>)] = [:]
+    /// The repeated pushes, by user id. They do not depend on the follower's duty.
+    private var pushes: [UInt32: (stack: String, task: Task<Void, Never>)] = [:]
+    /// The records for which this manager has tried to repeat a push.
+    private var tried: [StackRecord] = []
     private var alarm: Task<Void, any Error>?
 
     init(manager: Manager, node: NodeID, work: SourceWork) {
@@ -35,6 +41,7 @@ actor SourceKeeper {
     func run() async {
         ring()
         for await _ in bell.stream where !Task.isCancelled {
+            repeatPushes()
             let isLeader = manager.isLeader
             let isDuty = manager.read { [node] tables in
                 (follower != nil || tables.stacks.count > 0)
@@ -42,7 +49,25 @@ actor SourceKeeper {
             }
             if isDuty { await pass() } else { await resign() }
         }
+        let tasks = pushes.values.map(\.task)
+        for task in tasks { task.cancel() }
         await resign()
+        for task in tasks { await task.value }
+    }
+
+    private func repeatPushes() {
+        let due = manager.read { tables in tables.stacks.sorted.filter { $0.source?.awaitsRepeat == true } }
+        tried.removeAll { !due.contains($0) }
+        for record in due where !tried.contains(record) && !pushes.values.contains(where: { $0.stack == record.name }) {
+            guard let user = SourceKeeper.pushUsers.first(where: { pushes[$0] == nil }) else { return }
+            tried.append(record)
+            let task = Task {
+                await work.repeatPush(ofStack: record.name, user: user)
+                pushes[user] = nil
+                ring()
+            }
+            pushes[user] = (record.name, task)
+        }
     }
 
     /// Kills the children. Their outcomes are dropped, because the next manager repeats their runs.

@@ -65,10 +65,22 @@ struct SourceWork: Sendable {
         } catch { return (.fault(.cannotRun, "\(error)"), "") }
     }
 
-    func deploy(_ job: CommitJob, from remote: GitRemote, user: UInt32) async -> RunOutcome {
+    func repeatPush(ofStack stack: String, user: UInt32) async {
+        let caller = Caller(author: Author(name: SourceWork.author), rights: .administrator, origin: "local")
+        do {
+            try await api.acting(as: caller).repeatPush(ofStack: stack) { job, objects, rights in
+                await deploy(job, from: nil, user: user, push: (objects, rights))
+            }
+        } catch { log.warning("stack \(stack): cannot deploy the pushed commit with its changed variables: \(error)") }
+    }
+
+    typealias Push = (objects: String, rights: Rights)
+
+    func deploy(_ job: CommitJob, from remote: GitRemote?, user: UInt32, push: Push? = nil) async -> RunOutcome {
         do {
             let ending = try await swarmctl(
-                ["deploy-commit"], input: try DockerJSON.encode(job), stack: job.Stack, commit: job.Commit, remote, user
+                ["deploy-commit"], input: try DockerJSON.encode(job), stack: job.Stack, commit: job.Commit, remote,
+                user, push: push
             )
             let line = ending.output?.split(separator: UInt8(ascii: "\n")).last ?? []
             guard let report = try? DockerJSON.decode(CommitReport.self, from: Array(line)) else {
@@ -92,21 +104,23 @@ struct SourceWork: Sendable {
         return .reported(CommitReport(Outcome: .interrupted, Message: "swarmctl ended with \(ending.code)\n\(last)"))
     }
 
-    /// Runs swarmctl with a socket on which it is the deployer of one stack.
+    /// Runs swarmctl with a socket on which it is the deployer of one stack, or has the rights of a push.
     private func swarmctl(
-        _ command: [String], input: [UInt8], stack: String, commit: String, _ remote: GitRemote?, _ user: UInt32
+        _ command: [String], input: [UInt8], stack: String, commit: String, _ remote: GitRemote?, _ user: UInt32,
+        push: Push? = nil
     ) async throws -> GitSandbox.Ending {
         let program = try GitSandbox.locate("swarmctl", preferring: CurrentProcess.folder)
         let (folder, path) = ("\(stateFolder)/\(user)", "\(runFolder)/\(user).sock")
         var sandbox = try sandbox(user: user)
-        (sandbox.remote, sandbox.folder, sandbox.socket) = (remote, folder, path)
+        (sandbox.remote, sandbox.folder, sandbox.socket, sandbox.objects) = (remote, folder, path, push?.objects)
         if File.exists(folder) { try await OwnThread.run("git") { try File.removeTree(folder) } }
         try File.createFolders(folder, mode: 0o700)
         if chown(folder, user, user) == -1 {
             throw Failure(.unavailable, "cannot give \(folder) away: \(Errno.current)")
         }
         let caller = Caller(
-            author: Author(name: SourceWork.author, commit: commit), rights: .limited(deploy: [stack], view: []),
+            author: Author(name: SourceWork.author, commit: commit),
+            rights: push?.rights ?? .limited(deploy: [stack], view: []),
             origin: "local")
         let socket = try RunFolder.socket(at: path, mode: 0o660, group: user)
         // The child may connect before the server accepts.
