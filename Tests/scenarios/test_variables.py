@@ -17,7 +17,6 @@ def idle(**keys: object) -> dict:
     return {"services": {"web": WEB | {"deploy": {"replicas": 0}} | keys}}
 
 
-@slow
 class Variables(GitCase):
     at_once, budget_seconds = 4, 60
 
@@ -71,19 +70,19 @@ class Variables(GitCase):
         self.assertIn("viewers can read the stored variable A", said)
 
     def test_shell_and_env_file_come_first_and_dot_env_last(self) -> None:
-        advice = self.env("set", "--env-file", "-", input="A=stored\nB=stored\nexport C='stored'\n")
+        advice = self.env("set", "--env-file", "-", input="A=kept\nB=kept\nexport C='kept'\n")
         self.assertIn(f"`swarmctl stack deploy {self.name}`", advice)
         self.write(".env", "A=dot\nB=dot\nC=dot\nD=dot-$C\n")
         self.write("compose.yml", idle(environment=list("ABCD")))
         # The folder names the stack.
         said = self.swarmctl("stack", "deploy", A="shell").output
         self.assertIn("overrides these stored variables: A", said)
-        self.assertEqual(self.environment(self.name), ["A=shell", "B=stored", "C=stored", "D=dot-stored"])
+        self.assertEqual(self.environment(self.name), ["A=shell", "B=kept", "C=kept", "D=dot-kept"])
         self.write("own.env", "A=file\nB=file\nD=$B-${C:?}\n")
         self.swarmctl("stack", "deploy", self.name, "--env-file", "own.env", A="shell")
-        self.assertEqual(self.environment(self.name), ["A=shell", "B=file", "C=stored", "D=file-stored"])
-        self.assertNotIn("stored", self.swarmctl("stack", "config").stdout)
-        self.assertIn("dot-stored", self.swarmctl("stack", "config", "--decrypt").stdout)
+        self.assertEqual(self.environment(self.name), ["A=shell", "B=file", "C=kept", "D=file-kept"])
+        self.assertNotIn("kept", self.swarmctl("stack", "config").stdout)
+        self.assertIn("dot-kept", self.swarmctl("stack", "config", "--decrypt").stdout)
         self.assertIn(f"stack env rm --all {self.name}", self.swarmctl("stack", "rm", self.name).stderr)
         self.assertEqual(self.env("ls").split(), ["NAME", "A", "B", "C"])
         self.env("rm", "--all")
