@@ -69,6 +69,11 @@ class Variables(GitCase):
         said = self.deploy(idle(labels=header | {"traefik.http.routers.a.rule": "Host(`$A`)"}), "--dry-run").output
         self.assertIn("viewers can read the stored variable A", said)
 
+    def test_deployment_shows_a_stored_host_name(self) -> None:
+        self.env("set", "DOMAIN=giraffe.test")
+        said = self.deploy(idle(**{"x-http": {"host": "www.$DOMAIN", "port": 80}})).output
+        self.assertIn("http://www.giraffe.test", said)
+
     def test_shell_and_env_file_come_first_and_dot_env_last(self) -> None:
         advice = self.env("set", "--env-file", "-", input="A=kept\nB=kept\nexport C='kept'\n")
         self.assertIn(f"`swarmctl stack deploy {self.name}`", advice)
@@ -89,7 +94,7 @@ class Variables(GitCase):
         self.assertEqual(self.env("ls", "-q"), "")
 
     def test_mistakes_change_nothing_and_quote_no_value(self) -> None:
-        self.env("set", "A=1")
+        self.assertIn("has no services yet", self.env("set", "A=1"))
         for words, text, reason in [
             (["set", "B=my", "zebra"], "", "NAME=VALUE"),
             (["set", "B=1", "a zebra=1"], "", "a name consists"),

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Compose
+import DockerSchema
 import SOPS
 import SourceSchema
 import StackClient
@@ -73,6 +74,10 @@ struct StackEnvSet: EngineCommand {
         for (key, value) in variables.compactMap(Self.pair) { values[key] = value }
         guard !values.isEmpty else { throw CommandFailure("no variable was changed: the input has no NAME=VALUE") }
         for line in try await engine.changeVariables(ofStack: name, setting: values) { Console.line(line) }
+        let filters = try EngineClient.filters([EngineClient.stackFilter(name)])
+        if try await engine.get(["services"], filters, as: [Docker.Service].self).isEmpty {
+            Console.error("Stack \(name) has no services yet. If you meant another, `swarmctl stack ls` lists them")
+        }
     }
 
     private static func pair(_ text: String) -> (name: String, value: String)? {

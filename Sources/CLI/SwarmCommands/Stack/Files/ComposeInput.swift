@@ -92,8 +92,10 @@ struct ComposeInput {
         plan.warnings += try plan.exposures(of: variables).map {
             clearText.masked(ComposeWarning($0, at: Place(file: files.first?.name ?? ""), cause: .hint))
         }
+        let hosts: [String] = plan.services.flatMap(\.spec.httpRoutes).flatMap(\.hosts).map(\.description)
+        let hidden = plan.storedSecrets.values.filter { value in !hosts.contains { $0.contains(value) } }
         // The daemon's refusals may quote a value with escapes.
-        let quoted = plan.storedSecrets.values.filter { $0 != plan.name }.flatMap {
+        let quoted = hidden.filter { $0 != plan.name }.flatMap {
             [$0, String($0.debugDescription.dropFirst().dropLast())]
         }
         HiddenValues.hide(Self.hiddenTexts(of: secrets + quoted, spelledOutIn: texts))
