@@ -320,9 +320,12 @@ class UnawaitedData(RecoveryCase):
             self.copy_has("v1", service)
             warning = "".join(line for line in printed.splitlines() if service in line)
             self.assertRegex(warning, "starts? empty", printed)
-            self.type("service", "update", "--detach", "--constraint-add=node.role==worker", service, node="n2")
+            stop, start = "--replicas=0", "--replicas=1"
+            if service.endswith("_id"):
+                stop, start = "--constraint-add=node.role==worker", "--constraint-rm=node.role==worker"
+            self.type("service", "update", "--detach", stop, service, node="n2")
             eventually(partial(self.follow, "restore", warning))
-            self.type("service", "update", "--detach", "--constraint-rm=node.role==worker", service, node="n2")
+            self.type("service", "update", "--detach", start, service, node="n2")
             self.copy_has("orders v1", service)
 
 
