@@ -17,7 +17,7 @@ from .commands import POLL_SECONDS, TIMEOUT_SECONDS, Fault
 from .lab import ROOT
 
 # Commands that only look. A reader repeats them until the cluster has caught up, but never a request or a change.
-LOOKS = re.compile(r"swarmctl (status|(service|stack|node|volume|http) (ls|ps|services|logs|status))\b")
+LOOKS = re.compile(r"swarmctl (status|(service|stack|node|volume|http|git) (ls|ps|services|logs|status))\b")
 ELAPSED = r"(?:\d+|[Aa]bout an?|[Ll]ess than a) (?:second|minute|hour)s?\b"
 # What differs between two runs: a pattern for the page, and one for the real output. A group marks a handle, which is a
 # value that later commands may name.
