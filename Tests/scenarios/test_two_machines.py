@@ -50,3 +50,19 @@ class TwoMachines(LabCase):
         self.deploy({"services": {"db": db}, "volumes": {"data": {"x-standby": "30s"}}})
         self.becomes(lambda: len(self.advice(f"no-failover/{self.name}_data")), 1)
         self.assertIn("If manager n1 dies", self.swarmctl("status", must_succeed=False).text)
+
+
+class RemovalWithoutANode(LabCase):
+    workers, budget_seconds = 2, 60
+
+    def test_the_wait_names_the_node(self) -> None:
+        deploy = {"placement": {"constraints": ["node.role==worker"]}}
+        db = {"image": IMAGE, "command": "sleep 1d", "init": True, "volumes": ["data:/data"], "deploy": deploy}
+        self.deploy({"services": {"db": db}, "volumes": {"data": {"x-standby": "30s"}}})
+        node = self.bed.get(f"/nodes/{self.tasks(f'{self.name}_db')[0]['NodeID']}")["Description"]["Hostname"]
+        self.kill(node)
+        self.becomes(lambda: self.bed.get(f"/nodes/{node}")["Status"]["State"], "down")
+        output = self.swarmctl("stack", "rm", "--timeout=6s", self.name, must_succeed=False).output
+        self.assertIn(f"node {node} is down", output)
+        self.swarmctl(*shlex.split(output.split("`")[1])[1:])
+        self.assertNotIn(self.name, self.swarmctl("network", "ls").text)

@@ -108,6 +108,21 @@ package struct StackRemove: EngineCommand {
         return all.count
     }
 
+    private func warnOfDownNodes(with tasks: [Docker.Task], _ printer: ProgressPrinter, _ engine: EngineClient) async
+        -> Bool
+    {
+        // The removal goes on if a proxy refuses this request.
+        let nodes = (try? await engine.get(["nodes"], as: [Docker.Node].self)) ?? []
+        let down = nodes.filter { node in node.Status.State == "down" && tasks.contains { $0.NodeID == node.ID } }
+        for name in down.map({ $0.Description?.Hostname ?? $0.ID }) {
+            printer.end()
+            engine.output.warning(
+                "node \(name) is down, so its tasks cannot be stopped until it is back. To go on without waiting, "
+                    + "run `swarmctl stack rm --detach \(names.joined(separator: " "))`")
+        }
+        return !down.isEmpty
+    }
+
     /// - Parameter services: the names by ID.
     private func waitForTasks(of services: [String: String], _ engine: EngineClient) async throws {
         // The API has no filter for the ID of a removed service, but its tasks' names begin with its own.
@@ -119,11 +134,15 @@ package struct StackRemove: EngineCommand {
         let start = clock.now
         let limit = try wait.limit()
         var printer = ProgressPrinter(isQuiet: wait.quiet)
+        var hasWarned = false
         while !services.isEmpty {
             let tasks = try await engine.get(["tasks"], filters, as: [Docker.Task].self).filter { task in
                 services[task.ServiceID ?? ""] != nil && !task.hasEnded
             }
             if tasks.isEmpty { break }
+            if !hasWarned, clock.now - start >= CommandLimits.quietRemoval {
+                hasWarned = await warnOfDownNodes(with: tasks, printer, engine)
+            }
             printer.show("waiting for \(tasks.count) \(tasks.count == 1 ? "task" : "tasks") to stop", problems: [])
             if let limit, clock.now - start >= limit {
                 printer.end()
