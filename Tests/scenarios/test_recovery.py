@@ -172,6 +172,14 @@ class SecondCluster(CopyCase):
         self.assertIn("it starts empty", result.output)
         self.copy_has("copy schema")
 
+    def test_advice_after_an_empty_start_outlasts_the_next_backup(self) -> None:
+        warning = self.deploy_copy(deploy={"replicas": 2}).output
+        eventually(lambda: self.type("volume", "backup", self.data, node="n2"))
+        self.type("service", "scale", f"{self.web}=0", node="n2")
+        eventually(partial(self.follow, "restore", warning))
+        self.type("service", "scale", f"{self.web}=2", node="n2")
+        self.copy_has("copy v1")
+
     def test_replicas_wait(self) -> None:
         self.follow("restore", self.deploy_copy(EDITION, deploy={"replicas": 2}).stderr)
         self.copy_has("copy v1")
@@ -287,7 +295,7 @@ class RestoredCluster(RecoveryCase):
 
 @slow
 class UnawaitedData(RecoveryCase):
-    workers, budget_seconds = 1, 200
+    workers, budget_seconds = 1, 300
 
     def stack(self, name: str) -> dict[str, Any]:
         def service(volume: str, **keys: Any) -> dict[str, Any]:
@@ -318,6 +326,8 @@ class UnawaitedData(RecoveryCase):
             printed += self.deploy(self.stack(name), "--detach", stack=name, node="n2").stderr
         for service in [f"{name}_{key}" for name in ("elder", "younger", "youngest") for key in ("id", "free")]:
             self.copy_has("v1", service)
+            if service == "elder_free":
+                eventually(lambda: self.type("volume", "backup", "n2/elder_free", node="n2"))
             warning = "".join(line for line in printed.splitlines() if service in line)
             self.assertRegex(warning, "starts? empty", printed)
             stop, start = "--replicas=0", "--replicas=1"

@@ -115,6 +115,7 @@ extension BackupRequests {
         let present = query["snapshot"] == nil ? identity(of: volume) : nil
         var found = all.filter { $0.volume == volume.name }
         var wanted = ""
+        let until = try query.time("until")
         if let id = query["snapshot"] {
             found = found.filter { $0.id.hasPrefix(id) }
             wanted = " with the id \(id)"
@@ -127,12 +128,15 @@ extension BackupRequests {
             found = tables.backups(among: found, toReturnTo: node)
         } else if volume.holders.count > 1, let holder = volume.holder {
             // Volumes of one name on several nodes have different data.
-            found = found.filter {
+            let made = found.filter {
                 $0.host == holder.hostname || present != nil && $0.identity?.lineage == present?.lineage
             }
-            wanted = " of \(holder.hostname)"
+            // A name without a node also means the lost nodes' volume, for the time before the holder's first backup.
+            if query["volume"] != volume.name || made.contains(where: { $0.time <= until ?? $0.time }) {
+                (found, wanted) = (made, " of \(holder.hostname)")
+            }
         }
-        if let until = try query.time("until") {
+        if let until {
             found = found.filter { $0.time <= until }
             wanted += " from before \(until.rfc3339)"
         }

@@ -86,7 +86,7 @@ extension ClusterTables {
                     let isSafe = isAwaited || isBound || heir.volumes.named(data.name) != nil
                     if isSafe, mount?.name ?? data.name == data.name { continue }
                     let remedy =
-                        mount?.remedy(from: data.name)
+                        mount?.remedy(from: data.name, at: heir.meta.createdAt.rfc3339)
                         ?? "`swarmctl volume restore \(data.name) --as NEW` makes a volume to mount instead"
                     warnings.append(
                         "\(service.spec.name) may start empty on another node, although \(data.name) of \(node.hostname) has a "

@@ -49,7 +49,7 @@ public struct BackupSearch: Sendable {
             }
             guard let last = BackupChoice.latest(of: own), tables.hasLostMaker(of: last) else { continue }
             let restore = "`swarmctl volume restore \(mount.name)`"
-            var advice = "it starts empty; stop its tasks and run \(restore) to continue with the backup"
+            var advice = "it starts empty; " + mount.remedy(from: mount.name, at: String(last.shortID))
             if canAwait, isFirm && mount.slot > 0 || isAwaitedByAll(last) || tables.awaitsBackup(of: mount.name) {
                 var entry = AwaitedData.Volume(name: mount.name, nodes: isFirm ? 1 : own.hostCount)
                 entry.needsLabels = true
@@ -79,7 +79,8 @@ public struct BackupSearch: Sendable {
         guard let last = own.last(where: { $0.host == mount.place.hostname }) ?? own.last,
             last.volume != mount.name || !spec.waitsForBackups, tables.heardHolders(of: last.volume).isEmpty
         else { return }
-        warn(of: mount, last, in: repository, "it starts empty; " + mount.remedy(from: last.volume))
+        let remedy = mount.remedy(from: last.volume, at: String(last.shortID))
+        warn(of: mount, last, in: repository, "it starts empty; " + remedy)
     }
 
     private mutating func warn(of mount: MountedData, _ backup: StoredBackup, in repository: String, _ advice: String) {

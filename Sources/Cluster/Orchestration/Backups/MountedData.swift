@@ -19,8 +19,10 @@ struct MountedData: Sendable {
     func name(on other: NodeNames) -> String { task.expanded(pattern, on: other) }
 
     /// Says how tasks that have started empty get the backup of the given name.
-    func remedy(from saved: String) -> String {
-        let words = saved == name ? saved : "\(place.hostname)/\(saved) --as \(name)"
+    ///
+    /// - Parameter moment: an id or a time. Without it, the restore would take a later backup of the empty volume.
+    func remedy(from saved: String, at moment: String) -> String {
+        let words = saved == name ? "\(saved) --at \(moment)" : "\(place.hostname)/\(saved) --as \(name)"
         return "stop its tasks and run `swarmctl volume restore \(words)` to continue with the backup"
     }
 
