@@ -421,7 +421,7 @@ let shells: [Target] = [
             "Access", "AccessSchema", "SourceSchema", "ByteStreams", "Age", "SOPS", "Deploying", "StackClient",
             "Primitives", "ClusterModel", "LinuxSystem", "Archives", "Compose", "Dockerfile", "DockerSchema",
             "HostCheck", "ImageContents", "SwarmClient", "LocalLab", "MachineSetup", argumentParser, asyncHTTPClient,
-            nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
+            "ClusterState", nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
         ], for: .none),
     .plugin(name: "EmbedPage", capability: .buildTool(), path: folder(of: "EmbedPage"), exclude: ["embed.py"]),
     .target(

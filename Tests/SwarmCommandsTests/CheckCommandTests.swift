@@ -22,7 +22,7 @@ import Testing
         let lines = CheckCommand.lines(host.findings)
         #expect(lines.first?.hasPrefix("warning: ") == true && lines.count == 5)
         #expect(lines.last == "\(Subject.allCases.count) subjects checked: 2 warnings")
-        #expect(CheckCommand.lines([]).last?.hasSuffix(": no problems") == true)
+        #expect(CheckCommand.lines([Finding]()).last?.hasSuffix(": no problems") == true)
         let format = try OutputOptions.with(format: "{{.Severity}} {{.Subject}}")
         #expect(
             try CheckCommand.listing(host.findings).lines(format, width: nil) == ["warning addresses", "warning names"])

@@ -94,8 +94,10 @@ class Walled:
         self.becomes(lambda: self.admits(DATABASE), True)
         self.becomes(self.advice, [f"open-port/shop_web:{DATABASE}/tcp"])
         self.assertIn(command, self.swarmctl("status").output)
+        self.assertIn(command, self.swarmctl("check", "--security").stdout)
         self.sh(command)
         self.becomes(self.advice, [])
+        self.assertNotIn(command, self.swarmctl("check", "--security").stdout)
 
 
 class RulesOfUfw(Walled, LabCase):

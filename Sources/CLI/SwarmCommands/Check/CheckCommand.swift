@@ -4,7 +4,18 @@ import HostCheck
 import StackClient
 import SwarmClient
 
-/// Needs no daemon, so that it also works before one is installed.
+/// A finding about the machine or about the cluster's security.
+protocol CheckFinding {
+    associatedtype Topic: CaseIterable, RawRepresentable<String>
+    var subject: Topic { get }
+    var severity: Finding.Severity { get }
+    var message: String { get }
+    var remedy: String { get }
+}
+
+extension Finding: CheckFinding {}
+
+/// Needs no daemon without `--security`, so that it also works before one is installed.
 struct CheckCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check", abstract: "Find problems of this machine and show how to solve them",
@@ -12,22 +23,44 @@ struct CheckCommand: AsyncParsableCommand {
             Checks the kernel, cgroups, ports, firewall, disk, clock, limits and more. It does not need the daemon. Run it as \
             root to check the firewall's rules too, and to see which programs occupy ports.
 
+            With --security, it asks a manager instead, as an administrator. It lists published ports, privileged services, \
+            mounted sockets, tokens and keys that never expire, and protections that are off.
+
             The exit status is 1 if a problem would keep a node from working, with --strict also for warnings.
 
             EXAMPLES
               sudo swarmctl check
               swarmctl check --format json
+              swarmctl check --security
             """)
 
     @Option(
         help: "Output format: table, json, 'table TEMPLATE' or TEMPLATE, with .Subject, .Severity, .Message and .Remedy"
     )
     var format: String?
-    @Option(help: "Folder with the node's data, as for swarmd") var state = "/var/lib/swarm"
+    @Option(help: "Folder with the node's data, as for swarmd (default: /var/lib/swarm)") var state: String?
     @Flag(help: "Exit with 1 for warnings too") var strict = false
+    @Flag(help: "Check the cluster's security instead of this machine") var security = false
+    @OptionGroup var connection: ConnectionOptions
+
+    func validate() throws {
+        if security, state != nil { throw ValidationError("--security asks a manager, so it takes no --state") }
+        let given = [
+            connection.host, connection.contextName, connection.tlscacert, connection.tlscert, connection.tlskey,
+        ]
+        if !security, given.contains(where: { $0 != nil }) {
+            throw ValidationError("only --security connects to a daemon: to check another machine, run this there")
+        }
+    }
 
     func run() async throws {
-        let host = HostReader(stateFolder: state).read()
+        if security {
+            var check = SecurityCheck()
+            check.connection = connection
+            (check.format, check.isStrict) = (format, strict)
+            return try await check.run()
+        }
+        let host = HostReader(stateFolder: state ?? "/var/lib/swarm").read()
         let findings = host.findings
         if let format {
             try CheckCommand.listing(findings).print(try OutputOptions.with(format: format))
@@ -42,18 +75,18 @@ struct CheckCommand: AsyncParsableCommand {
         if isBad { throw ExitCode(CommandFailure.Status.refused.rawValue) }
     }
 
-    static func lines(_ findings: [Finding]) -> [String] {
+    static func lines<Item: CheckFinding>(_ findings: [Item]) -> [String] {
         func count(_ severity: Finding.Severity) -> String? {
             let number = findings.count { $0.severity == severity }
             return number == 0 ? nil : "\(number) \(severity.rawValue)\(number == 1 ? "" : "s")"
         }
         let counts = [count(.problem), count(.warning), count(.note)].compactMap { $0 }
         return findings.flatMap { ["\($0.severity.rawValue): \($0.message)", "    \($0.remedy)"] } + [
-            "\(Subject.allCases.count) subjects checked: \(counts.isEmpty ? "no problems" : counts.joined(separator: ", "))"
+            "\(Item.Topic.allCases.count) subjects checked: \(counts.isEmpty ? "no problems" : counts.joined(separator: ", "))"
         ]
     }
 
-    static func listing(_ findings: [Finding]) -> Listing {
+    static func listing(_ findings: [some CheckFinding]) -> Listing {
         var listing = Listing(
             columns: [("SEVERITY", "Severity"), ("SUBJECT", "Subject"), ("MESSAGE", "Message"), ("REMEDY", "Remedy")],
             rows: findings.map {

@@ -1,0 +1,32 @@
+import AccessSchema
+import ArgumentParser
+import DockerSchema
+import HostCheck
+import StackClient
+import SwarmClient
+
+/// `check --security`. It is a type of its own because plain `check` connects to no daemon.
+struct SecurityCheck: ClusterCommand {
+    @OptionGroup var connection: ConnectionOptions
+    var format: String?
+    var isStrict = false
+
+    func run(_ engine: EngineClient) async throws {
+        // Only administrators may list users. Other callers would get an incomplete report.
+        let users: [AccessJSON.User] = try await UserCommand.asking { try await engine.get(["users"]) }
+        let cluster: Docker.Swarm = try await engine.get(["swarm"])
+        let services: [Docker.Service] = try await engine.get(["services"])
+        let advice = try await engine.problems()?.Advice
+        if advice == nil { Console.error("The firewalls were not checked: that needs a manager of 0.7.0 or later.") }
+        let facts = SecurityFacts(cluster: cluster.Spec, services: services, users: users, advice: advice ?? [])
+        let findings = try facts.findings()
+        if let format {
+            try CheckCommand.listing(findings).print(try OutputOptions.with(format: format))
+        } else {
+            for line in CheckCommand.lines(findings) { Console.row(line) }
+        }
+        if isStrict, findings.contains(where: { $0.severity == .warning }) {
+            throw ExitCode(CommandFailure.Status.refused.rawValue)
+        }
+    }
+}
