@@ -1,5 +1,5 @@
 #!/bin/bash
-# release.sh PROGRAMS FOLDER KEY [PROGRAMS...]: writes a release to the new FOLDER. It has a package, an archive and the
+# release.sh PROGRAMS FOLDER KEY [PROGRAMS...]: writes a release to the new FOLDER. It has a package, an archive, an SBOM and the
 # client's image for each architecture's PROGRAMS, their checksums, an install script and an apt repository. KEY names the
 # secret key in GnuPG's keyring that signs them, and RELEASE_URL the install script's default address. `make release` calls it.
 set -euo pipefail
@@ -38,6 +38,15 @@ version=$(field Version) architectures=$(field Architecture)
 [[ $version != *" "* && $(wc -w <<<"$architectures") = $(($# - 2)) ]] ||
     fail "the folders of programs must have one version and different architectures, but have $version for $architectures"
 
+for programs in "$1" "${@:4}"; do
+    (
+        programs=$(realpath --no-symlinks "$programs") target=$(realpath "$work")
+        cd "$deploy/.."
+        . deploy/target.sh
+        deploy/sbom.py "$programs" "$version" "$sysroot" >"$target/swarm-$version-$machine.cdx.json"
+    )
+done
+
 for archive in "$work"/*.tar.gz; do
     mkdir "$work/unpacked"
     tar -C "$work/unpacked" -xzf "$archive" usr/local/bin usr/local/lib/swarm
@@ -57,7 +66,7 @@ done
     public_key=$(gpg --batch --export-options export-minimal --export "$fingerprint" | base64 -w 0)
     sed -e "s|@VERSION@|$version|; s|@ADDRESS@|$address|; s|@FINGERPRINT@|$fingerprint|; s|@KEY@|$public_key|" \
         -e "/^\. deploy\/common.sh$/{r $deploy/common.sh" -e 'd}' "$deploy/get.sh" >install.sh
-    sha256sum -- *.deb *.tar.gz *.tgz install.sh >SHA256SUMS
+    sha256sum -- *.deb *.tar.gz *.tgz *.cdx.json install.sh >SHA256SUMS
     sign --armor --detach-sign --output SHA256SUMS.asc SHA256SUMS
 
     # A flat repository, which any web server can serve.

@@ -19,7 +19,15 @@ refuses "it is not overwritten" "never overwritten" deploy/release.sh "$1" "$rel
 cd "$release" || exit
 package=$(echo *.deb)
 does "its checksums are signed" gpgv --keyring ./swarm-keyring.gpg SHA256SUMS.asc SHA256SUMS
-same "they are those of package, archive, image and install script" 4 "$(sha256sum --check SHA256SUMS | grep -c ': OK$')"
+same "they are those of package, archive, image, SBOM and install script" 5 "$(sha256sum --check SHA256SUMS | grep -c ': OK$')"
+contained() { # contained PROGRAM NAME...: prints the names that the SBOM lists for the program
+    python3 -c 'import json, sys
+parts = next(item["dependsOn"] for item in json.load(sys.stdin)["dependencies"] if item["ref"] == sys.argv[1])
+print(*(name for name in sys.argv[2:] if any(f"/{name}@" in part for part in parts)))' "$@" <"$(echo *.cdx.json)"
+}
+names=(swift swift-nio boringssl libarchive xz-utils node-xterm glibc)
+same "the SBOM has what swarmd contains" "swift swift-nio boringssl libarchive xz-utils" "$(contained swarmd "${names[@]}")"
+same "and what container-init contains" "swift glibc" "$(contained container-init "${names[@]}")"
 
 # Downloads the package from a copy of the repository, after CHANGE has run in that copy.
 download() { # download KEYRING CHANGE...
