@@ -88,9 +88,9 @@ public struct ComposeLoader: Sendable {
         var plan = try reader.read(project.root)
         plan.nameSource = source
         plan.storedSecrets = clearText.stored
-        plan.warnings += hintsOnStoredVariables(
-            used: reader.diagnostics.mentionedVariables.union(reader.diagnostics.variablesInLines),
-            at: Place(file: files[0].name))
+        let used = reader.diagnostics.mentionedVariables.union(reader.diagnostics.variablesInLines)
+        plan.usedStoredNames = used.intersection(stored.keys)
+        plan.warnings += hintsOnStoredVariables(used: used, at: Place(file: files[0].name))
         if plan.name == folderName { plan.folder = namingFolder }
         plan.nearMisses = try NearMissSearch(
             project.root, stack: plan.name, volumes: reader.volumes.mapValues { $0.name },

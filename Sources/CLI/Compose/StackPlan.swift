@@ -34,6 +34,8 @@ public struct StackPlan: Hashable, Sendable {
     public var clearVariables: Set<String> = []
     /// The stored variables whose values the compose files do not spell out.
     public var storedSecrets: [String: String] = [:]
+    /// The names of the stored variables that the files use.
+    public var usedStoredNames: Set<String> = []
     /// The unset variables that each line of an env file uses. No message may show them: see ``MissingValue/Cause``.
     public var unsetInLines: [Place: [String]] = [:]
     public var nearMisses: [NearMiss] = []

@@ -40,8 +40,7 @@ extension StackPlan {
     /// - Throws: ``CommandFailure`` for a stored value that only labels would show. Unlike a name or an address, it may
     ///   be a secret.
     package func exposures(of decrypted: [String: Set<String>] = [:]) throws -> [String] {
-        let used = Set(services.flatMap(\.storedValues))
-        let stored = storedSecrets.filter { used.contains($0.value) }
+        let stored = storedSecrets.filter { usedStoredNames.contains($0.key) }
         let variables = decrypted.merging(stored.mapValues { Set([$0]) }) { $1 }
         guard !variables.isEmpty else { return [] }
         let outlines = services.map { ($0.key, SpecFields(Docker.ServiceSpec($0.spec.outline())) { $0 }) }
@@ -82,6 +81,9 @@ extension StackPlan {
     /// The names, labels and options that viewers see of networks, secrets and configs, and of their uses.
     private var textsBesideSpecs: [(place: String, names: [String], labels: [String])] {
         func texts(_ pairs: [String: String]) -> [String] { Array(pairs.keys) + Array(pairs.values) }
+        func written(_ labels: [String: String]) -> [String] {
+            texts(labels.outline.filter { !$0.key.hasPrefix("com.docker.") && !$0.key.hasPrefix("swarm.") })
+        }
         var found: [(place: String, names: [String], labels: [String])] = []
         for service in services {
             found.append(("services.\(service.key).networks", service.networks.flatMap(\.aliases), []))
@@ -92,14 +94,14 @@ extension StackPlan {
             var (names, labels): ([String], [String]) = ([network.name], [])
             if case .created(let spec) = network {
                 names += texts(spec.driverOptions)
-                labels = texts(spec.labels.outline)
+                labels = written(spec.labels)
             }
             found.append(("network \(network.name)", names, labels))
         }
         for (kind, payloads) in [("secret", secrets), ("config", configs)] {
             for payload in payloads {
                 var shown: [String] = []
-                if case .created(let labels, _, _) = payload.source { shown += texts(labels.outline) }
+                if case .created(let labels, _, _) = payload.source { shown = written(labels) }
                 found.append(("\(kind) \(payload.name)", [payload.name], shown))
             }
         }
