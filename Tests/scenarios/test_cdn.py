@@ -76,7 +76,6 @@ class CDNCase(LabCase):
         return name
 
 
-@slow
 class BehindCDN(CDNCase):
     budget_seconds = 40
 
@@ -84,7 +83,7 @@ class BehindCDN(CDNCase):
         self.cdn.mode = "strict"
         self.serve()
         eventually(lambda: self.assertIn("turn off Always Use HTTPS", self.swarmctl("http", "ls").output))
-        direct = self.visit("-k", "--connect-to", f"::{self.bed.address('n1')}:")
+        direct = self.visit("-k", "--resolve", f"{self.host}:443:{self.cdn.origin}")
         self.assertEqual(direct, "This host is waiting for its certificate.\n503")
         self.cdn.mode = "full"
         self.becomes(self.visit, "hello\n200")
@@ -96,6 +95,8 @@ class BehindCDN(CDNCase):
         wait_for("the next certificate", lambda: self.certificate() != first)
         self.assertEqual(self.authority.orders, [first])
         self.assertRegex(self.visit(), r"(?s)Down for maintenance.*503$")
+        self.cdn.mode = "flexible"
+        self.assertEqual(self.visit(), "308")
 
 
 @slow
@@ -112,8 +113,6 @@ class CDNSettings(CDNCase):
         self.swarmctl("stack", "maintenance", "on", "shop", "--allow", "127.0.0.2")
         self.assertRegex(self.visit("--interface", "127.0.0.2"), "200$")
         self.assertRegex(self.visit("-H", "X-Forwarded-For: 127.0.0.2"), "503$")
-        self.cdn.mode = "flexible"
-        self.assertEqual(self.visit(), "308")
 
     def test_the_leader_asks_again_and_outlasts_a_refused_replacement(self) -> None:
         self.serve()

@@ -37,7 +37,6 @@ class MaintenanceCase(LabCase):
         return result.stderr
 
 
-@slow
 class Maintenance(MaintenanceCase):
     def test_the_page_is_text_and_spares_allowed_clients_and_other_stacks(self) -> None:
         self.deploy(self.file(path="/index.html"), "--detach", stack=f"{self.name}b")

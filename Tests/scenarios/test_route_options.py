@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, run, slow
+from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, run
 from web_peer import LINE, PAGE
 
 HSTS = "Strict-Transport-Security"
@@ -28,7 +28,6 @@ ROUTES = [
 VERSIONS = ("--http1.1", "--http2-prior-knowledge")
 
 
-@slow
 class RouteOptions(LabCase):
     managers, budget_seconds = 2, 60
 
@@ -155,7 +154,6 @@ class RouteOptions(LabCase):
 
         eventually(check)
 
-    @slow
     def test_a_page_after_early_hints_is_whole_or_status_says_why_not(self) -> None:
         def check() -> None:
             door = ("--noproxy", "*", "--connect-to", f"::{self.bed.address('n1')}:")
@@ -166,7 +164,6 @@ class RouteOptions(LabCase):
 
         eventually(check)
 
-    @slow
     def test_a_visitor_stays_at_one_version_during_a_canary(self) -> None:
         trial = ("--canary", "50%", "--canary-promote-after", "manual", "--env-add", "VERSION=2")
         self.swarmctl("service", "update", *trial, "door_web")
