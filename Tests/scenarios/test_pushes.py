@@ -183,3 +183,18 @@ class Pushes(LabCase):
         self.repository.commit({"compose.yml": "services: ["})
         self.push(status=1)
         self.assertEqual((self.state(), self.version()), (("failed", commit), "2"))
+
+    @slow
+    def test_variable_is_deployed_after_a_push_that_the_leader_has_completed(self) -> None:
+        commit = self.commit(api=service("$WORD"), web=service("$WORD") | {"x-pre-deploy": "sleep 5"})
+        self.push()
+        self.swarmctl("service", "update", "--label-add", "a=b", f"{self.name}_api")
+        self.store("one")
+        push = self.begin_push()
+        self.becomes(lambda: self.version("api"), "one")
+        self.swarmctl("user", "update", f"dev-{self.name}", "--view-add", "other")
+        self.finish(push, 128)
+        self.becomes(self.state, ("deployed", commit))
+        self.store("two")
+        self.swarmctl("stack", "wait", self.name)
+        self.assertEqual(self.version(), "two")

@@ -45,6 +45,7 @@ enum StackVariableRoute: SubjectRoute {
                 list = record.variableList(in: tables)
                 list.Next = step
                 guard step == .push else { return }
+                record.source = record.source?.settled(in: tables, now: api.cluster.now())
                 // A deployer starts no deployment with an administrator's rights.
                 let runs = [record.source?.deployed, record.source?.attempt].compactMap { $0 }
                 let isUnconfined = runs.contains { tables.user(named: $0.runner)?.isAdministrator == true }
