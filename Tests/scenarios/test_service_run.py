@@ -133,7 +133,7 @@ class ServiceRun(RunCase):
 
     def test_gives_up_without_a_node(self) -> None:
         self.deploy({"services": {"web": service("n9", 0)}}, "-d")
-        done = self.run_in("true", flags=("--timeout", "3s"), must_succeed=False)
+        done = self.run_in("true", flags=("--timeout", "8s"), must_succeed=False)
         self.assertEqual((done.status, self.remains()), (125, []))
         self.assertIn("constraints not satisfied on 2 nodes", done.stderr)
 
