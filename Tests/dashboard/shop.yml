@@ -34,6 +34,7 @@ services:
   mailer:
     <<: *part
     image: shop/mailer:1.2
+    environment: [MAIL_HOST, MAIL_PASSWORD]
     command: [sh, -c, "echo INFO connecting to smtp:587; echo ERROR the login was refused; exit 1"]
     deploy:
       restart_policy: {delay: 60s}
