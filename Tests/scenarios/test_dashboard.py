@@ -64,7 +64,7 @@ class ApplicationInTheDashboard(LabCase):
         self.browse("deployer", "/variables", "deploy")
         self.assertEqual(self.swarmctl("exec", f"{self.name}_web.1", "sh", "-c", 'printf %s "$KEY"').stdout, VALUE)
         self.assertEqual(self.swarmctl("stack", "env", "ls", "-q", self.name).text, "KEY")
-        self.assertEqual(self.visit(), PAGE + "503")
+        self.assertEqual(self.visit(), PAGE + "\n503")
         self.browse("viewer", "/logs", "view")
         self.assertEqual(self.swarmctl("audit", "--refused", "-q").text, "")
         self.browse("reopening")
