@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterState
+import Orchestration
 import Primitives
 
 /// Checks the replicated state change by change, without knowledge of the control loops.
@@ -204,8 +205,14 @@ struct ClusterChecker {
         else { return }
         let others = tables.tasks(in: TaskSlot(of: task)).filter { $0.id != task.id && !$0.awaitsPredecessor }
         if !others.isEmpty { coverage.note(.slotHandedOver) }
+        // The successor for a shutdown runs beside the serving task, and so also beside an abandoned successor.
+        let isRelief = others.contains {
+            $0.desiredState == .running && handovers.handedOver.contains($0.id)
+                && $0.nodeID.flatMap { tables.nodes[$0] }?.isHandingOver == true
+        }
         for other in others where other.status.state >= .assigned && !other.status.state.isTerminal {
             guard nodes.isSteady(other.nodeID, tables), !handovers.handedOver.contains(other.id) else { continue }
+            if isRelief, other.desiredState > .running { continue }
             // Runs that may overlap have slots of their own.
             if service.spec.schedule?.concurrency == .allow, other.serviceVersion != task.serviceVersion { continue }
             throw .safety(

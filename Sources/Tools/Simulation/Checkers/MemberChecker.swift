@@ -63,7 +63,9 @@ struct MemberChecker {
             if away <= Int(spec.update.parallelism) {
                 if kind == .nodes { coverage.note(.memberDrainedInTurn) }
                 if kind == .updates { coverage.note(.memberUpdatedInTurn) }
-            } else if kind != .nodes || now < drainedSince[node.id, default: now] + Self.leastDelay {
+            } else if kind != .nodes && (kind != .volumes || node.spec.availability != .drain)
+                || now < drainedSince[node.id, default: now] + Self.leastDelay
+            {
                 throw .safety("the loop \(kind) stops task \(task.name), and so \(away) members of a quorum are away")
             }
         }
