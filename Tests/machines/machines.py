@@ -595,6 +595,10 @@ def reboots():
         output = lab.swarmctl("node", "reboot", "--all", "--dry-run")
         has(output, "worker b\n    db is down until b is back\n  reboot the leader a: no service is down")
         has(lab.swarmctl("node", "reboot", "--machine=b=root@a", "b", status=1), "is not the node b")
+        lab.swarmctl("node", "update", "--availability=pause", "a")
+        lab.swarmctl("service", "create", "--name=bot", "--init", image.strip(), "sleep", "9999")
+        lab.swarmctl("node", "update", "--availability=active", "a")
+        has(lab.swarmctl("node", "reboot", "--all", "--dry-run"), "leader a\n    bot is down again")
         assert boots() == [0, 0]
 
         key = re.search(r"SWMKEY-\S+", lab.swarmctl("update", "--autolock=true"))[0]

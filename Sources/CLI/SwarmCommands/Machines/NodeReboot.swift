@@ -85,9 +85,11 @@ struct NodeReboot: NodeVisitingCommand {
 
     private func announce(_ pending: [UpgradeNode], own: String?, _ engine: EngineClient) async throws {
         var lines = ["Steps:"]
+        var moving: [String] = []
         for node in pending {
             let outages = try await outlooks(of: node, engine).filter { $0.Effect != nil }
-            lines.append("  reboot the \(node.role) \(node.name)" + (outages.isEmpty ? ": no service is down" : ""))
+            let isHarmless = outages.isEmpty && moving.isEmpty
+            lines.append("  reboot the \(node.role) \(node.name)" + (isHarmless ? ": no service is down" : ""))
             for outlook in outages {
                 let end =
                     switch outlook.Effect.flatMap({ RebootOutlook.Outage(rawValue: $0) }) {
@@ -97,6 +99,11 @@ struct NodeReboot: NodeVisitingCommand {
                     case .down, nil: "\(node.name) is back"
                     }
                 lines.append("    \(outlook.Service) is down until \(end)")
+            }
+            for service in moving { lines.append("    \(service) is down again if it has moved here") }
+            for outlook in outages {
+                let outage = outlook.Effect.flatMap { RebootOutlook.Outage(rawValue: $0) }
+                if outage == .restart || outage == .takeover { moving.append(outlook.Service) }
             }
             if node.id == own {
                 lines.append("    this command ends with it; spread the replicas afterwards: swarmctl node rebalance")
