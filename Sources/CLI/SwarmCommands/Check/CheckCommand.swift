@@ -34,17 +34,21 @@ struct CheckCommand: AsyncParsableCommand {
               swarmctl check --security
             """)
 
+    private static let usualState = "/var/lib/swarm"
+
     @Option(
         help: "Output format: table, json, 'table TEMPLATE' or TEMPLATE, with .Subject, .Severity, .Message and .Remedy"
     )
     var format: String?
-    @Option(help: "Folder with the node's data, as for swarmd (default: /var/lib/swarm)") var state: String?
+    @Option(help: "Folder with the node's data, as for swarmd") var state = CheckCommand.usualState
     @Flag(help: "Exit with 1 for warnings too") var strict = false
     @Flag(help: "Check the cluster's security instead of this machine") var security = false
     @OptionGroup var connection: ConnectionOptions
 
     func validate() throws {
-        if security, state != nil { throw ValidationError("--security asks a manager, so it takes no --state") }
+        if security, state != Self.usualState {
+            throw ValidationError("--security asks a manager, so it takes no --state")
+        }
         let given = [
             connection.host, connection.contextName, connection.tlscacert, connection.tlscert, connection.tlskey,
         ]
@@ -60,7 +64,7 @@ struct CheckCommand: AsyncParsableCommand {
             (check.format, check.isStrict) = (format, strict)
             return try await check.run()
         }
-        let host = HostReader(stateFolder: state ?? "/var/lib/swarm").read()
+        let host = HostReader(stateFolder: state).read()
         let findings = host.findings
         if let format {
             try CheckCommand.listing(findings).print(try OutputOptions.with(format: format))
