@@ -143,6 +143,7 @@ extension ContainerSpec: StructMessage {
         coder.uses(.hostSettings, if: ownHost != nil)
         coder.uses(.containerHook, if: !startHooks.isEmpty || !stopHooks.isEmpty)
         coder.uses(.readiness, if: probed != nil)
+        coder.uses(.userNamespace, if: userNamespace != .host)
     }
 }
 
