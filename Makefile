@@ -5,7 +5,7 @@ SHELL := /bin/bash
 
 RELEASE := .build/release
 UNOPTIMIZED := .build/unoptimized
-SWIFT_RELEASE := Tests/scripts/build.sh
+SWIFT_RELEASE := deploy/build/build.sh
 SEEDS ?= 1000
 FIRST ?= 1
 LAB_DIR ?= /run/swarm-demo
@@ -75,20 +75,20 @@ help-all: ## List all targets, with each suite and benchmark.
 
 .PHONY: deps
 deps: ## Install the libraries and tools to build and run (Debian).
-	@Tests/scripts/install.sh "to build and run" $(DEPS)
+	@deploy/build/install.sh "to build and run" $(DEPS)
 
 .PHONY: test-deps
 test-deps: deps ## Install what the tests need in addition; starts no service.
-	@Tests/scripts/install.sh "for the tests" $(TEST_DEPS) $(CGROUP2_DEPS)
-	@[ "$$(uname -m)" != x86_64 ] || Tests/scripts/cgroup2.sh fetch
-	@Tests/scripts/docker-clients.sh || echo "without today's docker command, its tests are skipped" >&2
+	@deploy/build/install.sh "for the tests" $(TEST_DEPS) $(CGROUP2_DEPS)
+	@[ "$$(uname -m)" != x86_64 ] || Tests/machines/cgroup2/cgroup2.sh fetch
+	@Tests/peers/docker-clients.sh || echo "without today's docker command, its tests are skipped" >&2
 
 .PHONY: client-deps
 client-deps: test-deps ## Install the third-party programs that `make test-all` uses; starts no service.
-	@Tests/scripts/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS)
+	@deploy/build/install.sh "for the tests of other programs" $(CLIENT_DEPS) $(PACKAGE_DEPS)
 	@# Its package would turn the firewall on at this machine's next boot.
 	@command -v firewalld >/dev/null || { \
-	    Tests/scripts/install.sh "to try a firewall" firewalld && systemctl --root=/ --quiet disable firewalld; }
+	    deploy/build/install.sh "to try a firewall" firewalld && systemctl --root=/ --quiet disable firewalld; }
 	@[ -d .build/docker-py ] || { \
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/docker-py.new $(DOCKER_PY) && \
 	    mv .build/docker-py.new .build/docker-py; }
@@ -112,15 +112,15 @@ build: check-tools ## Build swarmd, swarmctl and container-init, optimized.
 
 .PHONY: build-arm64
 build-arm64: deps ## Build the programs for ARM64 on x86-64, in .build/arm64.
-	@Tests/scripts/install.sh "to build for ARM64" binutils-aarch64-linux-gnu qemu-user rsync
+	@deploy/build/install.sh "to build for ARM64" binutils-aarch64-linux-gnu qemu-user rsync
 	@deploy/cross/build.sh
 
 .PHONY: clean
 clean: ## Remove .build, and the objects that all checkouts share.
-	Tests/scripts/mirror.py --clean
-	@folder=$$(Tests/scripts/cache-folder.sh)/test-all; [ ! -d "$$folder" ] || \
+	deploy/build/mirror.py --clean
+	@folder=$$(deploy/build/cache-folder.sh)/test-all; [ ! -d "$$folder" ] || \
 	    flock --nonblock "$$folder/lock" rm -rf --one-file-system "$$folder/copy" || echo "$$folder/copy is in use, and stays"
-	@cache=$$(Tests/scripts/cache-folder.sh); flock "$$cache/lock" rm -rf --one-file-system "$$cache/arm64"
+	@cache=$$(deploy/build/cache-folder.sh); flock "$$cache/lock" rm -rf --one-file-system "$$cache/arm64"
 	rm -rf --one-file-system .build
 
 .PHONY: package
@@ -130,9 +130,9 @@ package: deps build$(CROSS:%=-%) ## Make a Debian package and an archive, also f
 .PHONY: release
 release: deps ## Write a release to RELEASE_DIR, signed with GnuPG's key KEY.
 	@[ -n "$${KEY:-}" ] || { echo "name the key that signs: make release KEY=FINGERPRINT" >&2; exit 1; }
-	@Tests/scripts/install.sh "for a release" gnupg openssh-client ca-certificates
+	@deploy/build/install.sh "for a release" gnupg openssh-client ca-certificates
 	@# Link again: the build does not notice updates of the static libraries.
-	@cache=$$(Tests/scripts/cache-folder.sh); flock "$$cache/lock" rm -f "$$cache"/swarm/.build/release/{swarmd,swarmctl,container-init}
+	@cache=$$(deploy/build/cache-folder.sh); flock "$$cache/lock" rm -f "$$cache"/swarm/.build/release/{swarmd,swarmctl,container-init}
 	@$(MAKE) --no-print-directory build $(CROSS:%=build-%)
 	@deploy/release.sh $(RELEASE) "$(RELEASE_DIR)" "$$KEY" $(CROSS:%=.build/%)
 
@@ -154,7 +154,7 @@ uninstall: ## Stop the containers and uninstall. Data and settings stay.
 .PHONY: demo
 demo: deps check-tools ## Start a cluster on this machine and use it, step by step.
 	@programs=$(RELEASE) option=; \
-	if [ ! -e $(RELEASE)/swarmd ] && [ ! -e "$$(Tests/scripts/cache-folder.sh)/swarm/.build/release/swarmd" ]; then \
+	if [ ! -e $(RELEASE)/swarmd ] && [ ! -e "$$(deploy/build/cache-folder.sh)/swarm/.build/release/swarmd" ]; then \
 	    echo "Building without optimization, which takes half as long. These programs are slow: 'make build' makes the real ones."; \
 	    programs=$(UNOPTIMIZED) option=--unoptimized; \
 	fi; \
@@ -167,15 +167,15 @@ demo-down: ## Remove what `make demo` left running.
 
 .PHONY: test
 test: test-deps build ## Run the tests that every change must pass; some need root.
-	@Tests/scripts/test.sh
+	@Tests/harness/runners/test.sh
 
 .PHONY: test-one
 test-one: ## Run the tests that match T, with the last build's programs.
-	@Tests/scripts/test-one.sh '$(value T)'
+	@Tests/harness/runners/test-one.sh '$(value T)'
 
 .PHONY: test-all
 test-all: test-deps ## Run all tests, or only STEPS, or as many as fit in MINUTES.
-	@Tests/scripts/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
+	@Tests/harness/runners/test-all.sh $(addprefix --minutes=,$(MINUTES)) $(addprefix --programs=,$(PROGRAMS)) $(STEPS)
 
 .PHONY: test-promise
 test-promise: test-deps build ## Run all or some SCENARIOS also on the last release, or on BASELINE; fail where only it passes.
@@ -183,48 +183,48 @@ test-promise: test-deps build ## Run all or some SCENARIOS also on the last rele
 
 .PHONY: test-matrix
 test-matrix: test-deps build ## Take every setting of a service through every operation. MATRIX=--help lists the options.
-	@Tests/scripts/inside.sh Tests/matrix/matrix.py $(RELEASE) $(MATRIX)
+	@Tests/harness/inside.sh Tests/scenarios/matrix/matrix.py $(RELEASE) $(MATRIX)
 
 .PHONY: test-oracle
 test-oracle: bench-deps build ## Send the same requests to swarmd and to Docker's daemon, and compare the answers.
-	@Tests/oracle/oracle.py $(RELEASE)
+	@Tests/peers/oracle/oracle.py $(RELEASE)
 
 .PHONY: test-migration
 test-migration: bench-deps build ## Move stacks from Docker's swarm to swarmd and back, also with swarmctl killed midway.
-	@Tests/migration/migration.py $(RELEASE)
+	@Tests/peers/migration/migration.py $(RELEASE)
 
 .PHONY: test-follow
 test-follow: client-deps build ## Let the shop follow COMMITS (20) commits under load, with broken ones and killed leaders.
-	@Tests/scripts/shop.sh $(RELEASE) Tests/follow/shop.py
+	@Tests/scenarios/shop/shop.sh $(RELEASE) Tests/follow/shop.py
 
 .PHONY: apps-deps
 apps-deps: test-deps ## Install what `make test-apps` needs; starts no service.
-	@Tests/scripts/install.sh "for the examples" $(APPS_DEPS)
+	@deploy/build/install.sh "for the examples" $(APPS_DEPS)
 
 .PHONY: test-apps
 test-apps: apps-deps build ## Update, drain and crash all or some EXAMPLES of deploy/examples while a client writes to them.
-	@Tests/apps/run.sh $(RELEASE) $(EXAMPLES)
+	@Tests/peers/apps/run.sh $(RELEASE) $(EXAMPLES)
 
 .PHONY: year-deps
 year-deps: test-deps ## Install what `make test-year` needs.
-	@Tests/scripts/install.sh "to move the daemons' clocks" gcc libc6-dev
+	@deploy/build/install.sh "to move the daemons' clocks" gcc libc6-dev
 
 .PHONY: test-year
 test-year: year-deps build ## Take three managers through a year in YEAR_MINUTES (20), and fail if anything keeps growing.
-	@Tests/year/run.py $(RELEASE)
+	@Tests/scenarios/year/run.py $(RELEASE)
 
 .PHONY: test-teams
 test-teams: test-deps build ## Let two teams deploy the shop side by side, and count the exceptions that real compose files need.
-	@Tests/scripts/inside.sh Tests/teams/teams.py $(RELEASE) real_files_pass_after_stack_allow
-	@Tests/scripts/shop.sh $(RELEASE) Tests/teams/shop.sh
+	@Tests/harness/inside.sh Tests/teams/teams.py $(RELEASE) real_files_pass_after_stack_allow
+	@Tests/scenarios/shop/shop.sh $(RELEASE) Tests/teams/shop.sh
 
 .PHONY: test-docker-py
 test-docker-py: build ## Run docker-py's integration suite: a failure must be a difference that the manual has.
-	@Tests/scripts/docker-py.sh $(RELEASE)
+	@Tests/peers/docker-py/docker-py.sh $(RELEASE)
 
 .PHONY: screenshots
 screenshots: client-deps build ## Make the manual's pictures of the dashboard again: six minutes.
-	@WAIT=240 Tests/scripts/inside.sh Tests/dashboard/screenshots.sh $(RELEASE) docs/pictures
+	@WAIT=240 Tests/harness/inside.sh Tests/scenarios/dashboard/screenshots.sh $(RELEASE) docs/pictures
 
 .PHONY: test-core
 test-core: ## Run the tests of the pure modules only, with 50 seeds.
@@ -232,47 +232,47 @@ test-core: ## Run the tests of the pure modules only, with 50 seeds.
 
 .PHONY: test-cgroup2
 test-cgroup2: test-deps build ## Run containers on cgroup v2 alone, in a virtual machine (QEMU).
-	@PROGRAMS=$(RELEASE) Tests/scripts/cgroup2.sh
+	@PROGRAMS=$(RELEASE) Tests/machines/cgroup2/cgroup2.sh
 
 .PHONY: test-apparmor
 test-apparmor: test-deps build ## Run containers under AppArmor, in a virtual machine (QEMU).
-	@PROGRAMS=$(RELEASE) Tests/scripts/apparmor.sh
+	@PROGRAMS=$(RELEASE) Tests/machines/apparmor/apparmor.sh
 
 .PHONY: package-deps
 package-deps: test-deps ## Install what `make test-package` needs.
-	@Tests/scripts/install.sh "to try the package" $(PACKAGE_DEPS)
+	@deploy/build/install.sh "to try the package" $(PACKAGE_DEPS)
 
 .PHONY: test-package
 test-package: package-deps build ## Test the package in a Debian virtual machine (QEMU): install, upgrade, reboot, remove.
-	@Tests/scripts/package.sh
-	@Tests/scripts/package.sh reboot
-	@Tests/scripts/package.sh cloud-init
-	@DEBIAN_SUITE=trixie Tests/scripts/package.sh lifecycle
+	@Tests/machines/package/package.sh
+	@Tests/machines/package/package.sh reboot
+	@Tests/machines/package/package.sh cloud-init
+	@DEBIAN_SUITE=trixie Tests/machines/package/package.sh lifecycle
 
 .PHONY: arm64-deps
 arm64-deps: test-deps ## Install what `make test-arm64` needs.
-	@Tests/scripts/install.sh "to emulate ARM64" qemu-system-arm e2fsprogs
+	@deploy/build/install.sh "to emulate ARM64" qemu-system-arm e2fsprogs
 
 .PHONY: test-arm64
 test-arm64: arm64-deps build ## Run a cluster of an x86-64 node and an emulated ARM64 one (QEMU).
 	@$(MAKE) --no-print-directory package ARCH=arm64
-	@Tests/machines/arm64-disk.sh
-	@Tests/scripts/inside.sh Tests/machines/machines.py $(RELEASE) mixed_cluster
+	@Tests/machines/ssh/arm64-disk.sh
+	@Tests/harness/inside.sh Tests/machines/ssh/machines.py $(RELEASE) mixed_cluster
 
 .PHONY: kubernetes-deps
 kubernetes-deps: test-deps ## Install what `make test-kubernetes` needs, with micromamba; starts no service.
-	@Tests/scripts/install.sh "to judge manifests" etcd-server python3-yaml
+	@deploy/build/install.sh "to judge manifests" etcd-server python3-yaml
 	@[ -x $(KUBERNETES)/bin/kube-apiserver ] || ! command -v micromamba >/dev/null || \
 	    micromamba create -qy -p $(abspath $(KUBERNETES)) -c conda-forge \
 	    kubernetes-server=1.34 kubernetes-client=1.34
 
 .PHONY: test-kubernetes
 test-kubernetes: kubernetes-deps build ## Let Kubernetes' API server judge the export of every stack in the corpus.
-	@Tests/scripts/inside.sh Tests/kubernetes/export.py $(RELEASE) $(KUBERNETES)/bin
+	@Tests/harness/inside.sh Tests/peers/kubernetes/export.py $(RELEASE) $(KUBERNETES)/bin
 
 .PHONY: peers-deps
 peers-deps: test-deps ## Install the tools of `make test-all STEPS=peers`, with pip and micromamba.
-	@Tests/scripts/install.sh "to fetch Testcontainers" python3-pip
+	@deploy/build/install.sh "to fetch Testcontainers" python3-pip
 	@[ -d .build/peers/python ] || { \
 	    /usr/bin/python3 -m pip install --quiet --root-user-action ignore --target .build/peers/new testcontainers==4.15.0 && \
 	    mv .build/peers/new .build/peers/python; }
@@ -282,15 +282,15 @@ peers-deps: test-deps ## Install the tools of `make test-all STEPS=peers`, with 
 
 .PHONY: storage-deps
 storage-deps: test-deps ## Install what `make test-storage` needs; starts no service.
-	@Tests/scripts/install.sh "to try shared storage" $(STORAGE_DEPS)
+	@deploy/build/install.sh "to try shared storage" $(STORAGE_DEPS)
 
 .PHONY: test-power
 test-power: test-deps bench-deps build ## Cut the power of a virtual machine with PostgreSQL, and continue with its standby copy.
-	@Tests/scripts/power.sh
+	@Tests/machines/power/power.sh
 
 .PHONY: test-storage
 test-storage: storage-deps build ## Run the manual's examples of NFS, CIFS and a volume plugin in a virtual machine (QEMU).
-	@Tests/scripts/storage.sh
+	@Tests/machines/storage/storage.sh
 
 .PHONY: simulate
 simulate: ## Simulate SEEDS (1000) faulty clusters from seed FIRST (1) on.
@@ -299,7 +299,7 @@ simulate: ## Simulate SEEDS (1000) faulty clusters from seed FIRST (1) on.
 
 .PHONY: simulate-mutants
 simulate-mutants: ## Check that the simulator finds each deliberate bug.
-	@Tests/scripts/mutants.py $(MUTANTS)
+	@Tests/harness/runners/mutants.py $(MUTANTS)
 
 .PHONY: fuzz
 fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test.
@@ -310,7 +310,7 @@ fuzz: ## Feed random and damaged input for FUZZ_SECONDS (60) per test.
 
 .PHONY: bench-deps
 bench-deps: deps ## Install what the benchmarks compare with; starts no service.
-	@Tests/scripts/install.sh "for the benchmarks" $(BENCH_DEPS)
+	@deploy/build/install.sh "for the benchmarks" $(BENCH_DEPS)
 
 .PHONY: bench-scale
 bench-scale: deps build ## Measure 3 -> 43 tasks, the leader's memory, a supervisor's.
@@ -323,7 +323,7 @@ bench-raft: bench-deps build ## Measure replicated writes, compared with etcd.
 
 .PHONY: bench-follow
 bench-follow: test-deps build ## Measure what STACKS (100) stacks that follow repositories cost the leader at rest.
-	@Tests/scripts/inside.sh Tests/follow/follow.py $(RELEASE) rest
+	@Tests/harness/inside.sh Tests/follow/follow.py $(RELEASE) rest
 
 .PHONY: bench-control
 bench-control: deps build ## Measure three managers with AGENTS (1,000) simulated nodes and TASKS (100,000) tasks.
@@ -351,7 +351,7 @@ bench-run: bench-deps build ## Measure `docker run` and `exec` against Docker, a
 .PHONY: bench-runtimes
 bench-runtimes: test-deps bench-deps build ## Measure the runtime against crun and runc on cgroup v2, in a virtual machine (QEMU).
 	$(SWIFT_RELEASE) --product runtime-bench
-	@Tests/scripts/runtimes.sh
+	@Tests/machines/runtimes/runtimes.sh
 
 .PHONY: bench-pull
 bench-pull: bench-deps build ## Measure `docker pull`, compared with Docker and tar.
@@ -363,7 +363,7 @@ bench-build: bench-deps build ## Measure image builds, compared with Docker's bu
 
 .PHONY: bench-push
 bench-push: test-deps build ## Measure from `git push` to the new version's first answer, compared with a build and a deployment by hand.
-	@Tests/scripts/inside.sh Tests/machines/machines.py $(RELEASE) push_speed
+	@Tests/harness/inside.sh Tests/machines/ssh/machines.py $(RELEASE) push_speed
 
 .PHONY: bench-deploy
 bench-deploy: test-deps build ## Measure an update of 20 services by `stack deploy` over a link with 80 ms of delay.
@@ -427,16 +427,16 @@ fmt: ## Format the code.
 
 .PHONY: lint-deps
 lint-deps: ## Install those of shellcheck, ruff, mypy and eslint that have a file to check.
-	@Tests/scripts/linters.py --install
+	@Tests/harness/lint/linters.py --install
 
 .PHONY: lint
 lint: lint-deps ## Check format, imports, generated code, scripts and documents.
 	Protocols/check.sh
-	Tests/scripts/layers.sh
-	Tests/scripts/foundation.py
-	Tests/scripts/linters.py
-	Tests/scripts/tuples.py
-	Tests/scripts/isolation.py
+	Tests/harness/lint/layers.sh
+	Tests/harness/lint/foundation.py
+	Tests/harness/lint/linters.py
+	Tests/harness/lint/tuples.py
+	Tests/harness/lint/isolation.py
 	Tests/scripts/conformances.py
-	Tests/scripts/docs.py
+	Tests/harness/lint/docs.py
 	swift format lint --parallel --strict -r Package.swift $$(git ls-files 'Sources/*.swift' 'Tests/*.swift' | grep -v /Generated/)

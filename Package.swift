@@ -17,7 +17,7 @@ let language: [SwiftSetting] = [
     .enableUpcomingFeature("MemberImportVisibility"),
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     // This pass of Swift 6.3 removes the hop back to an actor after some awaits, so the method continues unisolated.
-    // `Tests/scripts/isolation.py` shows when it can be re-enabled. https://github.com/swiftlang/swift/issues/86083
+    // `Tests/harness/lint/isolation.py` shows when it can be re-enabled. https://github.com/swiftlang/swift/issues/86083
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=optimize-hop-to-executor"]),
 ]
 #if compiler(>=6.3)
@@ -67,7 +67,7 @@ enum Linking {
     }
 }
 
-/// The folders of Sources, with their targets. A folder depends only on those above it: `Tests/scripts/layers.sh` checks that.
+/// The folders of Sources, with their targets. A folder depends only on those above it: `Tests/harness/lint/layers.sh` checks that.
 let subjects: KeyValuePairs<String, [String]> = [
     "Base": [
         "Primitives", "Sealing", "LinuxSystem", "Telemetry", "ConnectionFaults", "CLinux", "CSodium", "CSeccomp",
@@ -96,11 +96,11 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
 ]
 
-func folder(of target: String) -> String {
+func folder(of target: String, in root: String = "Sources") -> String {
     guard let subject = subjects.first(where: { $0.value.contains(target) }) else {
         fatalError("\(target) belongs to no subject: add it to `subjects`")
     }
-    return "Sources/\(subject.key)/\(target)"
+    return "\(root)/\(subject.key)/\(target)"
 }
 
 func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: Optimization = .speed) -> Target {
@@ -125,7 +125,8 @@ func program(
 
 func tests(_ name: String, _ dependencies: [Target.Dependency] = [], resources: [Resource] = []) -> Target {
     .testTarget(
-        name: name + "Tests", dependencies: [.byName(name: name)] + dependencies, resources: resources,
+        name: name + "Tests", dependencies: [.byName(name: name)] + dependencies,
+        path: folder(of: name, in: "Tests/Unit") + "Tests", resources: resources,
         swiftSettings: settings + [Optimization.none.setting])
 }
 
@@ -351,7 +352,7 @@ let drivers: [Target] = [
             "Primitives", "ClusterModel", "ClusterState", "LinuxSystem", "Dockerfile", "DockerSchema", "EngineAPI",
             "Orchestration", "Problems", crypto, nioCore, logging,
         ],
-        path: "Tests/EngineFakes", swiftSettings: settings + [Optimization.none.setting]),
+        path: "Tests/Unit/API/EngineFakes", swiftSettings: settings + [Optimization.none.setting]),
     tests("DockerSchema", ["Primitives", "ClusterModel", "TestSupport"]),
     tests(
         "EngineAPI",
@@ -504,7 +505,8 @@ let shells: [Target] = [
 
 // Black-box tests of the built programs. They use no module except for the simulator's checkers.
 let labTests = Target.testTarget(
-    name: "LabTests", dependencies: ["Simulation"], swiftSettings: settings + [Optimization.none.setting])
+    name: "LabTests", dependencies: ["Simulation"], path: "Tests/Lab",
+    swiftSettings: settings + [Optimization.none.setting])
 
 let coreDependencies: [Package.Dependency] = [
     .package(url: "https://github.com/apple/swift-collections", exact: "1.6.0")

@@ -85,7 +85,7 @@ def swift_packages(program: str, build: Path) -> list[Component]:
 
 
 def document(programs: Path, version: str, sysroot: str = "") -> Component:
-    mirrors = Path(output(ROOT / "Tests/scripts/cache-folder.sh"))
+    mirrors = Path(output(ROOT / "deploy/build/cache-folder.sh"))
     if sysroot:
         builds, runtime = [mirrors / "arm64/swarm"], debian("swiftlang", sysroot, "sid")
     else:

@@ -8,7 +8,7 @@
 machine=$(uname -m) sysroot='' strip=strip emulator=()
 # 183 is ARM64 in the field e_machine of an ELF file.
 if [ "$machine" != aarch64 ] && [ "$(od -An -tu2 -j 18 -N 2 "${programs:?}/swarmctl" 2>/dev/null | tr -d ' ')" = 183 ]; then
-    machine=aarch64 sysroot=$(Tests/scripts/cache-folder.sh)/arm64/toolchain/root/arm64 strip=aarch64-linux-gnu-strip
+    machine=aarch64 sysroot=$(deploy/build/cache-folder.sh)/arm64/toolchain/root/arm64 strip=aarch64-linux-gnu-strip
     emulator=(qemu-aarch64 -cpu cortex-a72 -L "$sysroot")
     if [ ! -d "$sysroot" ] || ! hash $strip qemu-aarch64; then
         echo "the programs in $programs are for ARM64, and the tools for them are missing: make build-arm64" >&2

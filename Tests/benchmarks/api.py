@@ -34,7 +34,7 @@ TURN = 10
 START_SECONDS = 60
 USERS_PORT = 2374
 ROLES = {"administrator": ["--admin"], "deployer": ["--deploy", "ben*"], "viewer": ["--view", "ben*"]}
-INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../scripts/inside.sh")
+INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../harness/inside.sh")
 
 
 def spec(number):

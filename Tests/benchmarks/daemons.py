@@ -9,7 +9,7 @@ import time
 
 from baseline import WITH_PEERS
 
-INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../scripts/inside.sh")
+INSIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../harness/inside.sh")
 CGROUP = "swarm-bench-daemons"
 IMAGE = "box:1"
 # The namespace's init process reaps the daemon's orphans. /run and Docker's settings are private to it.

@@ -23,8 +23,8 @@ from overlay_labs import measure_labs
 
 ROUNDS = setting("ROUNDS", 3, 1)
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAIR = os.path.join(HERE, "../NodeNetworkTests/Dataplane/pair.sh")
-INSIDE = os.path.join(HERE, "../scripts/inside.sh")
+PAIR = os.path.join(HERE, "../Unit/Network/NodeNetworkTests/Dataplane/pair.sh")
+INSIDE = os.path.join(HERE, "../harness/inside.sh")
 KINDS = ["tcp", "udp"]
 
 

@@ -67,7 +67,7 @@ def run_suite(suite: Suite, programs: Path, log: Path) -> list[Outcome]:
     limit = BUDGETS_UNTIL_TIMEOUT * suite.budget_seconds + CLEANUP_SECONDS
     log.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.NamedTemporaryFile("r") as file, log.open("w") as output:
-        command = ["timeout", "--foreground", "--signal=KILL", str(limit), ROOT / "Tests/scripts/inside.sh"]
+        command = ["timeout", "--foreground", "--signal=KILL", str(limit), ROOT / "Tests/harness/inside.sh"]
         command += [PYTHON, "-Bum", "harness.lane", programs.resolve(), file.name, *suite.tests]
         environment = os.environ | {"PYTHONPATH": f"{suite.folder}:{ROOT / 'Tests'}"}
         status = subprocess.call(

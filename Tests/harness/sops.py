@@ -4,7 +4,7 @@ import re
 import subprocess
 from pathlib import Path
 
-DATA = Path(__file__).resolve().parents[1] / "SOPSTests" / "testdata"
+DATA = Path(__file__).resolve().parents[1] / "Unit/CLI/SOPSTests/testdata"
 ARMOR = re.compile(r"-----BEGIN AGE ENCRYPTED FILE-----.*?-----END AGE ENCRYPTED FILE-----", re.DOTALL)
 
 

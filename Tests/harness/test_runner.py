@@ -32,9 +32,8 @@ class RunnerTests(unittest.TestCase):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.tests = self.folder / "project/Tests"
         shutil.copytree(TESTS / "harness", self.tests / "harness")
-        for name in ("scenarios/run.py", "scripts/inside.sh"):
-            (self.tests / name).parent.mkdir()
-            shutil.copy(TESTS / name, self.tests / name)
+        (self.tests / "scenarios").mkdir()
+        shutil.copy(TESTS / "scenarios/run.py", self.tests / "scenarios")
         self.today = self.programs("1.0.0", "a")
 
     def programs(self, version: str, features: str) -> Path:

@@ -1,4 +1,4 @@
-"""A context survives the loss of its manager. Tests/machines has the cases that need a real sshd."""
+"""A context survives the loss of its manager. Tests/machines/ssh has the cases that need a real sshd."""
 
 import json
 import os

@@ -10,8 +10,9 @@ from pathlib import Path
 
 from harness import IMAGE, LabCase, slow
 
-SCRIPTS = Path(__file__).resolve().parents[1] / "dashboard"
-PICTURES = SCRIPTS.parents[1] / ".build/screenshots"
+SCRIPTS = Path(__file__).resolve().with_name("dashboard")
+BROWSER = SCRIPTS.parents[1] / "harness/browser.py"
+PICTURES = SCRIPTS.parents[2] / ".build/screenshots"
 PASSWORD = "correct horse battery"
 VALUE = "hunter \"a\" 'b' $HOME ${X} $$ \\n ü\n<img id=markup src=x> # end"
 PAGE = "</textarea><h1 id=markup>Back at 5 — 100% \"sure\" $HOME</h1>"
@@ -41,7 +42,7 @@ class ApplicationInTheDashboard(LabCase):
             given["ticket"] = self.swarmctl("user", "ticket", story).text
         script = "".join((SCRIPTS / name).read_text() for name in ("user.js", "application.js"))
         return self.on(
-            "n1", SCRIPTS.parent / "scripts/browser.py", self.folder / story, f"{self.link}#/stacks/{self.name}{tab}",
+            "n1", BROWSER, self.folder / story, f"{self.link}#/stacks/{self.name}{tab}",
             input=f"const given = {json.dumps(given)};\n{script}").text
 
     def site(self, **keys: object) -> None:

@@ -1,4 +1,4 @@
-"""The guides of the manual, typed in from their pages. The tutorial needs machines: see Tests/machines."""
+"""The guides of the manual, typed in from their pages. The tutorial needs machines: see Tests/machines/ssh."""
 
 import os
 import shutil

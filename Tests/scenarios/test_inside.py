@@ -1,4 +1,4 @@
-"""What Docker's tools rely on inside containers, in streams, and of ended tasks. Tests/oracle has Docker's answers."""
+"""What Docker's tools rely on inside containers, in streams, and of ended tasks. oracle has Docker's answers."""
 
 import io
 import json

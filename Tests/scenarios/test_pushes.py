@@ -1,4 +1,4 @@
-"""Pushes that are held, mended or interrupted. Tests/machines/push.py has those that need a real sshd."""
+"""Pushes that are held, mended or interrupted. Tests/machines/ssh/push.py has those that need a real sshd."""
 
 import json
 import re

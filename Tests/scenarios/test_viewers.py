@@ -8,7 +8,7 @@ from urllib.parse import quote
 from harness import IMAGE, ROOT, LabCase
 from harness.lab import UnixConnection
 
-DATA = ROOT / "Tests/SOPSTests/testdata"
+DATA = ROOT / "Tests/Unit/CLI/SOPSTests/testdata"
 KEY = {"SOPS_AGE_KEY_FILE": str(DATA / "test.key")}
 # The value of PASSWORD in the encrypted app.env.
 PASSWORD = "correct-horse"

@@ -166,8 +166,8 @@ class ColoursOfTheDashboard(VisitorCase):
         self.expect("route-failing")
         server = self.spawn(self.command("swarmctl", "dashboard"), stderr=subprocess.STDOUT, text=True)
         link = next(filter(None, (re.search(r"http://127\.0\.0\.1:\S+", line) for line in server.stdout)))[0]
-        script = (TESTS / "dashboard/user.js").read_text() + COLOURS + 'return "seen";'
-        self.execute(TESTS / "scripts/browser.py", self.folder / "chromium", link, input=script)
+        script = (TESTS / "scenarios/dashboard/user.js").read_text() + COLOURS + 'return "seen";'
+        self.execute(TESTS / "harness/browser.py", self.folder / "chromium", link, input=script)
 
 
 @slow

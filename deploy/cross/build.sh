@@ -12,7 +12,7 @@ fail() {
 [ "$(uname -m)" = x86_64 ] || fail "the cross compiler runs only on x86-64"
 [ "$(id -u)" = 0 ] || fail "only root can enter the cross compiler's folder with chroot: run this with sudo"
 command -v swift >/dev/null || fail "swift is not in PATH, and is needed to fetch the Swift packages"
-cache=$(Tests/scripts/cache-folder.sh)
+cache=$(deploy/build/cache-folder.sh)
 exec 9>>"$cache/lock"
 flock --nonblock 9 || { echo "waiting for another build" >&2 && flock 9; }
 root=$cache/arm64/toolchain/root mirror=$cache/arm64/swarm
@@ -31,7 +31,7 @@ PROGRAMS_ONLY=1 swift package --package-path "$mirror" resolve
 echo "building for ARM64" >&2
 # The mirror keeps its path inside, because git's checkouts contain it. stoppable.py ends the build when this script ends.
 # shellcheck disable=SC2016 # The inner shell expands them.
-exec 8> >(exec python3 Tests/scripts/stoppable.py unshare --mount --net sh -ec '
+exec 8> >(exec python3 deploy/build/stoppable.py unshare --mount --net sh -ec '
     ip link set lo up
     mkdir -p "$1$2"
     mount --bind "$2" "$1$2"

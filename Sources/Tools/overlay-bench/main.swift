@@ -1,5 +1,5 @@
 // One role in a benchmark or test of the overlay's data path: `overlay-bench ROLE …`, each in its own network
-// namespace. Tests/NodeNetworkTests/Dataplane/pair.sh combines them. The keys are fixed, so this is not for real use.
+// namespace. Tests/Unit/Network/NodeNetworkTests/Dataplane/pair.sh combines them. The keys are fixed, so this is not for real use.
 
 import Glibc
 

@@ -1,4 +1,4 @@
-/// The POSIX shell script that ``FirstBoot`` carries. `Tests/package/first-boot.sh` runs it.
+/// The POSIX shell script that ``FirstBoot`` carries. `Tests/machines/package/first-boot.sh` runs it.
 enum FirstBootScript {
     /// Attempts per step that needs the network: mirrors and managers may start later than the machine.
     private static let attempts = 30

@@ -1,0 +1,219 @@
+import Foundation
+import Testing
+
+extension ClientTests {
+    /// `swarmctl dashboard` in Debian's Chromium, headless.
+    @Suite(.serialized, .enabled(if: isHere("chromium"), "no Chromium on this machine: make client-deps"))
+    struct DashboardTests {
+        @Test func aServiceIsScaledUpdatedAndRolledBackInABrowser() throws {
+            let lab = try ClientTests.lab()
+            let swarmctl = ContainerClient.swarmctl
+            try swarmctl(
+                "service", "create", "--no-resolve-image", "--name", "shown", "--stop-signal", "KILL", "box:1", "sh",
+                "-c", "echo '<i id=markup>serves</i>'; sleep 1000")
+            let seen = try inBrowser(
+                #"""
+                await see("#summary", "Nodes up: 1 of 1; services: 1");
+                await see(".picture .task", "shown.1");
+                await press("Services");
+                await press("shown");
+                await see(".log", "<i id=markup>serves</i>");
+                if (document.getElementById("markup")) throw new Error("text of a log is a part of the page");
+                await press("Scale");
+                await type("[name=replicas]", "2");
+                await confirmWith("Scale", "swarmctl service scale shown=2");
+                await until("two tasks", () => all("td.good").length === 2);
+                await press("Update");
+                await type("[name=image]", "127.0.0.1:1/missing:1");
+                await confirmWith("Update", "swarmctl service update --image 127.0.0.1:1/missing:1 shown");
+                await see(".troubles", "cannot pull");
+                await see(".facts", "paused");
+                const problems = text(".troubles");
+                await press("Roll back");
+                await confirmWith("Roll back", "swarmctl service rollback shown");
+                await see(".facts", "rollback completed");
+                await press("Nodes");
+                await press("Drain n1");
+                await see(".cost", "These tasks stop here: shown.1, shown.2.");
+                await confirmWith("Drain", "swarmctl node drain n1");
+                await press("Cluster");
+                await see(".homeless", "shown.2");
+                await press("Nodes");
+                await press("Activate n1");
+                await confirmWith("Activate", "swarmctl node activate n1");
+                await press("Services");
+                await see("table", "2/2");
+                return problems;
+                """#, width: 1280)
+            #expect(seen.output.contains("cannot pull 127.0.0.1:1/missing:1"), "\(seen.output)\(seen.errors)")
+            try swarmctl("service", "rm", "shown")
+            // Other tests count containers.
+            try lab.waitUntil("its containers are gone") { try ClientTests.leftovers() == "" }
+        }
+
+        /// Also checks that a hidden page releases its connections, and misses no log lines.
+        @Test func loginAndLogsWorkOnAPhoneScreen() throws {
+            let lab = try ClientTests.lab()
+            let swarmctl = ContainerClient.swarmctl
+            // The maximum name length.
+            let name = "counted" + String(repeating: "x", count: 56)
+            try swarmctl(
+                "service", "create", "--no-resolve-image", "--name", name, "--stop-signal", "KILL", "--publish",
+                "8080:80", "--publish", "8082:81", "--publish", "8084:82", "box:1", "sh", "-c",
+                #"i=0; while :; do i=$((i + 1)); printf "line $i\nsame\nsame\n"; sleep 0.1; done"#)
+            let password = try ClientTests.write("correct horse battery\n", to: "dashboard.password")
+            chmod(password, 0o600)
+            let seen = try inBrowser(
+                #"""
+                const logIn = async password => { await type("[name=password]", password); await press("Log in"); };
+                await logIn("wrong");
+                await see("#login-problem", "wrong password");
+                await logIn("correct horse battery");
+                await see(".picture", "n1");
+                mustFit(390);
+                await press("Services");
+                await see("table", "*:8080->80/tcp\n*:8082->81/tcp\n");
+                mustFit(390);
+                await press("counted" + "x".repeat(56));
+                await see(".log", "line ");
+                say("something went wrong ".repeat(10));
+                mustFit(390);
+                await press("Dismiss");
+                const hide = isHidden => {
+                  Object.defineProperty(document, "hidden", {value: isHidden, configurable: true});
+                  document.dispatchEvent(new Event("visibilitychange"));
+                };
+                hide(true);
+                await pause(200);
+                const former = text(".log");
+                await pause(1000);
+                if (text(".log") !== former) throw new Error("the log goes on where nobody sees it");
+                hide(false);
+                await until("what was missed", () => text(".log").length > former.length + 100);
+                const shown = all(".log .line > :last-child").map(node => node.innerText);
+                const lines = shown.slice(shown.findIndex(line => line !== "same")), first = Number(lines[0].slice(5));
+                const wanted = index => index % 3 ? "same" : `line ${first + index / 3}`;
+                const wrong = lines.findIndex((line, index) => line !== wanted(index));
+                if (wrong >= 0) throw new Error(`${lines[wrong]} in place of ${wanted(wrong)}`);
+                await type("[type=search]", "LINE 1");
+                await until("only matches", () => all(".log mark").length && !text(".log").includes("same"));
+                await see(".command", "--follow '--grep=LINE 1' counted");
+                return "all is there";
+                """#, width: 390, "--password-file", password)
+            #expect(seen.output.contains("all is there"), "\(seen.output)\(seen.errors)")
+            try swarmctl("service", "rm", name)
+            try lab.waitUntil("its containers are gone") { try ClientTests.leftovers() == "" }
+        }
+
+        @Test func aStackIsDeployedEditedAndEnteredInABrowser() throws {
+            let swarmctl = ContainerClient.swarmctl
+            try swarmctl("image", "tag", "box:1", "edited/box:1")
+            try swarmctl("image", "push", "edited/box:1")
+            let seen = try inBrowser(
+                #"""
+                await press("Secrets");
+                await press("New secret");
+                await type("[name=name]", "word");
+                await type("[name=content]", "sesame");
+                await confirmWith("Create", "swarmctl secret create word FILE");
+                await press("Cluster");
+                await press("Deploy a stack");
+                await type("[name=stack]", "edited");
+                await type("[name=compose]", "services: {a: {image: x, env_file: /etc/passwd}}");
+                await press("Show the difference");
+                await see(".editor .bad", "compose.yml:1:");
+                await type("[name=compose]", `{secrets: {word: {external: true}}, services: {app:
+                  {image: "edited/box:1", command: [sleep, "1000"], stop_signal: KILL, secrets: [word]}}}`);
+                await press("Show the difference");
+                await see(".output", "+ service edited_app");
+                await press("Deploy");
+                await press("edited");
+                await press("Edit");
+                const source = await until("the text", () => all("textarea")[0]?.value);
+                await press("Show the difference");
+                await see(".editor", "Deploying changes nothing.");
+                await type("[name=compose]", source.replace("1000", "2000"));
+                if (!all(".editor .primary")[0].disabled) throw new Error("an unseen change can be deployed");
+                await press("Show the difference");
+                await see(".output", "2000");
+                await press("Deploy");
+                await see(".editor", "Deployed");
+                await press("Secrets");
+                await press("edited_app");
+                await press("Shell in edited_app.1");
+                await until("the terminal", () => document.activeElement.matches(".screen textarea"));
+                await enter("exit $(wc -c </run/secrets/word)");
+                await see("[role=status]", "The shell has exited with code 6.");
+                return "it was entered";
+                """#, width: 1280)
+            #expect(seen.output.contains("it was entered"), "\(seen.output)\(seen.errors)")
+            try swarmctl("stack", "rm", "edited")
+            try swarmctl("secret", "rm", "word")
+            try swarmctl("image", "rm", "edited/box:1")
+            try ClientTests.lab().waitUntil("its containers are gone") { try ClientTests.leftovers() == "" }
+        }
+
+        /// This also holds if a response takes longer than the page's interval between requests.
+        @Test func thePageCoalescesRefreshesDuringAnEventBurst() throws {
+            let seen = try inBrowser(
+                #"""
+                await until("the cluster", () => text("#summary").includes("Nodes up"));
+                const {fetch, setTimeout: start} = window;
+                let timers = 0;
+                window.setTimeout = (...call) => { timers += 1; return start(...call); };
+                window.fetch = async (path, options) => {
+                  if (path === "cluster") await new Promise(go => start(go, 3000));
+                  return fetch(path, options);
+                };
+                for (let event = 0; event < 50; event += 1) { lookSoon(); await pause(100); }
+                // Each event and each pause has one.
+                if (timers > 150) throw new Error(`${timers} timers`);
+                return "it waits";
+                """#)
+            #expect(seen.output.contains("it waits"), "\(seen.output)\(seen.errors)")
+        }
+
+        /// For example when the daemon is stopped or a tunnel hangs.
+        @Test func thePageMarksItsDataAsStaleAfterATimeout() throws {
+            let seen = try inBrowser(
+                #"""
+                const isOld = () => document.getElementById("view").classList.contains("old");
+                await until("the cluster", () => text("#summary").startsWith("Nodes up"));
+                const {fetch} = window;
+                window.fetch = (path, options) => path !== "cluster" ? fetch(path, options)
+                  : new Promise((_, fail) => options.signal.addEventListener("abort", () => fail(options.signal.reason)));
+                await until("a hint", () => /^Old data, from .*: No answer within 10 s/.test(text("#summary")) && isOld());
+                window.fetch = fetch;
+                await until("new data", () => text("#summary").startsWith("Nodes up") && !isOld());
+                return "it is up to date";
+                """#)
+            #expect(seen.output.contains("it is up to date"), "\(seen.output)\(seen.errors)")
+        }
+
+        /// Starts `swarmctl dashboard`, and runs a script on its page.
+        private func inBrowser(
+            _ script: String, width: Int? = nil, _ options: String...
+        ) throws -> Command.Result {
+            let lab = try ClientTests.lab()
+            // Empty it now: the last dashboard's link would pass for the new one's.
+            let output = try ClientTests.write("", to: "dashboard.txt")
+            let dashboard = try lab.start(
+                "n1", ["\(Lab.programs)/swarmctl", "dashboard"] + options, output: output)
+            defer { try? lab.stop(dashboard, on: "n1") }
+            func link() throws -> String {
+                try String(contentsOfFile: output, encoding: .utf8).trimmingCharacters(in: .whitespacesAndNewlines)
+            }
+            try lab.waitUntil("the link is printed") { try link().hasPrefix("http://") }
+            let user = try String(contentsOfFile: "Tests/scenarios/dashboard/user.js", encoding: .utf8)
+            let file = try ClientTests.write(user + script, to: "person.js")
+            let browser = FileManager.default.currentDirectoryPath + "/Tests/harness/browser.py"
+            return try lab.exec(
+                "n1",
+                [
+                    "sh", "-c", "file=$1; shift; \"$@\" < \"$file\"", "sh", file, browser, lab.folder + "/chromium",
+                    link(),
+                ]
+                    + (width.map { ["\($0)"] } ?? []))
+        }
+    }
+}

@@ -1,0 +1,48 @@
+#!/bin/bash
+# shop.sh [PROGRAMS [TRIAL]]: the acceptance test "the shop loses nothing". Runs a real application of several services on a lab of three nodes
+# and works on its cluster under load: shop.py says how. The application is in ../shared/shop; without it the test is skipped. Its packages
+# and images are kept in .build/shop. Needs root, debootstrap and python3-pip. TRIAL is a script to run in place of shop.py.
+set -eu
+cd "$(dirname "$0")/../../.."
+programs=$(realpath "${1:-${PROGRAMS:-.build/release}}")
+shop=../shared/shop
+work=$PWD/.build/shop
+limit_seconds=1800
+
+fail() {
+    echo "shop.sh: $*" >&2
+    exit 1
+}
+
+if [ ! -d "$shop" ]; then
+    echo "skipped: the shop that this test runs is not in $(realpath -m "$shop")"
+    exit 0
+fi
+[ "$(id -u)" = 0 ] || fail "only root can start a lab"
+[ -x "$programs/swarmd" ] || fail "there is no swarmd in $programs: make build"
+export PATH=$PATH:/usr/sbin:/sbin
+command -v debootstrap >/dev/null || fail "debootstrap is missing: make package-deps"
+
+# Fetched and built once for each state of its files.
+state=$(cd "$shop" && find . -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
+if [ "$(cat "$work/state" 2>/dev/null)" != "$state" ]; then
+    rm -rf "$work"
+    mkdir -p "$work"
+    cp -r "$shop" "$work/source"
+    chmod -R u+w "$work/source"
+    "$work/source/fetch.sh" >"$work/fetch.log" 2>&1 || {
+        tail -n 5 "$work/fetch.log" >&2
+        fail "cannot get the shop's packages"
+    }
+    # Remove product-specific settings: the defaults must work.
+    sed -i -E '/^ *(x-sticky|endpoint_mode):/d' "$work/source/compose.yml"
+    echo 'services: {nginx: {deploy: {replicas: 2}}}' >"$work/source/two.yml"
+    echo "$state" >"$work/state"
+fi
+
+folder=$(mktemp -d)
+trap 'rmdir "$folder"' EXIT
+# Use a tmpfs (about 4 GB), because removing three nodes' images takes minutes on some disks. The timeout runs inside
+# the namespaces, so that the test gets SIGTERM and can clean up.
+AGAIN=1 Tests/harness/inside.sh sh -c 'mount -t tmpfs tmpfs "$1" && shift && exec "$@"' sh "$folder" \
+    timeout --kill-after 60 $limit_seconds "${2:-Tests/scenarios/shop/shop.py}" "$programs" "$work/source" "$folder"
