@@ -84,6 +84,8 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     case unguardedPort
     case formerHostname
     case sidecar
+    /// ``EgressRule`` and ``AllowedClients``.
+    case trafficGuard
     case userNamespace
     /// `Service.sentForm` and `Service.wasLastUpdateUnchanged`.
     case sentForm
@@ -119,7 +121,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
             .access, .stackSource:
             EngineVersion(0, 5, 0)
         case .boundFolder: EngineVersion(0, 7, 0)
-        case .sidecar, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
+        case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
         case .routeOption: EngineVersion(0, 7, 0)
         case .history, .recoveryKit, .awaitedData: EngineVersion(0, 7, 0)
@@ -205,6 +207,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .unguardedPort: "the ports that a node's firewall leaves open"
         case .sidecar: "a service in the network of another"
         case .userNamespace: "a user namespace"
+        case .trafficGuard: "a service with x-egress or x-allow"
         case .otherAddress: "a node with a separate address for the overlay"
         case .formerHostname: "the former host name of a node"
         case .slotAddress: "a replica that keeps its address"

@@ -101,6 +101,7 @@ extension TaskSpec: StructMessage {
         coder.uses(.access, if: isConfined)
         coder.uses(.frontDoor, if: !httpPorts.isEmpty)
         coder.uses(.nodeSlot, if: namesSlotsAfterNodes)
+        coder.uses(.trafficGuard, if: container.hasGuards)
         coder.uses(.sidecar, if: networkOwner != nil)
         coder.uses(.predefinedNetwork, if: predefinedNetwork != nil)
     }
