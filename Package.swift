@@ -308,11 +308,11 @@ let drivers: [Target] = [
             asn1, crypto,
         ], for: .size),
     tests("ACME", ["Primitives", "ClusterModel", nioHTTP1, x509, asn1, crypto]),
-    // The loops over bytes of Compose and swarmctl's modules, which are not optimized themselves.
+    // The loops over bytes of swarmctl's modules, which are not optimized themselves.
     module("ByteStreams"),
     systemLibrary("CLibyaml"),
-    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "ByteStreams", "CLibyaml"], for: .none),
-    tests("Compose", ["Primitives", "ClusterModel", "ByteStreams"]),
+    module("Compose", ["Primitives", "ClusterModel", "DockerSchema", "CLibyaml", crypto], for: .none),
+    tests("Compose", ["Primitives", "ClusterModel"]),
     module("Age", [crypto], for: .size),
     module("SOPS", ["Primitives", "Compose", crypto], for: .size),
     tests("SOPS", ["Primitives", "Age", "Compose"], resources: [.copy("testdata")]),
@@ -399,7 +399,7 @@ let shells: [Target] = [
         "SwarmClient",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "ByteStreams", "Compose", "DockerSchema", "AccessSchema",
-            asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL,
+            asyncHTTPClient, nioCore, nioHTTP1, nioPosix, nioSSL, crypto,
         ], for: .none),
     module("LocalLab", ["Primitives", "LinuxSystem", "SwarmClient", argumentParser], for: .none),
     module(

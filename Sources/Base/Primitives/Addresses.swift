@@ -198,7 +198,7 @@ public struct MACAddress: Hashable, Comparable, Sendable, CustomStringConvertibl
     public var bytes: [UInt8] { (0..<6).map { UInt8(truncatingIfNeeded: value >> UInt64(40 - 8 * $0)) } }
 
     public var description: String {
-        bytes.map { $0 < 16 ? "0" + String($0, radix: 16) : String($0, radix: 16) }.joined(separator: ":")
+        bytes.map { Hexadecimal.text(of: [$0]) }.joined(separator: ":")
     }
 
     public static func < (a: Self, b: Self) -> Bool { a.value < b.value }

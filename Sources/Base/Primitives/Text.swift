@@ -25,7 +25,7 @@ extension String {
             if byte.isLetterOrDigit || "-_.~".utf8.contains(byte) {
                 encoded.unicodeScalars.append(Unicode.Scalar(byte))
             } else {
-                encoded += "%" + (byte < 16 ? "0" : "") + String(byte, radix: 16, uppercase: true)
+                encoded += "%" + Hexadecimal.text(of: [byte]).uppercased()
             }
         }
         return encoded

@@ -1,6 +1,7 @@
 public import Compose
 import Crypto
 import FoundationEssentials
+import Primitives
 
 /// A file that SOPS has encrypted (https://getsops.io). Its values are encrypted with one data key, which the file
 /// holds once for each recipient.
@@ -161,8 +162,8 @@ private struct Decryptor {
     }
 
     func check(mac: String, modified: String) throws(SOPSError) {
-        let digits = sum.finalize().map { ($0 < 16 ? "0" : "") + String($0, radix: 16, uppercase: true) }
-        guard open(Array(mac.utf8), modified)?.bytes == Array(digits.joined().utf8) else {
+        let digits = Hexadecimal.text(of: sum.finalize()).uppercased()
+        guard open(Array(mac.utf8), modified)?.bytes == Array(digits.utf8) else {
             throw Self.changed("its MAC does not match")
         }
     }

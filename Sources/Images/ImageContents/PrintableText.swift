@@ -1,3 +1,5 @@
+import Primitives
+
 /// Text that is safe to print on a terminal: it cannot move the cursor, change colors or reverse the text direction, as
 /// file names otherwise could.
 ///
@@ -46,7 +48,7 @@ public struct PrintableText: Hashable, Comparable, Sendable, CustomStringConvert
     }
 
     private static func number(_ byte: UInt8) -> String {
-        "\\x" + (byte < 16 ? "0" : "") + String(byte, radix: 16)
+        "\\x" + Hexadecimal.text(of: [byte])
     }
 
     public var description: String { text }

@@ -1,4 +1,5 @@
 import Crypto
+import Primitives
 
 /// The SHA-256 digest that names a blob, written `sha256:<64 hexadecimal digits>` (OCI image spec, descriptors).
 public struct ContentDigest: Hashable, Comparable, Sendable, CustomStringConvertible, LosslessStringConvertible {
@@ -25,14 +26,7 @@ public struct ContentDigest: Hashable, Comparable, Sendable, CustomStringConvert
     }
 
     init(_ digest: SHA256.Digest) {
-        let digits = Array("0123456789abcdef".utf8)
-        var text: [UInt8] = []
-        text.reserveCapacity(64)
-        for byte in digest {
-            text.append(digits[Int(byte >> 4)])
-            text.append(digits[Int(byte & 15)])
-        }
-        hex = String(decoding: text, as: UTF8.self)
+        hex = Hexadecimal.text(of: digest)
     }
 
     public var description: String { "sha256:" + hex }

@@ -1,4 +1,5 @@
 import CSodium
+import Primitives
 import Sealing
 
 /// The libsodium features available to this process.
@@ -23,9 +24,7 @@ public struct PublicKey: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// Hexadecimal.
-    public var description: String {
-        bytes.map { $0 < 16 ? "0" + String($0, radix: 16) : String($0, radix: 16) }.joined()
-    }
+    public var description: String { Hexadecimal.text(of: bytes) }
 }
 
 /// An X25519 key pair. The secret key is wiped when the last copy is released.

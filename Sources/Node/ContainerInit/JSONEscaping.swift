@@ -1,3 +1,5 @@
+import Primitives
+
 /// Encodes bytes as a JSON string the way Docker's json-file driver does.
 ///
 /// Programs may write large amounts of binary data, such as a tar file, so bytes go into a preallocated buffer instead
@@ -5,7 +7,6 @@
 enum JSONEscaping {
     /// The longest encoding of one byte: `\u001b`, `\ufffd`.
     private static let longest = 6
-    private static let hexDigits = Array("0123456789abcdef".utf8)
     private static let replacement = Array("\\ufffd".utf8)
 
     /// The encoding of each ASCII byte.
@@ -16,7 +17,7 @@ enum JSONEscaping {
         case UInt8(ascii: "\r"): Array("\\r".utf8)
         case UInt8(ascii: "\t"): Array("\\t".utf8)
         case 0..<0x20, UInt8(ascii: "<"), UInt8(ascii: ">"), UInt8(ascii: "&"), 0x7f:
-            Array("\\u00".utf8) + [hexDigits[Int(byte >> 4)], hexDigits[Int(byte & 0xf)]]
+            Array("\\u00".utf8) + Array(Hexadecimal.text(of: [byte]).utf8)
         default: [byte]
         }
     }
@@ -56,7 +57,7 @@ enum JSONEscaping {
             } else if let length = characterLength(bytes, at: index) {
                 if length == 3, byte == 0xe2, bytes[index + 1] == 0x80, bytes[index + 2] & 0xfe == 0xa8 {
                     // U+2028 and U+2029 are escaped, because they end a line in JavaScript.
-                    add(Array("\\u202".utf8) + [hexDigits[Int(bytes[index + 2] & 0xf)]])
+                    add(Array((bytes[index + 2] == 0xa8 ? "\\u2028" : "\\u2029").utf8))
                 } else {
                     for offset in 0..<length { room[count + offset] = bytes[index + offset] }
                     count += length

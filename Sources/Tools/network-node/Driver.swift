@@ -72,10 +72,7 @@ final class Driver {
                     network: try identifier(words[0]), service: try identifier(words[1]),
                     virtualIPs: try addresses(words[2]), name: words[3]))
         case "peer":
-            let key = stride(from: 0, to: words[1].count, by: 2).compactMap { offset -> UInt8? in
-                let start = words[1].index(words[1].startIndex, offsetBy: offset)
-                return UInt8(words[1][start...].prefix(2), radix: 16)
-            }
+            let key = Hexadecimal.bytes(of: words[1]) ?? []
             view.peers.append(OverlayPeer(node: try identifier(words[0]), key: key, endpoint: words[2]))
         case "apply": try await network.update(view)
         case "attach":

@@ -85,8 +85,7 @@ extension EngineAPI {
 extension ContainerDetails {
     /// Derives the id of a container's endpoint from the ids of both.
     public static func endpointID(of container: String, in network: String) -> String {
-        let bytes = Array(SHA256.hash(data: Array("\(container) \(network)".utf8)))
-        return bytes.map { (byte: UInt8) -> String in (byte < 16 ? "0" : "") + String(byte, radix: 16) }.joined()
+        Hexadecimal.text(of: SHA256.hash(data: Array("\(container) \(network)".utf8)))
     }
 }
 

@@ -165,10 +165,7 @@ extension EngineAPI {
 
 extension BlobDigest {
     init(hashing bytes: [UInt8]) throws(RegistryErrorResponse) {
-        let digits = SHA256.hash(data: bytes).map { byte in
-            (byte < 16 ? "0" : "") + String(byte, radix: 16)
-        }
-        try self.init("sha256:" + digits.joined())
+        try self.init("sha256:" + Hexadecimal.text(of: SHA256.hash(data: bytes)))
     }
 }
 

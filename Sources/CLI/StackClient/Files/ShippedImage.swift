@@ -4,6 +4,7 @@ import Compose
 import Crypto
 import FoundationEssentials
 import Glibc
+import Primitives
 import SOPS
 import SourceSchema
 import SwarmClient
@@ -21,7 +22,7 @@ struct ShippedImage {
 
         init(_ bytes: [UInt8]) {
             self.bytes = bytes
-            digest = "sha256:" + SHA256.hash(data: bytes).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+            digest = "sha256:" + Hexadecimal.text(of: SHA256.hash(data: bytes))
         }
 
         fileprivate func descriptor(_ type: String) -> String {

@@ -1,9 +1,10 @@
 // swift-format-ignore-file: AlwaysUseLowerCamelCase
 
-import ByteStreams
+import Crypto
 import DockerSchema
 import FoundationEssentials
 import LinuxSystem
+import Primitives
 
 /// A named daemon, in the format of Docker's `meta.json`.
 package struct StoredContext: Codable, Hashable {
@@ -64,7 +65,7 @@ package struct ContextStore {
     }
 
     package func folders(of name: String) throws -> (meta: String, tls: String) {
-        let digest = SHA256.hash(Array(name.utf8)).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        let digest = Hexadecimal.text(of: SHA256.hash(data: Array(name.utf8)))
         return (try path("contexts/meta/" + digest), try path("contexts/tls/" + digest))
     }
 

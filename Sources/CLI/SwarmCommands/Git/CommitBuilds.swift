@@ -1,8 +1,9 @@
-import ByteStreams
 import ClusterModel
 import Compose
+import Crypto
 import DockerSchema
 import Dockerfile
+import Primitives
 import StackClient
 import SwarmClient
 
@@ -20,7 +21,7 @@ enum CommitBuilds {
     }
 
     static func digest(of bytes: [UInt8]) -> String {
-        SHA256.hash(bytes).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        Hexadecimal.text(of: SHA256.hash(data: bytes))
     }
 
     /// The value of ``label``. It covers the image, because `service update --image` keeps the label.

@@ -85,7 +85,7 @@ struct ContextAdd: AsyncParsableCommand {
                 let authority = try await ContextAdd.authority(
                     at: EngineClient(
                         host: host, certificates: ClientCertificates(skipsVerification: true), environment: [:]))
-                guard Array(Crypto.SHA256.hash(data: Array(authority.utf8))) == invitation.authorityDigest else {
+                guard Array(SHA256.hash(data: Array(authority.utf8))) == invitation.authorityDigest else {
                     throw CommandFailure("this is not the cluster that issued the invitation")
                 }
                 let file = try store.write(authority, as: "ca.pem", of: name)

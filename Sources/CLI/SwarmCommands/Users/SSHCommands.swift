@@ -1,6 +1,6 @@
 import AccessSchema
 import ArgumentParser
-import ByteStreams
+import Crypto
 import FoundationEssentials
 import Glibc
 import LinuxSystem
@@ -22,7 +22,7 @@ struct SSHKeysCommand: ParsableCommand {
     func run() throws {
         guard let key = try? SSHPublicKey(parsing: "\(type) \(key)") else { return }
         var request = AccessJSON.LoginRequest()
-        (request.SSHKey, request.IsQuery) = (KeyFingerprint.text(of: SHA256.hash(key.bytes)), true)
+        (request.SSHKey, request.IsQuery) = (KeyFingerprint.text(of: Array(SHA256.hash(data: key.bytes))), true)
         do { close(try UserSession.ask(request, at: socket).connection) } catch let failure as CommandFailure
             where failure.status == .refused
         { return Console.error("swarmctl: \(failure.message)") }
@@ -36,7 +36,7 @@ struct SSHKeysCommand: ParsableCommand {
                 throw CommandFailure("sshd cannot be given the path \(path): use only letters, digits and /._-+")
             }
         }
-        let fingerprint = KeyFingerprint.text(of: SHA256.hash(key.bytes))
+        let fingerprint = KeyFingerprint.text(of: Array(SHA256.hash(data: key.bytes)))
         return "restrict,command=\"\(program) system ssh-command --socket \(socket) \(fingerprint)\" \(key.text)"
     }
 }

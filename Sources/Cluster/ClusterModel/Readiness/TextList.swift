@@ -1,3 +1,5 @@
+import Primitives
+
 /// Encodes a list of strings in a single string, as a JSON array.
 public enum TextList {
     public static func text(of list: [String]) -> String { "[" + list.map(quoted).joined(separator: ",") + "]" }
@@ -9,7 +11,7 @@ public enum TextList {
             case "\"", "\\": result += "\\" + String(scalar)
             case "\n": result += "\\n"
             case _ where scalar.value < 0x20:
-                result += "\\u00" + (scalar.value < 0x10 ? "0" : "") + String(scalar.value, radix: 16)
+                result += "\\u00" + Hexadecimal.text(of: [UInt8(scalar.value)])
             default: result.unicodeScalars.append(scalar)
             }
         }

@@ -36,10 +36,9 @@ public final class KeptLogs: Sendable {
             let file = "\(folder)/\(name)"
             let start = try File.open(file, O_RDONLY).read(upTo: KeptLogLimits.headerBytes, at: 0)
             let digits = start.dropFirst(Self.headerStart.count).prefix { $0 != UInt8(ascii: "\"") }
-            let bytes = stride(from: digits.startIndex, to: digits.endIndex - 1, by: 2).compactMap {
-                UInt8(String(decoding: digits[$0...$0 + 1], as: UTF8.self), radix: 16)
-            }
-            guard start.starts(with: Self.headerStart), var kept = try? KeptLog(serialized: bytes),
+            guard start.starts(with: Self.headerStart),
+                let bytes = Hexadecimal.bytes(of: String(decoding: digits, as: UTF8.self)),
+                var kept = try? KeptLog(serialized: bytes),
                 path(kept.id) == file
             else {
                 try File.remove(file)
@@ -72,7 +71,7 @@ public final class KeptLogs: Sendable {
                 if kept.stack.utf8.count > KeptLogLimits.nameBytes { kept.stack = "" }
                 kept.isRepetition = index.withLock { $0.isRepetition(kept) }
                 var bytes = Self.headerStart
-                for byte in kept.serialized() { bytes += ((byte < 16 ? "0" : "") + String(byte, radix: 16)).utf8 }
+                bytes += Hexadecimal.text(of: kept.serialized()).utf8
                 bytes += "\",".utf8
                 bytes += records.dropFirst()
                 kept.bytes = bytes.count

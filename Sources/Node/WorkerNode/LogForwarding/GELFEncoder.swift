@@ -78,9 +78,7 @@ struct GELFEncoder: LineEncoder {
         for byte in String(decoding: bytes, as: UTF8.self).utf8 {
             switch byte {
             case UInt8(ascii: "\""), UInt8(ascii: "\\"): output += [UInt8(ascii: "\\"), byte]
-            case ..<0x20:
-                let digits = Array("0123456789abcdef".utf8)
-                output += Array("\\u00".utf8) + [digits[Int(byte >> 4)], digits[Int(byte & 0xf)]]
+            case ..<0x20: output += "\\u00\(Hexadecimal.text(of: [byte]))".utf8
             default: output.append(byte)
             }
         }

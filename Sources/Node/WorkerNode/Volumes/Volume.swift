@@ -50,11 +50,7 @@ extension Volume {
 extension VolumeName {
     /// 64 hexadecimal digits.
     static func random() -> String {
-        var source = SystemRandomNumberGenerator()
-        return (0..<4).map { _ in
-            let digits = String(source.next() as UInt64, radix: 16)
-            return String(repeating: "0", count: 16 - digits.count) + digits
-        }.joined()
+        Hexadecimal.text(of: (0..<32).map { _ in UInt8.random(in: .min ... .max) })
     }
 }
 

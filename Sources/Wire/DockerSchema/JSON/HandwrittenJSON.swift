@@ -48,7 +48,7 @@ enum JSONSpelling {
             case 0x0a: bytes += "\\n".utf8
             case 0x0c: bytes += "\\f".utf8
             case 0x0d: bytes += "\\r".utf8
-            default: bytes += "\\u00\(byte < 16 ? "0" : "")\(String(byte, radix: 16))".utf8
+            default: bytes += "\\u00\(Hexadecimal.text(of: [byte]))".utf8
             }
         }
     }

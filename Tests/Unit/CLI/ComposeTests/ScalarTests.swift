@@ -1,4 +1,3 @@
-import ByteStreams
 import Testing
 
 @testable import Compose
@@ -67,18 +66,9 @@ import Testing
         #expect(ShellWords.split("a \\") == nil)
     }
 
-    /// FIPS 180-4's examples, including a message that ends where the length field would start.
-    @Test(arguments: [
-        ("", "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"),
-        ("abc", "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"),
-        (
-            "abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq",
-            "248d6a61d20638b8e5c026930c3e6039a33ce45964ff2167f6ecedd419db06c1"
-        ),
-    ])
-    func sha256MatchesTheFIPSVectors(message: String, expected: String) {
-        let digits = SHA256.hash(Array(message.utf8)).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
-        #expect(digits.joined() == expected)
-        #expect(ContentVersion.of(Array(message.utf8)) == expected.prefix(8))
+    /// The names of deployed secrets and configs end in it.
+    @Test(arguments: [("", "e3b0c442"), ("abc", "ba7816bf")])
+    func aVersionIsTheStartOfTheSHA256(content: String, expected: String) {
+        #expect(ContentVersion.of(Array(content.utf8)) == expected)
     }
 }
