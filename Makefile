@@ -437,6 +437,5 @@ lint: lint-deps ## Check format, imports, generated code, scripts and documents.
 	Tests/harness/lint/linters.py
 	Tests/harness/lint/tuples.py
 	Tests/harness/lint/isolation.py
-	Tests/scripts/conformances.py
 	Tests/harness/lint/docs.py
 	swift format lint --parallel --strict -r Package.swift $$(git ls-files 'Sources/*.swift' 'Tests/*.swift' | grep -v /Generated/)

@@ -88,7 +88,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     "Daemon": ["ManagerNode", "NodeDaemon", "swarmd"],
     "CLI": [
         "ByteStreams", "Compose", "SOPS", "HostCheck", "SwarmClient", "LocalLab", "MachineSetup", "StackClient",
-        "SwarmCommands", "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "CConformances", "swarmctl",
+        "SwarmCommands", "DashboardPage", "Dashboard", "DockerMigration", "RootCommand", "swarmctl",
     ],
     "Tools": [
         "Simulation", "simulator", "TestSupport", "overlay-bench", "raft-bench", "snapshot-bench", "runtime-bench",
@@ -107,20 +107,16 @@ func module(_ name: String, _ dependencies: [Target.Dependency] = [], for goal: 
     .target(name: name, dependencies: dependencies, path: folder(of: name), swiftSettings: settings + [goal.setting])
 }
 
-/// - Parameters:
-///   - exportsSymbols: whether the stripped program keeps the names that its backtraces show.
-///   - wrapping: functions whose callers the linker sends to `__wrap_NAME`.
+/// - Parameter exportsSymbols: whether the stripped program keeps the names that its backtraces show.
 func program(
-    _ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared, exportsSymbols: Bool = true,
-    wrapping: [String] = []
+    _ name: String, _ dependencies: [Target.Dependency], linking: Linking = .shared, exportsSymbols: Bool = true
 ) -> Target {
     let script = Context.packageDirectory + "/Sources/Base/StaticLibraries/no-exports.map"
     let hiding = exportsSymbols ? [] : ["-Xlinker", "--version-script=" + script]
-    let wraps = wrapping.flatMap { ["-Xlinker", "--wrap=" + $0] }
     return .executableTarget(
         name: name, dependencies: dependencies, path: folder(of: name),
         swiftSettings: settings + (linking == .shared ? [] : [.unsafeFlags(linking.flags)]),
-        linkerSettings: linking == .shared ? [] : [.unsafeFlags(linking.linkerFlags + hiding + wraps)])
+        linkerSettings: linking == .shared ? [] : [.unsafeFlags(linking.linkerFlags + hiding)])
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency] = [], resources: [Resource] = []) -> Target {
@@ -445,13 +441,7 @@ let shells: [Target] = [
         "RootCommand",
         ["Primitives", "ClusterModel", "SwarmClient", "SwarmCommands", "Dashboard", "DockerMigration", argumentParser],
         for: .none),
-    module("CConformances"),
-    program(
-        "swarmctl", ["RootCommand", "COlderGlibc", "CConformances"], linking: .staticSwift, exportsSymbols: false,
-        wrapping: [
-            "swift_conformsToProtocol", "swift_conformsToProtocolCommon",
-            "swift_conformsToProtocolWithExecutionContext",
-        ]),
+    program("swarmctl", ["RootCommand", "COlderGlibc"], linking: .staticSwift, exportsSymbols: false),
     // The modules of swarmctl share their tests, which mostly run whole commands against the same fake daemon.
     tests(
         "SwarmCommands",

@@ -1,1 +1,0 @@
-// Nothing imports this target: swarmctl only links it. SwiftPM requires a header.
