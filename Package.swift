@@ -196,7 +196,10 @@ let core: [Target] = [
             "Primitives", "ClusterModel", "ClusterMessages", "ClusterState", "Consensus", "DurableLog", "Orchestration",
             "Deploying", "ManagerCore", "AgentCore", heaps,
         ]),
-    program("simulator", ["Primitives", "Simulation"]),
+    // These two are drivers. The simulator starts its workers with them.
+    module("CLinux"),
+    module("LinuxSystem", ["CLinux", "Primitives"]),
+    program("simulator", ["Primitives", "LinuxSystem", "Simulation"]),
     tests(
         "Simulation", ["Primitives", "ClusterModel", "ClusterState", "Consensus", "simulator"],
         resources: [.copy("testdata")]),
@@ -212,9 +215,7 @@ let core: [Target] = [
 ]
 
 let drivers: [Target] = [
-    module("CLinux"),
     module("COlderGlibc"),
-    module("LinuxSystem", ["CLinux", "Primitives"]),
     tests("LinuxSystem", ["Primitives"]),
     module("Archives", ["Primitives", nioCore]),
     module("ConnectionFaults", [nioCore, nioPosix]),

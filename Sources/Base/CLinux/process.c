@@ -60,10 +60,12 @@ int clinux_pidfd_send_signal(int pidfd, int signal) {
 
 int clinux_spawn(
     int executable_fd, char *const argv[], char *const envp[], const int *fds, size_t fd_count, int new_session,
-    pid_t *pid) {
+    int keeps_fds, pid_t *pid) {
     enum { maximum = 16, first_free = 64 };
     int copies[maximum];
     size_t made = 0;
+    int by_name = executable_fd == -1;
+    size_t passed = by_name ? fd_count : fd_count + 1;
     if (fd_count >= maximum) return EINVAL;
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
@@ -75,7 +77,7 @@ int clinux_spawn(
         return result;
     }
     // First copy all descriptors above the target numbers, so that no dup2 overwrites the source of a later one.
-    for (size_t i = 0; i <= fd_count; i++) {
+    for (size_t i = 0; i < passed; i++) {
         int copy = fcntl(i < fd_count ? fds[i] : executable_fd, F_DUPFD_CLOEXEC, first_free);
         if (copy < 0) {
             result = errno;
@@ -85,14 +87,15 @@ int clinux_spawn(
         result = posix_spawn_file_actions_adddup2(&actions, copy, (int)i);
         if (result != 0) goto done;
     }
-    result = posix_spawn_file_actions_addclosefrom_np(&actions, (int)fd_count + 1);
+    if (!keeps_fds) result = posix_spawn_file_actions_addclosefrom_np(&actions, (int)passed);
     if (result != 0) goto done;
     sigset_t none, all;
     sigemptyset(&none);
     sigfillset(&all);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setsigdefault(&attributes, &all);
-    short flags = POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF;
+    short flags = POSIX_SPAWN_SETSIGMASK;
+    if (!by_name) flags |= POSIX_SPAWN_SETSIGDEF;
     if (new_session) flags |= POSIX_SPAWN_SETSID;
     // The program must not inherit SCHED_BATCH from the calling thread.
     if (sched_getscheduler(0) == SCHED_BATCH) {
@@ -104,7 +107,7 @@ int clinux_spawn(
     posix_spawnattr_setflags(&attributes, flags);
     char path[32];
     snprintf(path, sizeof path, "/proc/self/fd/%zu", fd_count);
-    result = posix_spawn(pid, path, &actions, &attributes, argv, envp);
+    result = posix_spawnp(pid, by_name ? argv[0] : path, &actions, &attributes, argv, envp);
 done:
     for (size_t i = 0; i < made; i++) close(copies[i]);
     posix_spawnattr_destroy(&attributes);

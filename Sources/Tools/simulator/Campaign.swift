@@ -1,4 +1,5 @@
 import Glibc
+import LinuxSystem
 import Simulation
 
 /// Runs many seeds with one process per CPU. The processes share nothing, so a crash affects no other.
@@ -50,20 +51,12 @@ struct Campaign {
     private mutating func start(from: UInt64, to end: UInt64) {
         var pipe: [Int32] = [0, 0]
         guard Glibc.pipe(&pipe) == 0 else { Self.giveUp("no pipe for a worker", errno) }
-        // If another child inherited the write end, this pipe would never reach EOF.
-        for descriptor in pipe { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        posix_spawn_file_actions_adddup2(&actions, pipe[1], 1)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        let arguments = ["simulator", "--worker", "--first", "\(from)", "--seeds", "\(end - from)"]
-        var pointers = arguments.map { strdup($0) } + [nil]
-        defer { for pointer in pointers { free(pointer) } }
-        var process = pid_t()
-        let result = posix_spawn(&process, "/proc/self/exe", &actions, nil, &pointers, environ)
-        guard result == 0 else { Self.giveUp("no worker process", result) }
-        close(pipe[1])
-        children.append(Child(process: process, output: pipe[0], end: end))
+        defer { close(pipe[1]) }
+        let command = ["/proc/self/exe", "--worker", "--first", "\(from)", "--seeds", "\(end - from)"]
+        do throws(Errno) {
+            let process = try ChildProcess.spawn(command: command, descriptors: [0, pipe[1], 2])
+            children.append(Child(process: process, output: pipe[0], end: end))
+        } catch { Self.giveUp("no worker process", error.rawValue) }
     }
 
     /// Exits because the system is out of resources; no seed has failed. Workers exit when their pipe closes.

@@ -33,10 +33,11 @@ int clinux_is_secure(void);
 void clinux_tune_heaps(int count, int trim_bytes, int mapped_bytes);
 int clinux_pidfd_send_signal(int pidfd, int signal);
 /// Starts the program in executable_fd; argv[0] is only its name. It gets fds[i] as descriptor i, executable_fd as the
-/// next one, and no others. Signals are unblocked and at their defaults. Returns 0 or an errno value.
+/// next one, and no others unless keeps_fds. Signals are unblocked and at their defaults. With an executable_fd of -1,
+/// argv[0] is searched in PATH, and ignored signals stay ignored. Returns 0 or an errno value.
 int clinux_spawn(
     int executable_fd, char *const argv[], char *const envp[], const int *fds, size_t fd_count, int new_session,
-    pid_t *pid);
+    int keeps_fds, pid_t *pid);
 int clinux_prctl(int operation, unsigned long a, unsigned long b, unsigned long c, unsigned long d);
 /// Sets the calling thread's three capability sets (version 3: 64 bits).
 int clinux_capset(uint64_t effective, uint64_t permitted, uint64_t inheritable);

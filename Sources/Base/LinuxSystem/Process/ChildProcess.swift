@@ -87,8 +87,26 @@ public enum ChildProcess {
         let envp = CStringArray(environment)
         var pid: pid_t = -1
         let result = clinux_spawn(
-            executable.number, argv.pointer, envp.pointer, descriptors, descriptors.count, isSessionLeader ? 1 : 0, &pid
-        )
+            executable.number, argv.pointer, envp.pointer, descriptors, descriptors.count, isSessionLeader ? 1 : 0, 0,
+            &pid)
+        guard result == 0 else { throw Errno(result) }
+        return pid
+    }
+
+    /// Starts a command as a shell does: a first word without a slash is searched in PATH, and the program inherits the
+    /// environment and the ignored signals. Its descriptor i is `descriptors[i]`.
+    ///
+    /// - Parameter keepsOthers: whether it also inherits the descriptors that are not closed on exec.
+    public static func spawn(
+        command: [String], descriptors: [Int32], keepsOthers: Bool = false, isSessionLeader: Bool = false
+    ) throws(Errno) -> Int32 {
+        guard !command.isEmpty else { throw Errno(EINVAL) }
+        let argv = CStringArray(command)
+        defer { withExtendedLifetime(argv) {} }
+        var pid: pid_t = -1
+        let result = clinux_spawn(
+            -1, argv.pointer, environ, descriptors, descriptors.count, isSessionLeader ? 1 : 0, keepsOthers ? 1 : 0,
+            &pid)
         guard result == 0 else { throw Errno(result) }
         return pid
     }

@@ -2,6 +2,7 @@
 
 import DockerSchema
 import Glibc
+import LinuxSystem
 import Primitives
 import SwarmClient
 
@@ -55,40 +56,23 @@ struct CredentialHelper {
         return RegistryAccount(username: answer.Username, password: answer.Secret)
     }
 
-    /// Runs the helper, and returns its wait status and standard output. It inherits standard error.
+    /// Runs the helper, and returns its exit code and standard output. It inherits standard error.
     private static func run(_ arguments: [String], input: String) throws -> (status: Int32, output: String) {
-        var (toProgram, fromProgram): ([Int32], [Int32]) = ([0, 0], [0, 0])
-        guard pipe(&toProgram) == 0 else { throw CommandFailure("no pipe for \(arguments[0])") }
-        defer { close(toProgram[0]) }
-        guard pipe(&fromProgram) == 0 else {
-            close(toProgram[1])
-            throw CommandFailure("no pipe for \(arguments[0])")
-        }
-        defer { close(fromProgram[0]) }
-        // If the helper inherited the write end of its input, it would never see EOF.
-        for end in toProgram + fromProgram { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_adddup2(&actions, toProgram[0], 0)
-        posix_spawn_file_actions_adddup2(&actions, fromProgram[1], 1)
-        let words: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) } + [nil]
-        defer { for word in words { free(word) } }
-        var process: pid_t = 0
-        let result = posix_spawn(&process, arguments[0], &actions, nil, words, environ)
-        close(fromProgram[1])
-        // A registry name fits into the pipe's buffer, so this cannot block.
-        if result == 0 { _ = input.withCString { write(toProgram[1], $0, strlen($0)) } }
-        close(toProgram[1])
-        guard result == 0 else {
-            throw CommandFailure("cannot run \(arguments[0]): \(String(cString: strerror(result)))")
-        }
-        var output: [UInt8] = []
-        while let piece = BlockingIO.read(upTo: CommandLimits.uploadPieceBytes, from: fromProgram[0]) {
-            output += piece
-        }
-        var status: Int32 = 0
-        while waitpid(process, &status, 0) < 0, errno == EINTR {}
-        return (status, String(decoding: output, as: UTF8.self))
+        do throws(Errno) {
+            let question = try Pipe()
+            let source = question.reading
+            let sink = question.writing
+            // A registry name fits into the pipe's buffer, so this cannot block.
+            try sink.write(all: Array(input.utf8))
+            try sink.close()
+            let answer = try Pipe()
+            let reader = answer.reading
+            let writer = answer.writing
+            let process = try ChildProcess.spawn(
+                command: arguments, descriptors: [source.number, writer.number, 2], keepsOthers: true)
+            try writer.close()
+            let output = try reader.readAll(maximumBytes: .max)
+            return (try ChildProcess.wait(process).exitCode, String(decoding: output, as: UTF8.self))
+        } catch { throw CommandFailure("cannot run \(arguments[0]): \(Tool.errorText(error.rawValue))") }
     }
 }

@@ -8,16 +8,14 @@ enum PassedSignals {
     private static let child = Atomic<pid_t>(0)
 
     /// Starts the child and forwards the signals to it from then on.
-    ///
-    /// - Parameter start: receives the signal mask for the child.
-    static func pass(toChild start: (_ mask: sigset_t) throws -> pid_t) throws -> pid_t {
+    static func pass(toChild start: () throws -> pid_t) throws -> pid_t {
         var (passed, mask) = (sigset_t(), sigset_t())
         sigemptyset(&passed)
         for number in numbers { sigaddset(&passed, number) }
         // Block the signals until the child exists.
         pthread_sigmask(SIG_BLOCK, &passed, &mask)
         defer { pthread_sigmask(SIG_SETMASK, &mask, nil) }
-        let pid = try start(mask)
+        let pid = try start()
         child.store(pid, ordering: .relaxed)
         var action = sigaction()
         action.sa_flags = SA_SIGINFO

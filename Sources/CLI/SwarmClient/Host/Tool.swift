@@ -1,4 +1,5 @@
 package import Glibc
+import LinuxSystem
 import Primitives
 
 /// Runs other programs, such as ssh, and the lab's iproute2, util-linux and nftables.
@@ -40,9 +41,7 @@ package enum Tool {
 
     /// Runs a tool with this process's own terminal and signals, and returns its exit code.
     package static func passThrough(_ arguments: [String]) throws -> Int32 {
-        let pid = try PassedSignals.pass { mask in
-            try spawn(arguments, stdin: 0, stdout: 1, stderr: 2, signalMask: mask)
-        }
+        let pid = try PassedSignals.pass { try spawn(arguments, stdin: 0, stdout: 1, stderr: 2) }
         return waitForEnd(pid)
     }
 
@@ -54,58 +53,23 @@ package enum Tool {
         return try spawn(arguments, stdin: nil, stdout: file, stderr: file, newSession: true)
     }
 
-    /// - Parameter signalMask: the tool's blocked signals; nil inherits this thread's mask.
+    /// - Parameter stdin: nil is /dev/null.
     static func spawn(
-        _ arguments: [String], stdin: Int32?, stdout: Int32, stderr: Int32, newSession: Bool = false,
-        signalMask: sigset_t? = nil
+        _ arguments: [String], stdin: Int32?, stdout: Int32, stderr: Int32, newSession: Bool = false
     ) throws -> pid_t {
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        if stdin == nil { posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0) }
-        if let stdin, stdin != 0 { posix_spawn_file_actions_adddup2(&actions, stdin, 0) }
-        if stdout != 1 { posix_spawn_file_actions_adddup2(&actions, stdout, 1) }
-        if stderr != 2 { posix_spawn_file_actions_adddup2(&actions, stderr, 2) }
-        keepDescriptorsFromChildren()
-        var attributes = posix_spawnattr_t()
-        posix_spawnattr_init(&attributes)
-        defer { posix_spawnattr_destroy(&attributes) }
-        // POSIX_SPAWN_SETSID, which the Glibc module does not export.
-        var flags: Int16 = newSession ? 0x80 : 0
-        if var signalMask {
-            posix_spawnattr_setsigmask(&attributes, &signalMask)
-            flags |= Int16(POSIX_SPAWN_SETSIGMASK)
-        }
-        posix_spawnattr_setflags(&attributes, flags)
-        var vector: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) } + [nil]
-        defer { for argument in vector { free(argument) } }
-        var pid: pid_t = 0
-        let result = posix_spawnp(&pid, arguments[0], &actions, &attributes, &vector, environ)
-        guard result == 0 else {
-            throw Failure(.internal, "cannot run \(arguments[0]): \(errorText(result)); is it installed? (make deps)")
-        }
-        return pid
-    }
-
-    /// Inherited descriptors must not leak to daemons that outlive this process: a reader of such a pipe would not see
-    /// EOF until they exit.
-    private static func keepDescriptorsFromChildren() {
-        guard let folder = opendir("/proc/self/fd") else { return }
-        defer { closedir(folder) }
-        while let entry = readdir(folder) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if let descriptor = Int32(name), descriptor > 2 { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+        do throws(Errno) {
+            let null = try File.open("/dev/null", O_RDONLY)
+            let empty = null.number
+            return try ChildProcess.spawn(
+                command: arguments, descriptors: [stdin ?? empty, stdout, stderr], isSessionLeader: newSession)
+        } catch {
+            throw Failure(
+                .internal, "cannot run \(arguments[0]): \(errorText(error.rawValue)); is it installed? (make deps)")
         }
     }
 
-    static func waitForEnd(_ pid: pid_t) -> Int32 {
-        var status: Int32 = 0
-        while waitpid(pid, &status, 0) < 0 { if errno != EINTR { return -1 } }
-        // The exit code, or 128 plus the signal. Swift cannot import the macros WIFEXITED and WEXITSTATUS.
-        return status & 0x7f == 0 ? status >> 8 & 0xff : 128 + status & 0x7f
-    }
+    /// The exit code, or -1 if the process cannot be awaited.
+    static func waitForEnd(_ pid: pid_t) -> Int32 { (try? ChildProcess.wait(pid).exitCode) ?? -1 }
 
     private static func readAll(_ descriptor: Int32) -> String {
         var bytes: [UInt8] = []

@@ -27,9 +27,7 @@ package final class SSHProcess: Sendable {
         let launcher = ["/bin/sh", "-c", "trap '' HUP INT QUIT; exec \"$@\"", "sh", program]
         let arguments = command.map { destination.arguments(running: $0) } ?? destination.arguments
         do {
-            id = try Tool.spawn(
-                launcher + arguments, stdin: socket, stdout: socket, stderr: writer,
-                signalMask: sigset_t())
+            id = try Tool.spawn(launcher + arguments, stdin: socket, stdout: socket, stderr: writer)
         } catch {
             close(reader)
             throw error
