@@ -177,7 +177,7 @@ final class RegistryClient: Sendable {
         // A mirror of several registries would otherwise answer with Docker Hub's image of the same name (distribution
         // spec, "Registry Proxying"). Requests to mirrors have no other query.
         if target.mirror != nil, target.registry != "docker.io" {
-            request.location += "?ns=" + percentEncoded(target.registry)
+            request.location += "?ns=" + target.registry.percentEncoded
         }
         var response = try await execute(request, base: base, authorization: cachedAuthorization(key))
         // A challenge names the server that gets the password, so that of a registry's storage does not count.
@@ -350,11 +350,11 @@ final class RegistryClient: Sendable {
             request.method = .POST
             request.headers.add(name: "Content-Type", value: "application/x-www-form-urlencoded")
             request.body = .bytes(
-                ByteBuffer(string: fields.map { "\($0)=\(percentEncoded($1))" }.joined(separator: "&")))
+                ByteBuffer(string: fields.map { "\($0)=\($1.percentEncoded)" }.joined(separator: "&")))
             return request
         }
-        var query = scope.split(separator: " ").map { "scope=" + percentEncoded(String($0)) }
-        if let service { query.insert("service=" + percentEncoded(service), at: 0) }
+        var query = scope.split(separator: " ").map { "scope=" + String($0).percentEncoded }
+        if let service { query.insert("service=" + service.percentEncoded, at: 0) }
         var request = HTTPClientRequest(url: realm + (realm.contains("?") ? "&" : "?") + query.joined(separator: "&"))
         if let credentials { request.headers.add(name: "Authorization", value: Self.basic(credentials)) }
         return request
@@ -429,7 +429,7 @@ extension RegistryClient {
             let location = try sent.headers.contains(name: "location") ? Self.location(sent) : request.location
             request.method = .PUT
             request.location =
-                location + (location.contains("?") ? "&" : "?") + "digest=" + percentEncoded("\(descriptor.digest)")
+                location + (location.contains("?") ? "&" : "?") + "digest=" + "\(descriptor.digest)".percentEncoded
             request.content = .none
             _ = await errorBody(try await send(request, to: target, accepting: Self.successes))
             return .sent
@@ -443,7 +443,7 @@ extension RegistryClient {
     ) async throws -> HTTPClientResponse {
         if let source {
             var mount = request
-            mount.location += "?mount=\(percentEncoded("\(blob)"))&from=\(percentEncoded(source))"
+            mount.location += "?mount=\("\(blob)".percentEncoded)&from=\(source.percentEncoded)"
             mount.source = source
             // If the account cannot read the source, or the registry cannot mount, upload the blob instead.
             do { return try await send(mount, to: target, accepting: [201, 202]) } catch is RegistryError {}

@@ -230,7 +230,7 @@ private func decode(_ text: String, _ type: String? = nil) throws(Failure) -> Ma
     }
 
     @Test func queriesAreEscaped() {
-        #expect(percentEncoded("repository:a/b:pull,push ü") == "repository%3Aa%2Fb%3Apull%2Cpush%20%C3%BC")
+        #expect("repository:a/b:pull,push ü".percentEncoded == "repository%3Aa%2Fb%3Apull%2Cpush%20%C3%BC")
     }
 }
 
