@@ -234,9 +234,9 @@ let drivers: [Target] = [
         "ImageStore",
         [
             "Primitives", "ImageContents", "LinuxSystem", "ConnectionFaults", "Telemetry", "CArchive", "CIsal",
-            asyncHTTPClient, crypto, nioCore, nioPosix, nioHTTP1, nioSSL,
+            asyncHTTPClient, crypto, nioCore, nioPosix, nioHTTP1, nioSSL, "Archives",
         ]),
-    tests("ImageStore", ["Primitives", "ImageContents", "LinuxSystem", "TestSupport", crypto, nioCore]),
+    tests("ImageStore", ["Primitives", "ImageContents", "LinuxSystem", "TestSupport", crypto, nioCore, "Archives"]),
     module(
         "ContainerFiles",
         [

@@ -50,22 +50,12 @@ package struct TarEntry: Hashable, Sendable {
 extension TarEntry {
     /// The header blocks that precede the content.
     package var header: [UInt8] {
-        var records: [(String, String)] = []
-        if path.utf8.count > 100 { records.append(("path", path)) }
-        if target.utf8.count > 100 { records.append(("linkpath", target)) }
-        if sizeBytes >= 1 << 33 { records.append(("size", "\(sizeBytes)")) }
-        if user >= 1 << 21 { records.append(("uid", "\(user)")) }
-        if group >= 1 << 21 { records.append(("gid", "\(group)")) }
-        guard !records.isEmpty || !attributes.isEmpty else { return block(letter) }
-        var text = records.flatMap { TarEntry.record($0.0, Array($0.1.utf8)) }
-        // A record's key ends at its first equals sign.
-        for (name, value) in attributes.sorted(by: { $0.key < $1.key }) where !name.contains("=") {
-            text += TarEntry.record(TarEntry.attributePrefix + name, value)
-        }
-        var note = TarEntry(path: "pax", kind: .other(UInt8(ascii: "x")))
-        note.sizeBytes = Int64(text.count)
-        let padding = [UInt8](repeating: 0, count: TarEntry.padding(Int64(text.count)))
-        return note.block(UInt8(ascii: "x")) + text + padding + block(letter)
+        var header = TarHeader(.plain, path: Array(path.utf8))
+        (header.letter, header.target) = (letter, Array(target.utf8))
+        (header.mode, header.user, header.group) = (mode & 0o7777777, user, group)
+        (header.sizeBytes, header.modified) = (sizeBytes, max(0, modified))
+        header.attributes = attributes.sorted { $0.key < $1.key }
+        return header.bytes
     }
 
     private var target: String {
@@ -83,37 +73,5 @@ extension TarEntry {
         case .folder: UInt8(ascii: "5")
         case .other(let letter): letter
         }
-    }
-
-    /// `LENGTH KEY=VALUE\n`, where the length counts its own digits.
-    private static func record(_ key: String, _ value: [UInt8]) -> [UInt8] {
-        let rest = Array(" \(key)=".utf8) + value + [UInt8(ascii: "\n")]
-        var length = rest.count
-        while "\(length)".utf8.count + rest.count != length { length = "\(length)".utf8.count + rest.count }
-        return Array("\(length)".utf8) + rest
-    }
-
-    private func block(_ letter: UInt8) -> [UInt8] {
-        var block = [UInt8](repeating: 0, count: TarEntry.blockBytes)
-        func put(_ bytes: some Collection<UInt8>, _ offset: Int, _ room: Int) {
-            for (index, byte) in bytes.prefix(room).enumerated() { block[offset + index] = byte }
-        }
-        func octal(_ value: UInt64, _ offset: Int, _ digits: Int) {
-            let text = String(value & (1 << UInt64(3 * digits) - 1), radix: 8)
-            put((String(repeating: "0", count: digits - text.count) + text).utf8, offset, digits)
-        }
-        put(path.utf8, 0, 100)
-        octal(UInt64(mode), 100, 7)
-        octal(UInt64(user), 108, 7)
-        octal(UInt64(group), 116, 7)
-        octal(UInt64(sizeBytes), 124, 11)
-        octal(UInt64(max(0, modified)), 136, 11)
-        put("        ".utf8, 148, 8)
-        block[156] = letter
-        put(target.utf8, 157, 100)
-        put("ustar\u{0}00".utf8, 257, 8)
-        octal(UInt64(block.reduce(0) { $0 + Int($1) }), 148, 6)
-        block[154] = 0
-        return block
     }
 }

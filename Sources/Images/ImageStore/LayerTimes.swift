@@ -1,3 +1,4 @@
+import Archives
 import CArchive
 import Glibc
 import Primitives
@@ -12,7 +13,7 @@ enum LayerTimes {
         let tar = try LayerReader(try DecompressedBytes(file))
         while var entry = try tar.next() {
             if entry.modified.tv_sec >= latest.tv_sec { entry.modified = latest }
-            try write(TarFormat.header(of: entry), to: writer)
+            try write(TarHeader.blocks(of: entry), to: writer)
             guard case .file = entry.kind else { continue }
             var written: Int64 = 0
             try tar.content { bytes, offset in
@@ -21,9 +22,9 @@ enum LayerTimes {
                 written += Int64(bytes.count)
             }
             try fill(upTo: entry.size, &written, writer)
-            try write([UInt8](repeating: 0, count: TarFormat.padding(after: entry.size)), to: writer)
+            try write([UInt8](repeating: 0, count: TarEntry.padding(entry.size)), to: writer)
         }
-        try write(TarFormat.end, to: writer)
+        try write(TarEntry.end, to: writer)
     }
 
     private static func write(_ bytes: [UInt8], to writer: BlobWriter) throws {

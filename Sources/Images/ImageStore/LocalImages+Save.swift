@@ -1,3 +1,4 @@
+import Archives
 import CArchive
 import FoundationEssentials
 import Glibc
@@ -27,13 +28,13 @@ public struct SavedImages: AsyncSequence, Sendable {
             }
             if let member = members.popFirst() {
                 if let file = member.file, member.size > 0 {
-                    open = (file, member.size, TarFormat.padding(after: member.size))
+                    open = (file, member.size, TarEntry.padding(member.size))
                 }
                 return ByteBuffer(bytes: member.header)
             }
             if isAtEnd { return nil }
             isAtEnd = true
-            return ByteBuffer(bytes: TarFormat.end)
+            return ByteBuffer(bytes: TarEntry.end)
         }
     }
 
@@ -126,7 +127,7 @@ extension LocalImages {
         func path(_ digest: ContentDigest) -> String { "blobs/sha256/" + digest.hex }
         var members: [(header: [UInt8], file: OpenFile?, size: Int64)] = []
         func add(_ path: String, _ bytes: [UInt8]) {
-            let padding = [UInt8](repeating: 0, count: TarFormat.padding(after: Int64(bytes.count)))
+            let padding = [UInt8](repeating: 0, count: TarEntry.padding(Int64(bytes.count)))
             members.append((header(path, Int64(bytes.count)) + bytes + padding, nil, 0))
         }
         var seen: Set<ContentDigest> = []
@@ -177,7 +178,7 @@ extension LocalImages {
 
     /// A file's tar header. Uses fixed metadata, so that the same images give the same archive.
     private static func header(_ path: String, _ size: Int64) -> [UInt8] {
-        TarFormat.header(
+        TarHeader.blocks(
             of: LayerEntry(path: Array(path.utf8), kind: .file, mode: 0o644, size: size, modified: timespec()))
     }
 }

@@ -1,3 +1,4 @@
+import Archives
 import CArchive
 import Dockerfile
 import Glibc
@@ -27,7 +28,7 @@ struct LayerPlace {
         for name in ContainerPath(path).names {
             folder += "/" + name
             let made = LayerPlace.folder(folder, owner, LayerPlace.oldestSeconds)
-            folders += TarFormat.header(of: try LayerPlace.existing(folder, in: below) ?? made)
+            folders += TarHeader.blocks(of: try LayerPlace.existing(folder, in: below) ?? made)
         }
     }
 
@@ -63,7 +64,7 @@ struct LayerPlace {
                 made.owner = owner?.user ?? root.user
                 made.group = owner?.group ?? root.group
             }
-            folders += TarFormat.header(of: try LayerPlace.existing(folder, in: below) ?? made)
+            folders += TarHeader.blocks(of: try LayerPlace.existing(folder, in: below) ?? made)
         }
         if !names.isEmpty { rules.prefix = LayerPlace.member(folder) }
         guard try LayerPlace.isFree(folder, for: selection, as: rules.name, in: below) else { return nil }

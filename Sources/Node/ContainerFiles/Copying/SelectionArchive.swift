@@ -1,3 +1,4 @@
+import Archives
 import CArchive
 import CLinux
 import Dockerfile
@@ -52,7 +53,7 @@ struct SelectionArchive: ArchiveMaking {
     mutating func next() throws(FileProblem) -> ByteBuffer? {
         guard !isAtEnd else { return nil }
         var piece = ByteBuffer()
-        piece.reserveCapacity(ContainerFileLimits.pieceBytes + TarFormat.blockBytes)
+        piece.reserveCapacity(ContainerFileLimits.pieceBytes + TarEntry.blockBytes)
         piece.writeBytes(first)
         first = []
         while piece.readableBytes < ContainerFileLimits.pieceBytes {
@@ -65,7 +66,7 @@ struct SelectionArchive: ArchiveMaking {
                     try add(file, to: &piece)
                 } catch { throw FileProblem(path: file.path, error: error) }
             } else {
-                piece.writeBytes(TarFormat.end)
+                piece.writeBytes(TarEntry.end)
                 isAtEnd = true
                 break
             }
@@ -79,7 +80,7 @@ struct SelectionArchive: ArchiveMaking {
         case .file:
             if rules.keepsHardLinks, let inode = file.inode {
                 if let earlier = linked[inode] {
-                    piece.writeBytes(TarFormat.header(of: entry(file, name, .hardLink(target: earlier))))
+                    piece.writeBytes(TarHeader.blocks(of: entry(file, name, .hardLink(target: earlier))))
                     return
                 }
                 linked[inode] = name
@@ -88,22 +89,22 @@ struct SelectionArchive: ArchiveMaking {
             var entry = entry(file, name, .file)
             entry.size = file.sizeBytes
             entry.xattrs = try FileAttributes.read(opened, capabilitiesOnly: false)
-            piece.writeBytes(TarFormat.header(of: entry))
+            piece.writeBytes(TarHeader.blocks(of: entry))
             if file.sizeBytes > 0 {
                 content = Content(
                     file: SharedDescriptor(opened), path: file.path, bytesLeft: file.sizeBytes,
-                    padding: TarFormat.padding(after: file.sizeBytes))
+                    padding: TarEntry.padding(file.sizeBytes))
             }
         case .folder:
             let opened = try view.root.open(nullTerminated(file.path), O_RDONLY | O_DIRECTORY)
             var entry = entry(file, name + [UInt8(ascii: "/")], .directory)
             entry.xattrs = try FileAttributes.read(opened, capabilitiesOnly: false)
-            piece.writeBytes(TarFormat.header(of: entry))
-        case .link(let target): piece.writeBytes(TarFormat.header(of: entry(file, name, .symbolicLink(target: target))))
-        case .pipe: piece.writeBytes(TarFormat.header(of: entry(file, name, .fifo)))
+            piece.writeBytes(TarHeader.blocks(of: entry))
+        case .link(let target): piece.writeBytes(TarHeader.blocks(of: entry(file, name, .symbolicLink(target: target))))
+        case .pipe: piece.writeBytes(TarHeader.blocks(of: entry(file, name, .fifo)))
         case .device(let isBlock, let major, let minor):
             let kind = LayerEntry.Kind.device(isBlock ? S_IFBLK : S_IFCHR, major: major, minor: minor)
-            piece.writeBytes(TarFormat.header(of: entry(file, name, kind)))
+            piece.writeBytes(TarHeader.blocks(of: entry(file, name, kind)))
         }
     }
 
