@@ -79,7 +79,7 @@ let subjects: KeyValuePairs<String, [String]> = [
     ],
     "Wire": ["ACME", "ClusterWire", "DockerSchema", "AccessSchema", "SourceSchema"],
     "Images": ["Archives", "Dockerfile", "ImageContents", "ImageStore"],
-    "Network": ["OverlayProtocol", "NameService", "FirewallRules", "NodeNetwork"],
+    "Network": ["OverlayProtocol", "NameService", "FirewallRules", "ProcessKeeping", "DoorProxy", "NodeNetwork"],
     "Node": [
         "AgentCore", "LaunchProtocol", "ContainerInit", "container-init", "ContainerRuntime",
         "ContainerFiles", "ImageBuild", "TreeSync", "Restic", "WorkerNode",
@@ -267,6 +267,8 @@ let drivers: [Target] = [
     tests("TreeSync", ["Primitives", "LinuxSystem"]),
     module("Restic", ["Primitives", "ClusterModel", "CLinux", "LinuxSystem", "DockerSchema"], for: .size),
     tests("Restic", ["Primitives", "ClusterModel", "LinuxSystem"]),
+    module("ProcessKeeping", ["Primitives", "LinuxSystem"], for: .size),
+    module("DoorProxy", ["Primitives", "ClusterModel", "LinuxSystem", "ProcessKeeping", crypto, x509, asn1]),
     systemLibrary("CNftables"),
     // Crypto for the BoringSSL inside: see CLinux/include/boringssl_aead.h.
     // CNftables is not part of LinuxSystem, which container-init links statically: there is no static libnftables.
@@ -274,7 +276,7 @@ let drivers: [Target] = [
         "NodeNetwork",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "Telemetry", "NameService", "OverlayProtocol", "CNftables",
-            "CLinux", "FirewallRules", crypto, x509, asn1,
+            "CLinux", "FirewallRules", "ProcessKeeping", "DoorProxy", crypto,
         ]),
     program(
         "overlay-bench", ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "NodeNetwork", "CLinux"]),
@@ -284,7 +286,7 @@ let drivers: [Target] = [
         "NodeNetwork",
         [
             "Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "TestSupport", "network-node", "CLinux",
-            "overlay-bench",
+            "overlay-bench", "ProcessKeeping", "DoorProxy",
         ], resources: [.copy("two-nodes.py"), .copy("one-node.py"), .copy("Dataplane/pair.sh")]),
     module(
         "ClusterWire",
@@ -461,7 +463,7 @@ let shells: [Target] = [
             "AgentCore", "LinuxSystem", "Telemetry", "LaunchProtocol", "ContainerRuntime", "ContainerFiles",
             "WorkerNode", "Dockerfile", "ImageStore", "ImageBuild", "ClusterWire", "DockerSchema", "EngineAPI",
             "BuildKitAPI", "ManagerNode", "NodeNetwork", "OverlayProtocol", "Restic", "CLinux", grpc, logging, nioCore,
-            nioPosix, x509,
+            nioPosix, x509, "ProcessKeeping", "DoorProxy",
         ], for: .size),
     tests(
         "NodeDaemon",

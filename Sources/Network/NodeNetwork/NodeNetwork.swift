@@ -1,7 +1,9 @@
 public import ClusterModel
+import DoorProxy
 public import LinuxSystem
 import NameService
 public import Primitives
+public import ProcessKeeping
 
 /// Manages a machine's container networking: the kernel's links and rules, DNS and, in a cluster, the overlay.
 ///
@@ -111,7 +113,9 @@ public actor NodeNetwork {
         self.report = report
         viewFile = ViewFile(path: runFolder + "/view")
         hostResolver = HostResolver(path: resolverFile)
-        proxy = ProxyControl(runFolder: runFolder, cgroup: cgroup, report: report)
+        proxy = ProxyControl(
+            runFolder: runFolder, namespaceFile: NodeNamespace.path(in: runFolder), cgroup: cgroup,
+            portOwner: { PortOwner.of($0) }, report: report)
         accessLog = AccessLogReceiver(AccessLogFile(path: accessLogFile ?? runFolder + "/access.log"), report: report) {
             try AccessLogReceiver.bind(inNamespace: NodeNamespace.path(in: runFolder))
         }

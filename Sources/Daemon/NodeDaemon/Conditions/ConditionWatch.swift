@@ -5,6 +5,7 @@ import LinuxSystem
 import Logging
 import NodeNetwork
 import Primitives
+import ProcessKeeping
 import Synchronization
 import WorkerNode
 

@@ -1,7 +1,7 @@
 import ClusterModel
 import ContainerRuntime
+import DoorProxy
 import LinuxSystem
-import NodeNetwork
 import Synchronization
 
 /// Reads the front door's access log for one client, as fast as that client takes it.

@@ -1,6 +1,7 @@
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 
 /// The long-lived half of the network process. It stores the duties from `swarmd`, passes them to the carrier, and
 /// restarts the carrier when it exits, even while `swarmd` is down.
@@ -46,7 +47,7 @@ final class NetworkKeeper {
 
     init(folder: String) throws(Errno) {
         events = try EventQueue()
-        program = try FileIdentity(try NetworkProgram.file())
+        program = try FileIdentity(try KeptProcess.file())
         // Open the directory before leaving swarmd's working directory: the path may be relative, and that directory
         // must not be kept busy.
         self.folder = try File.open(folder, O_RDONLY | O_DIRECTORY)

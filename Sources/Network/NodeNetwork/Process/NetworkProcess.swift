@@ -2,6 +2,7 @@ import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 import Synchronization
 
 /// `swarmd`'s client of the network process. It sends the duties, finds the process of an earlier run, and starts a new
@@ -365,18 +366,9 @@ final class NetworkProcess: Sendable {
     func launch() throws(Errno) -> Link {
         let pair = try MessageSocket.makePair()
         let pid = try NetworkProgram.start(.keep, folder: folder, channel: pair.second)
-        if let cgroup { NetworkProcess.place(pid, in: cgroup) }
+        if let cgroup { KeptProcess.place(pid, in: cgroup) }
         tellAllAgain()
         return Link(socket: ProcessSocket(pair.first), child: pid)
-    }
-
-    /// Moves the process into its own cgroup, away from the daemon, whose limits and shutdown must not affect it, and
-    /// from the containers' supervisors, which use much CPU for containers with heavy output. On failure it stays where
-    /// it is.
-    static func place(_ pid: Int32, in cgroup: Cgroup) {
-        try? cgroup.create()
-        _ = try? cgroup.apply(CgroupLimits(cpuShares: ProcessLimits.cpuShares))
-        try? cgroup.add(process: pid)
     }
 
     struct Former {
@@ -397,7 +389,7 @@ final class NetworkProcess: Sendable {
                     state.withLock { $0.duties[record.name] = Duty(bytes: bytes, descriptors: descriptors) }
                 case .listed(let program):
                     setLinked(true)
-                    return Former(link: link, isCurrent: try FileIdentity(NetworkProgram.file()) == program)
+                    return Former(link: link, isCurrent: try FileIdentity(KeptProcess.file()) == program)
                 case .counted, .failed, .refused, .unreachable: continue
                 }
             }

@@ -1,6 +1,8 @@
+import DoorProxy
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 
 /// The entry point of the network process. `swarmd` runs its own executable under another name, so the versions always
 /// match and there is nothing extra to install.
@@ -32,7 +34,7 @@ public enum NetworkProgram {
         // The process holds the cluster's keys.
         try? CurrentProcess.setDumpable(false)
         // Fails without CAP_SYS_RESOURCE, which leaves the default OOM score.
-        try? File.writeValue("/proc/self/oom_score_adj", "\(ProcessLimits.outOfMemoryScore)")
+        try? File.writeValue("/proc/self/oom_score_adj", "\(KeptProcess.outOfMemoryScore)")
         let socket = MessageSocket(OwnedDescriptor(adopting: channel))
         do throws(Errno) {
             switch half {
@@ -40,16 +42,6 @@ public enum NetworkProgram {
             case .carry: return try NetworkCarrier(ProcessSocket(socket, isPatient: true)).run()
             }
         } catch { return 1 }
-    }
-
-    /// Opens the running executable, even if its file was renamed or replaced.
-    static func file() throws(Errno) -> OwnedDescriptor { try File.open("/proc/self/exe", O_RDONLY) }
-
-    /// Only the variables that the process needs. LD_LIBRARY_PATH locates its shared libraries.
-    static var environment: [String] {
-        ["LD_LIBRARY_PATH", OverlayThreads.variable].compactMap { name in
-            getenv(name).map { name + "=" + String(cString: $0) }
-        }
     }
 
     /// Starts the keeper or the carrier. The caller has to reap the returned pid.
@@ -60,7 +52,8 @@ public enum NetworkProgram {
     ) throws(Errno) -> Int32 {
         let null = try File.open("/dev/null", O_RDWR)
         return try ChildProcess.spawn(
-            try file(), arguments: [name, half.rawValue, folder], environment: environment,
+            try KeptProcess.file(), arguments: [name, half.rawValue, folder],
+            environment: KeptProcess.environment(with: [OverlayThreads.variable]),
             descriptors: [null.number, null.number, null.number, channel.descriptor.number], isSessionLeader: true)
     }
 }

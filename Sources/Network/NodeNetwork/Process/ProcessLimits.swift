@@ -19,8 +19,6 @@ enum ProcessLimits {
     static let unreachableRepeatMilliseconds: Int32 = 1_000
     /// Timeout for the peer to read or reply.
     static let answerSeconds: Int64 = 5
-    /// How many such timeouts a busy process gets before it is replaced. A starting `swarmd` waits meanwhile.
-    static let attemptsWhileBusy = 12
     /// The number of the count request that probes for a hang. The carrier answers it once each of its threads has
     /// responded. Releases up to 0.5.0 answer it like any other.
     static let probeNumber = UInt32.max
@@ -31,15 +29,6 @@ enum ProcessLimits {
     static let handoverSeconds: Int64 = 2
     /// Timeout for an old process to exit after the request.
     static let endMilliseconds: Int32 = 2_000
-    /// Restart backoff. The first restart is immediate, and further delays double up to the maximum.
-    static let firstPauseMilliseconds: Int64 = 50
-    static let greatestPauseMilliseconds: Int64 = 5_000
-    /// A process that has run this long resets the backoff.
-    static let steadySeconds: Int64 = 10
-    /// CPU weight against the 1,024 of all containers together. It is high because their packets wait for this process.
-    static let cpuShares: Int64 = 10_240
-    /// `oom_score_adj`, as for the containers' supervisors, so that the OOM killer picks everything else first.
-    static let outOfMemoryScore = -999
     static let failureBytes = 4 << 10
     /// How long a repeated message to the user is suppressed.
     static let silenceSeconds: Int64 = 300

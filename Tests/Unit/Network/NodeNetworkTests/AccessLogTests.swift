@@ -4,6 +4,7 @@ import LinuxSystem
 import Primitives
 import Testing
 
+@testable import DoorProxy
 @testable import NodeNetwork
 
 @Suite(.timeLimit(.minutes(1))) final class AccessLogTests {

@@ -1,7 +1,7 @@
 import Primitives
 import Testing
 
-@testable import NodeNetwork
+@testable import ProcessKeeping
 
 @Suite struct HangTests {
     private typealias Threads = (Int64) -> [ThreadSample]

@@ -3,6 +3,7 @@ import Glibc
 import LinuxSystem
 import OverlayProtocol
 import Primitives
+import ProcessKeeping
 import Synchronization
 import Testing
 

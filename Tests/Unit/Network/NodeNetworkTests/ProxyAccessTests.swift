@@ -1,6 +1,6 @@
 import Testing
 
-@testable import NodeNetwork
+@testable import DoorProxy
 
 /// The routes with `allow` and `forward-auth`. `Tests/guards/guards.py` runs the rules.
 @Suite struct ProxyAccessTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import NodeNetwork
+@testable import DoorProxy
 
 /// Which hosts and routes get the rules against tunnels and ambiguous spellings. `FrontDoorTests` runs the rules.
 @Suite struct ProxyAmbiguityTests {

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
-@testable import NodeNetwork
+@testable import DoorProxy
 
 @Suite struct RouteHealthTests {
     /// Each letter is a sample, a minute after the last: a good answer, an error, a timeout, 100 good answers, 100 errors,

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
-@testable import NodeNetwork
+@testable import DoorProxy
 
 extension ProxyPlan {
     static let sampleNodes = (1...3).map { NodeID(value: $0) }

@@ -1,7 +1,7 @@
 import Primitives
 import Testing
 
-@testable import NodeNetwork
+@testable import DoorProxy
 
 @Suite final class SplitConnectionTests {
     private static let opening = [UInt8](repeating: 0, count: 15) + [2, 7, 7] + StreamFrame.preface

@@ -2,7 +2,7 @@ import Primitives
 import TestSupport
 import Testing
 
-@testable import NodeNetwork
+@testable import DoorProxy
 
 private let opening = [UInt8](repeating: 0, count: 16) + StreamFrame.preface
 private let now = Instant(nanoseconds: 0)

@@ -2,7 +2,7 @@ import ClusterModel
 import Primitives
 import Testing
 
-@testable import NodeNetwork
+@testable import DoorProxy
 
 @Suite struct TrafficMeterTests {
     private typealias Servers = [String: [String: Int]]

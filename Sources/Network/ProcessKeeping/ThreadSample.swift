@@ -1,6 +1,6 @@
 /// A thread's line in /proc (proc_pid_stat(5)). A process has the line of its first thread.
-struct ThreadSample: Hashable, Sendable {
-    enum State: Hashable, Sendable {
+package struct ThreadSample: Hashable, Sendable {
+    package enum State: Hashable, Sendable {
         /// Running, or waiting for a CPU.
         case runnable
         case sleeping
@@ -10,7 +10,7 @@ struct ThreadSample: Hashable, Sendable {
         case stopped
     }
 
-    var state: State
+    package var state: State
     var parent: Int32 = 0
     var group: Int32 = 0
     var majorFaults: Int64 = 0

@@ -2,9 +2,14 @@ import Glibc
 import LinuxSystem
 
 /// The files of the access log, named like those of a container's log: `PATH`, and the older `PATH.1` and so on.
-struct AccessLogFile: Sendable {
-    let path: String
-    var maximumBytes = AccessLogLimits.fileBytes
+package struct AccessLogFile: Sendable {
+    package let path: String
+    var maximumBytes: Int
+
+    package init(path: String, maximumBytes: Int = AccessLogLimits.fileBytes) {
+        self.path = path
+        self.maximumBytes = maximumBytes
+    }
 
     /// Writes all of these whole lines, or none. Blocks. It opens the file each time, so users may delete it.
     func append(_ lines: [UInt8]) throws(Errno) {

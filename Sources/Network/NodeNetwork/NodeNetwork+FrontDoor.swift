@@ -1,4 +1,5 @@
 public import ClusterModel
+import DoorProxy
 import Primitives
 public import Telemetry
 

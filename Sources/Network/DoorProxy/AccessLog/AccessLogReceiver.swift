@@ -1,11 +1,11 @@
 import Glibc
-import LinuxSystem
+package import LinuxSystem
 import Primitives
 import Synchronization
 
 /// Writes the proxy's datagrams to the access log, on a thread of its own. The proxy never waits for it: the kernel
 /// drops datagrams while the socket is full or missing.
-final class AccessLogReceiver: Sendable {
+package final class AccessLogReceiver: Sendable {
     private struct State {
         var isOn = false
         var hasThread = false
@@ -16,13 +16,13 @@ final class AccessLogReceiver: Sendable {
     private static let forcedBufferOption: Int32 = 33
     private static let memoryOption: Int32 = 55
 
-    let file: AccessLogFile
+    package let file: AccessLogFile
     private let report: @Sendable (String) -> Void
     private let open: @Sendable () throws -> OwnedDescriptor
     private let state = Mutex(State())
 
     /// - Parameter open: returns a non-blocking socket. It is called on the receiver's thread.
-    init(
+    package init(
         _ file: AccessLogFile, report: @escaping @Sendable (String) -> Void,
         open: @escaping @Sendable () throws -> OwnedDescriptor
     ) {
@@ -32,7 +32,7 @@ final class AccessLogReceiver: Sendable {
     }
 
     /// Opens the socket that the proxy sends to, and leaves the calling thread in that namespace.
-    static func bind(inNamespace path: String) throws(Errno) -> OwnedDescriptor {
+    package static func bind(inNamespace path: String) throws(Errno) -> OwnedDescriptor {
         try Namespaces.network.enter(try File.open(path, O_RDONLY))
         let socket = try InternetSocket.bindUDP(AccessLogFormat.address, port: AccessLogFormat.port)
         var bytes = AccessLogLimits.queueBytes
@@ -45,7 +45,7 @@ final class AccessLogReceiver: Sendable {
     }
 
     /// Does not block.
-    func set(isOn: Bool) {
+    package func set(isOn: Bool) {
         let needsThread = state.withLock { state in
             state.isOn = isOn
             return isOn && !exchange(&state.hasThread, with: true)

@@ -1,12 +1,14 @@
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 
 /// The keeper and HAProxy of a folder, whichever run of `swarmd` has started them. All methods block.
 struct ProxyProcess: Sendable {
     /// An absolute path.
     let folder: String
     let cgroup: Cgroup?
+    let portOwner: @Sendable (UInt16) -> String?
 
     private var keeperFile: String { folder + "/keeper" }
 
@@ -82,8 +84,8 @@ struct ProxyProcess: Sendable {
 
     func start(_ haproxy: String, namespace: borrowing OwnedDescriptor) throws {
         end(keeper)
-        _ = try ProxyKeeper.start(haproxy, in: folder, namespace: namespace) { pid in
-            if let cgroup { NetworkProcess.place(pid, in: cgroup) }
+        _ = try ProxyKeeper.start(haproxy, in: folder, namespace: namespace, portOwner: portOwner) { pid in
+            if let cgroup { KeptProcess.place(pid, in: cgroup) }
             let keeper = try ProcessIdentity(ofProcess: pid)
             try File.replace(keeperFile, with: Array("\(keeper.pid) \(keeper.startTime)".utf8), isDurable: false)
         }

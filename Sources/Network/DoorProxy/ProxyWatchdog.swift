@@ -1,6 +1,7 @@
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 
 /// Probes HAProxy's current worker through its master, and ends a hung proxy. The keeper then starts the next one at the
 /// same sockets, which needs no manager.

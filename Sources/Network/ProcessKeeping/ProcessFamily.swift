@@ -1,19 +1,19 @@
 import Glibc
-import LinuxSystem
+package import LinuxSystem
 
 /// A keeper, its children, and the members of its process group. Finding them reads all of /proc.
-struct ProcessFamily {
+package struct ProcessFamily {
     private let keeper: Int32
     private let members: [ProcessIdentity]
 
-    init(keeper: Int32) {
+    package init(keeper: Int32) {
         self.keeper = keeper
         members = ProcessFamily.samples(in: "/proc")
             .filter { $0.key == keeper || $0.value.parent == keeper || $0.value.group == keeper }
             .keys.compactMap { try? ProcessIdentity(ofProcess: $0) }
     }
 
-    var threads: [Int32: ThreadSample] {
+    package var threads: [Int32: ThreadSample] {
         var all: [Int32: ThreadSample] = [:]
         for member in members { all.merge(ProcessFamily.samples(in: "/proc/\(member.pid)/task")) { $1 } }
         return all
@@ -26,8 +26,8 @@ struct ProcessFamily {
     }
 
     /// Repeats a call on a process's socket that times out, as long as the process is only slow.
-    static func awaiting<Value>(_ pid: Int32?, _ call: () throws(Errno) -> Value) throws(Errno) -> Value {
-        for _ in 1..<ProcessLimits.attemptsWhileBusy {
+    package static func awaiting<Value>(_ pid: Int32?, _ call: () throws(Errno) -> Value) throws(Errno) -> Value {
+        for _ in 1..<KeptProcess.attemptsWhileBusy {
             do throws(Errno) { return try call() } catch {
                 guard error == .tryAgain, let pid, ProcessFamily(keeper: pid).isBusy else { throw error }
             }
@@ -35,7 +35,7 @@ struct ProcessFamily {
         return try call()
     }
 
-    func killAllExceptKeeper() {
+    package func killAllExceptKeeper() {
         for member in members where member.pid != keeper { try? member.send(SIGKILL) }
     }
 

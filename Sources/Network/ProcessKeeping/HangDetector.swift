@@ -7,26 +7,31 @@ public struct ProcessHealth: Hashable, Sendable {
     public var unresponsiveSince: Instant?
     /// When this run of swarmd last found the process hung.
     public var lastHang: Instant?
+
+    package init(unresponsiveSince: Instant? = nil, lastHang: Instant? = nil) {
+        self.unresponsiveSince = unresponsiveSince
+        self.lastHang = lastHang
+    }
 }
 
 /// Decides whether a program that does not answer is hung or only slow.
 ///
 /// Elapsed time cannot tell them apart. The detector adds up only the time in which the program could have answered,
 /// according to the states of its threads. It counts samples and not the clock, so a pause of the machine adds nothing.
-struct HangDetector: Sendable {
-    enum Action: Hashable, Sendable {
+package struct HangDetector: Sendable {
+    package enum Action: Hashable, Sendable {
         case probe, wait, replace
     }
 
     /// The interval between two calls of ``onSample(now:threads:)``.
-    static let intervalMilliseconds: Int64 = 2_000
+    package static let intervalMilliseconds: Int64 = 2_000
     /// The stall at which a program is hung.
     static let hungMilliseconds: Int64 = 20_000
     /// The stall after which a probe is repeated, because a restart may have lost it. Repeating it by the clock would fill
     /// the socket of a slow program.
     static let repeatMilliseconds: Int64 = 4_000
     /// A program may compute this many times longer than it may sleep. The proxy may need
-    /// ``ProxyLimits/startSeconds`` for a reload.
+    /// `ProxyLimits.startSeconds` for a reload.
     static let computingFactor: Int64 = 2
 
     private struct PendingProbe {
@@ -36,21 +41,23 @@ struct HangDetector: Sendable {
     }
 
     private var pending: PendingProbe?
-    private(set) var health = ProcessHealth()
+    package private(set) var health = ProcessHealth()
+
+    package init() {}
 
     /// Also applies when the program is no longer needed.
-    mutating func onAnswer() {
+    package mutating func onAnswer() {
         pending = nil
         health.unresponsiveSince = nil
     }
 
     /// Forgets the stall, which the next process must not inherit.
-    mutating func onExit() { pending = nil }
+    package mutating func onExit() { pending = nil }
 
-    var isWaiting: Bool { pending != nil }
+    package var isWaiting: Bool { pending != nil }
 
     /// - Parameter threads: the threads of all the program's processes, by id. Needed only if ``isWaiting``.
-    mutating func onSample(now: Instant, threads: [Int32: ThreadSample]) -> Action {
+    package mutating func onSample(now: Instant, threads: [Int32: ThreadSample]) -> Action {
         guard var probe = pending else {
             pending = PendingProbe()
             return .probe

@@ -1,11 +1,12 @@
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 
 /// The process that runs ``SplitterLoop`` for a proxy, whichever run of `swarmd` has started it. It is no child of the
 /// proxy's keeper, which upgrades do not replace. All methods block.
-struct SplitterProcess: Sendable {
-    static let name = "swarm-splitter"
+package struct SplitterProcess: Sendable {
+    package static let name = "swarm-splitter"
     private static let namespace: Int32 = 3
     /// The output of a splitter that listens. Any other is the reason why it does not.
     private static let ready = "ready"
@@ -23,7 +24,7 @@ struct SplitterProcess: Sendable {
 
     /// Starts a splitter unless one of this executable runs. One that a signal has stopped is continued.
     func keepRunning(in namespace: borrowing OwnedDescriptor) throws {
-        let program = try NetworkProgram.file()
+        let program = try KeptProcess.file()
         let stamp = "\(try FileIdentity(program)) \(try FileIdentity(namespace))"
         if let recorded, (try? recorded.process.send(SIGCONT)) != nil, recorded.stamp == stamp { return }
         retire()
@@ -31,10 +32,10 @@ struct SplitterProcess: Sendable {
         let output = try File.inMemory(named: "output", [])
         let pid = try ChildProcess.spawn(
             program, arguments: [Self.name, "\(proxy.folder)/\(ProxyConfiguration.emptyFolder)"],
-            environment: NetworkProgram.environment,
+            environment: KeptProcess.environment(),
             descriptors: [gate.reading.number, output.number, output.number, namespace.number], isSessionLeader: true)
         Task { _ = try? await OwnThread.run("splitter") { try ChildProcess.wait(pid) } }
-        if let cgroup = proxy.cgroup { NetworkProcess.place(pid, in: cgroup) }
+        if let cgroup = proxy.cgroup { KeptProcess.place(pid, in: cgroup) }
         let process = try ProcessIdentity(ofProcess: pid)
         try File.replace(file, with: Array("\(pid) \(process.startTime) \(stamp)".utf8), isDurable: false)
         try gate.writing.write(all: [1])
@@ -54,7 +55,7 @@ struct SplitterProcess: Sendable {
     /// The splitter's main function.
     ///
     /// - Parameter words: the arguments that ``keepRunning(in:)`` has passed.
-    static func run(_ words: [String]) -> Int32 {
+    package static func run(_ words: [String]) -> Int32 {
         CurrentProcess.setName(name)
         CurrentProcess.resetSignals()
         signal(SIGPIPE, SIG_IGN)

@@ -1,4 +1,5 @@
 import ClusterModel
+import DoorProxy
 import Primitives
 
 extension NodeNetwork.Part {

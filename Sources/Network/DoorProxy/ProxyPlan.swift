@@ -1,11 +1,11 @@
-import ClusterModel
-import Primitives
+package import ClusterModel
+package import Primitives
 
 /// The work of a node's proxy, according to the managers' orders and the tasks' endpoints.
-struct ProxyPlan: Hashable, Sendable {
-    struct Route: Hashable, Sendable {
-        var service: String
-        var settings: HTTPRoute
+package struct ProxyPlan: Hashable, Sendable {
+    package struct Route: Hashable, Sendable {
+        package var service: String
+        package var settings: HTTPRoute
         /// Nil if the route's password file is missing or invalid.
         var users: PasswordFile?
         /// Whether requests wait for a task.
@@ -18,7 +18,7 @@ struct ProxyPlan: Hashable, Sendable {
         var maintenance: StackMaintenance?
 
         var isGuarded: Bool { settings.hasLogin || !settings.allowed.isEmpty || settings.rate != nil }
-        var backend: String { "\(service).\(settings.number)" }
+        package var backend: String { "\(service).\(settings.number)" }
         /// Exists as long as the service has a ``canary`` rule, so that no update needs a reload.
         var canaryBackend: String { backend + ".canary" }
         var stableBackends: [String] { [backend, ProxyPlan.twin(of: backend)] }
@@ -58,7 +58,7 @@ struct ProxyPlan: Hashable, Sendable {
     private(set) var measured: Set<String> = []
     private(set) var hasSleepingService = false
     /// Problems that affect single routes.
-    var faults: [String] = []
+    package var faults: [String] = []
 
     /// Without both keywords, HAProxy 2.6 connects anew for each request to a server that was added at runtime.
     private static let poolOptions = "pool-max-conn -1 pool-purge-delay \(ProxyLimits.poolPurgeMilliseconds)ms"
@@ -88,7 +88,7 @@ struct ProxyPlan: Hashable, Sendable {
     /// - Parameter unreachable: nodes that do not answer this one.
     /// - Returns: nil if the front door is off.
     /// - Throws: ``Failure`` if the node cannot reach tasks.
-    init?(_ orders: [HTTPOrder], _ view: NetworkView, node: NodeID, unreachable: Set<NodeID>) throws(Failure) {
+    package init?(_ orders: [HTTPOrder], _ view: NetworkView, node: NodeID, unreachable: Set<NodeID>) throws(Failure) {
         guard let door = orders.lazy.compactMap({ if case .door(let door) = $0 { door } else { nil } }).first else {
             return nil
         }

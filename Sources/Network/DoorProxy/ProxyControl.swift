@@ -1,15 +1,16 @@
-import ClusterModel
+package import ClusterModel
 import Crypto
 import Glibc
-import LinuxSystem
-import Primitives
+package import LinuxSystem
+package import Primitives
+package import ProcessKeeping
 import Synchronization
 
 /// Makes the node's proxy follow a ``ProxyPlan``. It is level-triggered: it asks the proxy what it runs, so that it needs
 /// no state of its own after a restart of either.
-final class ProxyControl: Sendable {
+package final class ProxyControl: Sendable {
     /// Nil turns the proxy off.
-    typealias Wish = Result<ProxyPlan?, Failure>
+    package typealias Wish = Result<ProxyPlan?, Failure>
 
     private struct Work {
         /// HAProxy's objections to certificates, by their PEM.
@@ -34,25 +35,29 @@ final class ProxyControl: Sendable {
     private let routeHealth = Mutex(RouteHealth())
 
     private var splitter: SplitterProcess { SplitterProcess(proxy: process) }
-    var status: DoorStatus {
+    package var status: DoorStatus {
         var status = current.withLock { $0 }
         if status.isServing { status.failingRoutes = routeHealth.withLock { $0.faults } }
         return status
     }
-    var abandonedRequests: [String: UInt64] { routeHealth.withLock { $0.abandoned } }
-    var health: ProcessHealth { latestHealth.withLock { $0 } }
+    package var abandonedRequests: [String: UInt64] { routeHealth.withLock { $0.abandoned } }
+    package var health: ProcessHealth { latestHealth.withLock { $0 } }
 
-    init(runFolder: String, cgroup: Cgroup?, report: @escaping @Sendable (String) -> Void) {
+    /// - Parameter portOwner: names the process that listens on a TCP port of the host.
+    package init(
+        runFolder: String, namespaceFile: String, cgroup: Cgroup?, portOwner: @escaping @Sendable (UInt16) -> String?,
+        report: @escaping @Sendable (String) -> Void
+    ) {
         let folder = runFolder.hasPrefix("/") ? runFolder : "/proc/\(CurrentProcess.pid)/cwd/" + runFolder
-        process = ProxyProcess(folder: folder + "/http", cgroup: cgroup)
-        namespaceFile = NodeNamespace.path(in: runFolder)
+        process = ProxyProcess(folder: folder + "/http", cgroup: cgroup, portOwner: portOwner)
+        self.namespaceFile = namespaceFile
         self.report = report
     }
 
     /// Records the wish for ``follow()``.
     ///
     /// - Returns: whether there is anything to do.
-    func set(_ new: Wish, isRepair: Bool) -> Bool {
+    package func set(_ new: Wish, isRepair: Bool) -> Bool {
         let previous = wish.withLock { exchange(&$0, with: new) }
         guard case .success(let plan) = new, case .success(plan)? = previous,
             case .success(plan)? = followed.withLock({ $0 })
@@ -63,10 +68,10 @@ final class ProxyControl: Sendable {
         return isRepair && plan != nil
     }
 
-    var isBehind: Bool { changes.withLock { $0.followed < $0.wished } }
+    package var isBehind: Bool { changes.withLock { $0.followed < $0.wished } }
 
     /// Waits until the current wish or a later one is followed, for at most ``ProxyLimits/startSeconds``.
-    func catchUp() async {
+    package func catchUp() async {
         let (wished, deadline) = (changes.withLock { $0.wished }, Clock.now + .seconds(ProxyLimits.startSeconds))
         while changes.withLock({ $0.followed < wished }), Clock.now < deadline, !Task.isCancelled {
             try? await Task.sleep(for: .milliseconds(ProxyLimits.startPollMilliseconds))
@@ -74,7 +79,7 @@ final class ProxyControl: Sendable {
     }
 
     /// Applies the latest wish. Problems become the ``status``, and the proxy goes on as it was.
-    func follow() async {
+    package func follow() async {
         try? await OwnThread.run("front-door") { [self] in
             work.withLock { work in
                 let wished = changes.withLock { $0.wished }
@@ -91,7 +96,7 @@ final class ProxyControl: Sendable {
 
     /// Replaces the proxy whenever it hangs, until the task is cancelled. It does not take the lock of ``follow()``, which
     /// may be waiting for that proxy.
-    func watchForHangs() async {
+    package func watchForHangs() async {
         var watchdog = ProxyWatchdog(process)
         while (try? await PollTimer.wait(.milliseconds(HangDetector.intervalMilliseconds))) != nil {
             if watchdog.sample(now: Clock.now) { report("front door: the proxy is started again: it hangs") }
@@ -133,13 +138,13 @@ final class ProxyControl: Sendable {
     }
 
     /// The responses of each route since the last reload, by their class; empty unless this is a serving entry node.
-    func responses() async -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
+    package func responses() async -> [(route: ProxyPlan.Route, counts: [String: UInt64])] {
         guard let plan = entryPlan else { return [] }
         return await read { $0.statistics(ProxyCommands.showProxies) }?.responses(of: plan.routes) ?? []
     }
 
     /// Keeps the failing routes of ``status`` current, until the task is cancelled.
-    func watchRoutes() async {
+    package func watchRoutes() async {
         var meter = TrafficMeter()
         while (try? await PollTimer.wait(RouteHealth.pollInterval)) != nil {
             guard let plan = entryPlan else {
@@ -158,10 +163,10 @@ final class ProxyControl: Sendable {
         }
     }
 
-    var isMeasuring: Bool { entryPlan?.measured.isEmpty == false }
+    package var isMeasuring: Bool { entryPlan?.measured.isEmpty == false }
 
     /// Reports the measured services' traffic, until there is no such service or the task is cancelled.
-    func measure(_ send: @Sendable (DoorTraffic) async -> Void) async {
+    package func measure(_ send: @Sendable (DoorTraffic) async -> Void) async {
         var meter = TrafficMeter()
         while !Task.isCancelled, let plan = entryPlan, !plan.measured.isEmpty {
             var held: UInt64?

@@ -1,5 +1,5 @@
 /// Limits of the front door's proxy. docs/apps/http.md lists those that users meet.
-enum ProxyLimits {
+package enum ProxyLimits {
     /// A request's or response's head must fit into the buffer, less the room for the headers that are added.
     static let bufferBytes = 32 << 10
     static let rewriteBytes = 4 << 10
@@ -99,7 +99,7 @@ enum ProxyLimits {
     /// How long a reload waits for a worker that does not answer. ``HangDetector`` needs less to find a hang.
     static let silentWorkerSeconds = 60
     /// The longest time for which the node's other network updates wait for the proxy.
-    static let followSeconds = 3
+    package static let followSeconds = 3
     static let startPollMilliseconds: UInt32 = 20
     /// Commands in one line, which must fit into the buffer.
     static let commandsPerLine = 100

@@ -2,11 +2,12 @@ import ClusterModel
 import Glibc
 import LinuxSystem
 import Primitives
+import ProcessKeeping
 
 /// The process that holds the host's ports 80 and 443 and keeps HAProxy running in the node's network namespace, also
 /// while `swarmd` is down. Connections wait in its sockets while the proxy restarts.
-enum ProxyKeeper {
-    static let name = "swarm-http"
+package enum ProxyKeeper {
+    package static let name = "swarm-http"
     static let configurationFile = "haproxy.cfg"
     static let socketFile = "master.sock"
     /// HAProxy's messages since its last start or reload.
@@ -19,23 +20,24 @@ enum ProxyKeeper {
     ///
     /// - Parameter place: records the keeper and moves it into its cgroup, before it starts the proxy.
     static func start(
-        _ haproxy: String, in folder: String, namespace: borrowing OwnedDescriptor, place: (Int32) throws -> Void
+        _ haproxy: String, in folder: String, namespace: borrowing OwnedDescriptor, portOwner: (UInt16) -> String?,
+        place: (Int32) throws -> Void
     ) throws -> Int32 {
         var sockets: [SharedDescriptor] = []
         for port in FrontDoor.ports {
-            sockets.append(try listen(port) { try InternetSocket.listenTCP("0.0.0.0", port: port) })
+            sockets.append(try listen(port, portOwner) { try InternetSocket.listenTCP("0.0.0.0", port: port) })
         }
         if File.exists("/proc/net/if_inet6") {
             let any = IPv6Address(high: 0, low: 0)
             for port in FrontDoor.ports {
-                sockets.append(try listen(port) { try IPv6Socket.listenTCP(any, port: port) })
+                sockets.append(try listen(port, portOwner) { try IPv6Socket.listenTCP(any, port: port) })
             }
         }
         let gate = try Pipe()
         let log = try File.open("\(folder)/\(logFile)", O_WRONLY | O_CREAT | O_TRUNC | O_APPEND, mode: 0o600)
         let pid = try ChildProcess.spawn(
-            try NetworkProgram.file(), arguments: [name, haproxy, folder, "\(sockets.count)"],
-            environment: NetworkProgram.environment,
+            try KeptProcess.file(), arguments: [name, haproxy, folder, "\(sockets.count)"],
+            environment: KeptProcess.environment(),
             descriptors: [gate.reading.number, log.number, log.number, namespace.number]
                 + sockets.map { $0.descriptor.number },
             isSessionLeader: true)
@@ -45,13 +47,15 @@ enum ProxyKeeper {
         return pid
     }
 
-    private static func listen(_ port: UInt16, _ open: () throws -> OwnedDescriptor) throws -> SharedDescriptor {
+    private static func listen(_ port: UInt16, _ portOwner: (UInt16) -> String?, _ open: () throws -> OwnedDescriptor)
+        throws -> SharedDescriptor
+    {
         do {
             let socket = SharedDescriptor(try open())
             _ = Glibc.listen(socket.descriptor.number, ProxyLimits.backlog)
             return socket
         } catch {
-            guard let owner = PortOwner.of(port) else {
+            guard let owner = portOwner(port) else {
                 throw Failure(.unavailable, "cannot listen on port \(port)", cause: error)
             }
             throw Failure(.unavailable, "port \(port) is in use by \(owner): stop it, or move it to another port")
@@ -79,14 +83,14 @@ enum ProxyKeeper {
     /// The keeper's main function.
     ///
     /// - Parameter words: the arguments that ``start(_:in:namespace:place:)`` has passed.
-    static func run(_ words: [String]) -> Int32 {
+    package static func run(_ words: [String]) -> Int32 {
         guard words.count == 4, let count = Int32(words[3]) else { return 2 }
         let sockets = (namespace + 1)..<(namespace + 1 + count)
         CurrentProcess.setName(name)
         CurrentProcess.resetSignals()
         try? CurrentProcess.closeDescriptors(from: UInt32(sockets.upperBound))
         try? CurrentProcess.raiseOpenFiles()
-        try? File.writeValue("/proc/self/oom_score_adj", "\(ProcessLimits.outOfMemoryScore)")
+        try? File.writeValue("/proc/self/oom_score_adj", "\(KeptProcess.outOfMemoryScore)")
         var byte: UInt8 = 0
         // Without the byte, swarmd has ended before it recorded this process.
         guard read(0, &byte, 1) == 1, chdir("/") == 0 else { return 1 }
