@@ -130,7 +130,8 @@ class TaskContainers(InsideCase):
     managers, workers, budget_seconds = 1, 0, 90
 
     def test_containers_go_and_data_stays(self) -> None:
-        first = self.create("--mount=dst=/data")
+        # A host name is longer than the short id if that has only digits.
+        first = self.create("--mount=dst=/data", script="printf '%.12s\\n' $(hostname)")
         self.docker("exec", first, "touch", "/data/row")
         self.assertIn("while it is running", self.docker("rm", first, must_succeed=False).stderr)
         self.bed.call("POST", f"/containers/{first}/stop")

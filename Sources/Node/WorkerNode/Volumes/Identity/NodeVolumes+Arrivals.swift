@@ -9,6 +9,8 @@ struct DataArrival: Equatable {
     enum Stage { case awaited, watched, atRest }
 
     var identity: VolumeIdentity
+    /// The files are a task's data that was missing. A user's own files stay in the report while a task takes them.
+    var wasLost: Bool
     /// A container can write to the volume.
     var isMounted = false
     var stage = Stage.awaited
@@ -25,7 +27,7 @@ extension NodeVolumes {
             guard case .missing(let identity) = identities.state(of: name, isExact: false), let identity else {
                 continue
             }
-            arrivals.withLock { $0[name] = DataArrival(identity: identity) }
+            arrivals.withLock { $0[name] = DataArrival(identity: identity, wasLost: true) }
         }
         return present.compactMap { volume -> NodeVolume? in
             guard let data = volume.data, data.isWritten, volume.copy == nil, data.asideOf.isEmpty else {
@@ -33,24 +35,26 @@ extension NodeVolumes {
             }
             if data.origin == .user {
                 var marked = volume
-                marked.data?.isBeingFilled = !isAtRest(volume.name, data.identity)
+                marked.data?.isBeingFilled = !isAtRest(volume.name, data.identity, wasLost: false)
                 return marked
             }
             guard let arrival = arrivals.withLock({ $0[volume.name] }) else { return volume }
             let hasTask = claims.activeUsers(of: volume.name).contains { $0.kind == .task }
             let isReturning = arrival.identity == data.identity || data.identity.discards(arrival.identity)
-            if isReturning, !hasTask, !isAtRest(volume.name, data.identity) { return nil }
+            if arrival.wasLost, isReturning, !hasTask, !isAtRest(volume.name, data.identity, wasLost: true) {
+                return nil
+            }
             arrivals.withLock { $0[volume.name] = nil }
             return volume
         }
     }
 
     /// Begins to watch the files, and does so anew when the first container that can write them starts, or the last ends.
-    private func isAtRest(_ name: String, _ identity: VolumeIdentity) -> Bool {
+    private func isAtRest(_ name: String, _ identity: VolumeIdentity, wasLost: Bool) -> Bool {
         let isMounted = identities.containers(with: name).contains { container in
             claims[container]?.claims.contains { $0.volume == name && $0.isReadOnly != true } == true
         }
-        let watched = DataArrival(identity: identity, isMounted: isMounted, stage: .watched)
+        let watched = DataArrival(identity: identity, wasLost: wasLost, isMounted: isMounted, stage: .watched)
         let stage = arrivals.withLock { all -> DataArrival.Stage in
             let known = all[name].flatMap { $0.identity == identity && $0.isMounted == isMounted ? $0.stage : nil }
             if known ?? .awaited == .awaited { all[name] = watched }

@@ -62,6 +62,14 @@ import Testing
         #expect(try await !isRefused(request(identity), by: volumes))
     }
 
+    @Test func aUsersVolumeIsReportedWhileATaskIsClaimingIt() async throws {
+        let volumes = try fixture.start()
+        let identity = try await written("data", in: volumes)
+        #expect(volumes.settled.named("data")?.data?.isBeingFilled == true)
+        volumes.identities.noteUseByTask("data")
+        #expect(volumes.settled.named("data")?.data?.identity == identity)
+    }
+
     @Test func aVolumeThatItsProgramEmptiesIsNotLost() async throws {
         let identity = try await written("data", in: fixture.start())
         try File.remove(path("data/_data/f"))
