@@ -1,4 +1,4 @@
-/// The thresholds of the list of problems. `docs/cluster/status.md` names them.
+/// The thresholds of the list of problems. `docs/cluster/status.md` names those that users meet.
 enum ProblemLimits {
     /// Time for a new node's first heartbeat.
     static let joinGrace = Duration.seconds(60)

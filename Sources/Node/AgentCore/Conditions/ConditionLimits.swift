@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// The thresholds of a node's conditions. `docs/cluster/nodes.md` names them.
+/// The thresholds of a node's conditions. `docs/cluster/nodes.md` names those that users meet.
 public enum ConditionLimits {
     public static let sampleInterval = Duration.seconds(2)
     /// How often a node that is cut off looks for a peer's answer between two samples.
