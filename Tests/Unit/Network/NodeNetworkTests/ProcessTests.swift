@@ -229,7 +229,7 @@ import Testing
             ("cgroup.controllers", "cpu memory"), ("cgroup.subtree_control", ""), ("network/cgroup.procs", ""),
             ("network/cpu.weight", "100"),
         ] { try File.replace(root + "/" + file, with: Array(text.utf8)) }
-        NetworkProcess.place(4_711, in: Cgroup(layout: .unified(root: root), path: "network"))
+        KeptProcess.place(4_711, in: Cgroup(layout: .unified(root: root), path: "network"))
         #expect(try File.readText(root + "/network/cgroup.procs") == "4711")
         #expect(Int(try File.readText(root + "/network/cpu.weight")) ?? 0 > 500)
     }
