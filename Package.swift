@@ -281,7 +281,9 @@ let drivers: [Target] = [
     program(
         "overlay-bench", ["Primitives", "ClusterModel", "LinuxSystem", "OverlayProtocol", "NodeNetwork", "CLinux"]),
     program("names-bench", ["Primitives", "LinuxSystem"]),
-    program("network-node", ["Primitives", "ClusterModel", "LinuxSystem", "NodeNetwork", "OverlayProtocol"]),
+    program(
+        "network-node",
+        ["Primitives", "ClusterModel", "LinuxSystem", "ContainerRuntime", "NodeNetwork", "OverlayProtocol"]),
     tests(
         "NodeNetwork",
         [

@@ -1,5 +1,6 @@
 #define _GNU_SOURCE
 #include "overlay_io.h"
+#include "CLinux.h"
 
 #include <arpa/inet.h>
 #include <endian.h>
@@ -19,6 +20,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #ifndef SOL_UDP
@@ -233,11 +235,18 @@ int overlay_udp_receive(int fd, struct overlay_receive *slots, int count) {
     return received;
 }
 
+const char *overlay_kernel_release(void) {
+    static struct utsname names;
+    return uname(&names) == 0 ? names.release : "";
+}
+
 static int open_tap(const char *name, short queues) {
     struct ifreq request = {.ifr_flags = (short)(IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | queues)};
     if (strlen(name) >= sizeof request.ifr_name) return -ENAMETOOLONG;
     strcpy(request.ifr_name, name);
     int fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC | O_NONBLOCK);
+    // The network process has /dev/net as its root.
+    if (fd < 0 && errno == ENOENT) fd = open("/tun", O_RDWR | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) return -errno;
     if (ioctl(fd, TUNSETIFF, &request) < 0) {
         int error = errno;
@@ -260,7 +269,7 @@ int overlay_tap_join(int fd) {
     if (!(request.ifr_flags & IFF_MULTI_QUEUE)) return -EOPNOTSUPP;
     int there = ioctl(fd, TUNGETDEVNETNS);
     if (there < 0) return -errno;
-    int here = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+    int here = clinux_own_network_namespace();
     int queue = here < 0 || setns(there, CLONE_NEWNET) < 0 ? -errno : 0;
     if (queue == 0) {
         queue = open_tap(request.ifr_name, IFF_MULTI_QUEUE);

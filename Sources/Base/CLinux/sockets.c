@@ -131,10 +131,19 @@ int clinux_inet_connect(const char *address, uint16_t port, int type) {
     return fd;
 }
 
+int clinux_own_network_namespace(void) {
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) return -1;
+    int own = ioctl(fd, SIOCGSKNS);
+    if (own < 0) return fail(fd);
+    close(fd);
+    return own;
+}
+
 int clinux_inet_connect_beside(int neighbour, const char *address, uint16_t port, int type) {
     int there = ioctl(neighbour, SIOCGSKNS);
     if (there < 0) return -1;
-    int here = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+    int here = clinux_own_network_namespace();
     if (here < 0) return fail(there);
     int fd = setns(there, CLONE_NEWNET) < 0 ? -1 : clinux_inet_connect(address, port, type);
     int error = errno;

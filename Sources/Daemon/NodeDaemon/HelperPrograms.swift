@@ -1,3 +1,4 @@
+import ContainerRuntime
 import NodeNetwork
 import WorkerNode
 
@@ -5,7 +6,7 @@ import WorkerNode
 public enum HelperPrograms {
     /// If this process was started as one of them, runs it and never returns.
     @MainActor public static func runIfAsked() async {
-        NetworkProgram.runIfAsked()
+        NetworkProgram.runIfAsked { try SeccompProfile.networkFilter(isKeeper: $0) }
         if LeaseHelper.isAsked { await LeaseHelper.main() }
     }
 }

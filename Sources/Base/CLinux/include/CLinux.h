@@ -121,6 +121,8 @@ ssize_t clinux_inet6_receive(int fd, void *bytes, size_t capacity, uint8_t *call
 ssize_t clinux_inet6_answer(int fd, const void *bytes, size_t count, const uint8_t *caller);
 /// A non-blocking socket that is connected or connecting to a numeric address.
 int clinux_inet_connect(const char *address, uint16_t port, int type);
+/// Opens the calling thread's network namespace without /proc. Needs CAP_NET_ADMIN.
+int clinux_own_network_namespace(void);
 /// As clinux_inet_connect, in the network namespace of another socket. The calling thread stays in its own.
 int clinux_inet_connect_beside(int neighbour, const char *address, uint16_t port, int type);
 /// One datagram to an IPv4 address and a port in host order.

@@ -83,6 +83,9 @@ enum {
 int overlay_tap_open(const char *name, int has_queues);
 /// Opens another queue of a TAP in any network namespace; -EOPNOTSUPP if it is single-queue.
 int overlay_tap_join(int fd);
+
+/// The kernel's release, such as "6.1.0-18-amd64", in a static buffer. Never null.
+const char *overlay_kernel_release(void);
 /// Sets whether the interface persists after its last descriptor closes.
 int overlay_tap_persist(int fd, int persist);
 /// Sets non-blocking mode, the 10-byte header and all available offloads. Returns OVERLAY_TAP_* bits; -EINVAL without

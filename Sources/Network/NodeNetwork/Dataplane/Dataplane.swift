@@ -157,7 +157,7 @@ public final class Dataplane: Sendable {
         return parts.count == 2 && (parts[0], parts[1]) >= (6, 5)
     }
 
-    private static let kernel = (try? File.readText("/proc/sys/kernel/osrelease")) ?? ""
+    private static let kernel = String(cString: overlay_kernel_release())
 
     /// Stops serving a network; its TAP descriptor is closed.
     public func removeNetwork(vni: UInt32) { for thread in threads { thread.post(.remove(vni: vni)) } }

@@ -62,8 +62,9 @@ final class NetworkKeeper {
         try FileIdentity(try File.open("\(folder.path)/\(socketName)", File.pathOnly))
     }
 
-    func run(_ first: consuming MessageSocket) -> Int32 {
+    func run(_ first: consuming MessageSocket, reporting reports: [ProcessReply]) -> Int32 {
         accept(first)
+        for report in reports { try? client?.socket.send(report.bytes) }
         while !isEnding {
             if let due = restartAt, due <= Clock.now { startCarrier() }
             let wait = restartAt.map { Int32(clamping: max(0, ($0 - Clock.now).wholeMilliseconds + 1)) }

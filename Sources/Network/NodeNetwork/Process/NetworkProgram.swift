@@ -11,21 +11,24 @@ public enum NetworkProgram {
         case keep, carry
     }
 
+    /// Compiles the seccomp filter of one half.
+    public typealias Filter = (_ isKeeper: Bool) throws -> [UInt8]
+
     static let name = "swarm-network"
     static let channel: Int32 = 3
 
     /// If this process was started as the network process, the proxy's keeper or the splitter, runs it and never
     /// returns. Call this first in `main`.
-    public static func runIfAsked() {
+    public static func runIfAsked(filter: Filter) {
         let words = CommandLine.arguments
         if words.first == ProxyKeeper.name { exit(ProxyKeeper.run(words)) }
         if words.first == SplitterProcess.name { exit(SplitterProcess.run(words)) }
         guard words.first == name else { return }
         guard words.count > 2, let half = Half(rawValue: words[1]) else { exit(2) }
-        exit(run(half, folder: words[2]))
+        exit(run(half, folder: words[2], filter: filter))
     }
 
-    private static func run(_ half: Half, folder: String) -> Int32 {
+    private static func run(_ half: Half, folder: String, filter: Filter) -> Int32 {
         signal(SIGPIPE, SIG_IGN)
         CurrentProcess.setName(name)
         CurrentProcess.tuneHeaps(1, trimBytes: 1 << 20, mappedBytes: 1 << 20)
@@ -38,8 +41,15 @@ public enum NetworkProgram {
         let socket = MessageSocket(OwnedDescriptor(adopting: channel))
         do throws(Errno) {
             switch half {
-            case .keep: return try NetworkKeeper(folder: folder).run(socket)
-            case .carry: return try NetworkCarrier(ProcessSocket(socket, isPatient: true)).run()
+            case .keep:
+                let keeper = try NetworkKeeper(folder: folder)
+                return keeper.run(socket, reporting: confine(half, filter: filter))
+            case .carry:
+                // The count comes from /sys, which is out of reach afterwards.
+                let threads = OverlayThreads.count
+                let keeper = ProcessSocket(socket, isPatient: true)
+                for report in confine(half, filter: filter) { try keeper.send(report.bytes) }
+                return try NetworkCarrier(keeper, threads: threads).run()
             }
         } catch { return 1 }
     }

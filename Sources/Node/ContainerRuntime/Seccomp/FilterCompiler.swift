@@ -7,12 +7,14 @@ extension SeccompProfile {
     /// The filter as the kernel takes it (`struct sock_filter[]`), for this machine's architecture and its 32-bit ones.
     ///
     /// Takes milliseconds: compile once and keep the bytes.
-    public func compiled() throws(Failure) -> [UInt8] {
+    ///
+    /// - Parameter isNativeOnly: whether a 32-bit call ends the thread instead.
+    public func compiled(isNativeOnly: Bool = false) throws(Failure) -> [UInt8] {
         guard let context = seccomp_init(cseccomp_errno(UInt32(EPERM))) else {
             throw Failure(.internal, "cannot compile the seccomp profile: out of memory")
         }
         defer { seccomp_release(context) }
-        for architecture in SeccompProfile.architectures {
+        for architecture in SeccompProfile.architectures where !isNativeOnly {
             let result = seccomp_arch_add(context, architecture.rawValue)
             // EEXIST: a new context already has the native architecture.
             guard result == 0 || result == -EEXIST else { throw SeccompProfile.failure("architecture", result) }
