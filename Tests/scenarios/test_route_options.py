@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from harness import IMAGE, PYTHON, TIMEOUT_SECONDS, LabCase, eventually, run
+from test_older_deployers import release
 from web_peer import LINE, PAGE
 
 HSTS = "Strict-Transport-Security"
@@ -79,6 +80,25 @@ class RouteOptions(LabCase):
         met = [self.tasks_of(visitor) for visitor in range(4)]
         self.assertEqual([len(tasks) for tasks in met], [1] * 4)
         self.assertGreater(len(set.union(*met)), 1)
+
+    def test_the_last_release_handles_a_stack_with_options(self) -> None:
+        old = (release("0.6.0") / "swarmctl", "-H", self.bed.socket())
+        labels = {
+            "traefik.enable": "true",
+            "traefik.http.routers.a.rule": "Host(`old.test`)",
+            "traefik.http.routers.a.middlewares": "zip",
+            "traefik.http.middlewares.zip.compress": "true",
+            "traefik.http.services.a.loadbalancer.server.port": "80",
+            "traefik.http.services.a.loadbalancer.sticky.cookie": "true",
+        }
+        self.deploy({"services": {"web": {"image": IMAGE, "deploy": {"replicas": 0, "labels": labels}}}})
+        exported = self.write("export.yml", self.execute(*old, "stack", "export", self.name).stdout)
+        self.assertIn("swarm.http-option.compress", exported.read_text())
+        again = self.execute(*old, "stack", "deploy", "--resolve-image=never", "--strict", "-c", exported, self.name)
+        self.assertIn("Unchanged", again.output)
+        self.assertIn("old.test", self.execute(*old, "http", "ls", must_succeed=False).stdout)
+        self.execute(*old, "service", "update", "--no-http", f"{self.name}_web")
+        self.assertNotIn("old.test", self.swarmctl("http", "ls", must_succeed=False).stdout)
 
     def test_the_edition_compresses_pages(self) -> None:
         with self.request("site.test", "/page") as answer:

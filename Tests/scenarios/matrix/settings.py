@@ -339,6 +339,7 @@ WITHOUT_ROW = {
     "swarm.backup swarm.standby": "labels of volumes: VolumeBackupTests, StandbyTests",
     "swarm.shared-volumes": "it relates two services: VolumeRivalsTests",
     "swarm.http.forward-auth": "it relates two services: Tests/guards",
+    "swarm.http-option": "they show only in HTTP answers: test_route_options.py",
     "swarm.protection": "settings of the cluster: Tests/guards, Tests/machines/apparmor",
     "swarm.depends-on swarm.pre-deploy": "they relate two services: SwarmCommandsTests",
     "swarm.volume swarm.stack swarm.macvlan swarm.ipv6": "the product sets them",

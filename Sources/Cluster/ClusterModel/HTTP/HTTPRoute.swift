@@ -16,6 +16,9 @@ public struct HTTPRoute: Hashable, Sendable {
         case forwardAuth = "forward-auth"
         case forwardAuthHeaders = "forward-auth-headers"
         case compress, sticky, redirects
+
+        /// Whether its label begins with ``HTTPRoute/optionLabel``, as those of all keys since 0.7.0 must.
+        var isOption: Bool { [.compress, .sticky, .redirects].contains(self) }
     }
 
     public enum Certificate: Hashable, Sendable {
@@ -44,6 +47,8 @@ public struct HTTPRoute: Hashable, Sendable {
     }
 
     public static let label = "swarm.http"
+    /// Replaces ``label`` for newer keys, because `swarmctl` up to 0.6.0 cannot read a service with an unknown key there.
+    static let optionLabel = "swarm.http-option"
     /// Stands for the only TCP port that the image exposes.
     public static let exposedPort: UInt16 = 0
 
@@ -78,21 +83,22 @@ public struct HTTPRoute: Hashable, Sendable {
     public var redirects: [PathRedirect] = []
 
     /// Whether the name has the prefix of these labels. Unknown labels count too, so that they are rejected.
-    public static func isLabel(_ name: String) -> Bool { name == label || name.hasPrefix(label + ".") }
+    public static func isLabel(_ name: String) -> Bool {
+        name == label || name.hasPrefix(label + ".") || isOptionLabel(name)
+    }
 
     /// Whether the label is one of the guards that nodes before 0.5.0 do not know. They serve no route of its service.
     public static func isAccessLabel(_ name: String) -> Bool {
         isLabel(name) && [Key.allow, .forwardAuth].contains { name.hasSuffix("." + $0.rawValue) }
     }
 
-    /// Whether the label needs ``StoredFeature/routeOption``. Older nodes serve no route of its service.
-    public static func isOptionLabel(_ name: String) -> Bool {
-        isLabel(name) && [Key.compress, .sticky, .redirects].contains { name.hasSuffix("." + $0.rawValue) }
-    }
+    /// Whether the label needs ``StoredFeature/routeOption``. Older nodes would ignore it.
+    public static func isOptionLabel(_ name: String) -> Bool { name.hasPrefix(optionLabel + ".") }
 
     /// - Parameter key: nil for the hosts.
     public static func label(_ key: Key?, ofRoute number: Int = 1) -> String {
-        label + (number == 1 ? "" : ".\(number)") + (key.map { "." + $0.rawValue } ?? "")
+        let prefix = key?.isOption == true ? optionLabel : label
+        return prefix + (number == 1 ? "" : ".\(number)") + (key.map { "." + $0.rawValue } ?? "")
     }
 
     /// The routes in a service's labels, in the order of their numbers.
@@ -103,14 +109,18 @@ public struct HTTPRoute: Hashable, Sendable {
         var routes: [HTTPRoute] = []
         for number in 1...ModelLimits.routesPerService where !unread.isEmpty {
             let own = ([nil] + Key.allCases).map { label($0, ofRoute: number) }.filter { unread.remove($0) != nil }
-            if !own.isEmpty { routes.append(try HTTPRoute(number, labels)) }
+            // An older client that removes a route leaves its options behind.
+            if !own.allSatisfy(isOptionLabel) { routes.append(try HTTPRoute(number, labels)) }
         }
         guard let unknown = unread.min() else { return routes }
+        func keys(isOption: Bool) -> String {
+            Key.allCases.filter { $0.isOption == isOption }.map(\.rawValue).joined(separator: ", ")
+        }
         throw Failure(
             .invalidArgument,
             "the label \(unknown) is not known: there are \(label) and \(label).KEY, and \(label).N and \(label).N.KEY "
                 + "for the routes 2 to \(ModelLimits.routesPerService), with the keys "
-                + Key.allCases.map(\.rawValue).joined(separator: ", "))
+                + "\(keys(isOption: false)); the labels for \(keys(isOption: true)) begin with \(optionLabel) instead")
     }
 
     /// The names of the secrets that it needs.
