@@ -69,6 +69,26 @@ class Variables(GitCase):
         said = self.deploy(idle(labels=header | {"traefik.http.routers.a.rule": "Host(`$A`)"}), "--dry-run").output
         self.assertIn("viewers can read the stored variable A", said)
 
+    def test_config_advises_decrypt_for_a_required_variable(self) -> None:
+        self.env("set", "A=zebra")
+        for file in [idle(hostname="${A:?}"), idle(secrets=["a"]) | {"secrets": {"a": {"environment": "A"}}}]:
+            self.write("compose.yml", file)
+            self.assertIn("add --decrypt, and --stack", self.swarmctl("stack", "config", must_succeed=False).stderr)
+            self.swarmctl("stack", "config", "--decrypt", "--stack", self.name)
+        self.write("compose.yml", idle(hostname="${A"))
+        self.assertNotIn("--decrypt", self.swarmctl("stack", "config", must_succeed=False).stderr)
+
+    def test_history_of_a_viewer_invents_no_change(self) -> None:
+        file = self.write("compose.yml", idle(environment=["A"]))
+        self.env("set", "A=zebra-one")
+        self.swarmctl("stack", "deploy")
+        self.env("set", "A=zebra-two")
+        self.swarmctl("stack", "deploy", "-c", self.write("other/compose.yml", file.read_text()), self.name)
+        history = ("stack", "history", "--format={{.Revision}}:{{.Changes}}", self.name)
+        self.assertIn("environment", self.swarmctl(*history).text)
+        viewed = self.on("n1", self.lab.swarmctl, "-H", "unix:///run/swarm/view/swarm.sock", *history)
+        self.assertEqual(viewed.text, "2:\n1:")
+
     def test_deployment_shows_a_stored_host_name(self) -> None:
         self.env("set", "DOMAIN=giraffe.test")
         said = self.deploy(idle(**{"x-http": {"host": "www.$DOMAIN", "port": 80}})).output

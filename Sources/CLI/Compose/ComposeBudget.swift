@@ -86,7 +86,7 @@ extension ComposeBudget {
             outcome = try Interpolation(variables: variables, limitBytes: bytesLeft).apply(to: text)
         } catch {
             if error == .tooLong { throw refuse(ComposeError(Self.bytesFault, at: place)) }
-            throw ComposeError("\(subject) \(error.message)", at: place)
+            throw ComposeError("\(subject) \(error.message)", at: place, lacksVariable: error.lacksVariable)
         }
         // Each unset variable becomes a warning that repeats the subject.
         try spend(

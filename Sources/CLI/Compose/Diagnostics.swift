@@ -26,8 +26,11 @@ public struct ComposeError: Error, Hashable, Sendable, CustomStringConvertible {
     public var place: Place
     /// A single line, without the position.
     public var message: String
+    /// Whether a required variable is not set.
+    public var lacksVariable: Bool
 
-    public init(_ message: String, at place: Place) {
+    public init(_ message: String, at place: Place, lacksVariable: Bool = false) {
+        self.lacksVariable = lacksVariable
         self.message = message.asShortLine
         self.place = place
     }

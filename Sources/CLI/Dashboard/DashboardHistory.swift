@@ -68,7 +68,8 @@ struct DashboardHistory: Codable, Hashable {
             let rollback = lines(revisions.first, revision)
             return Revision(
                 number: revision.Number, since: revision.Since, author: revision.Author, commit: revision.Commit,
-                subject: run?.Subject, committer: run?.Author, changes: changes,
+                subject: run?.Subject, committer: run?.Author,
+                changes: before != nil && exact.isEmpty ? [RevisionListing.noVisibleChange] : changes,
                 exactChanges: exact == changes ? [] : exact,
                 rollback: rollback.isEmpty ? lines(revisions.first, revision, text: ChangeWords.exact) : rollback,
                 failed: revision.Failed ?? (revision.Partial == true ? ["deployed in part"] : []))

@@ -356,7 +356,9 @@ extension StackReader {
         default:
             let name = try field.nonEmptyText()
             guard let value = environment(at: field.place)[name] else {
-                throw field.error("names \(name), which is not set")
+                var error = field.error("names \(name), which is not set")
+                error.lacksVariable = true
+                throw error
             }
             return (Array(value.utf8), loader.clearText.salt(of: value))
         }

@@ -15,6 +15,7 @@ struct Interpolation {
     /// An invalid expression or a missing required variable.
     struct Problem: Error, Hashable {
         var message: String
+        var lacksVariable = false
 
         static let tooLong = Problem(message: "is too long with its variables replaced")
     }
@@ -190,7 +191,7 @@ struct Interpolation {
         case (_, nil):
             let word = try expand(word, depth: depth + 1).text
             let reason = word.isEmpty ? "it is not set" + (countsEmpty ? " or empty" : "") : word
-            throw Problem(message: "needs the variable \(name): \(reason)")
+            throw Problem(message: "needs the variable \(name): \(reason)", lacksVariable: true)
         }
     }
 }

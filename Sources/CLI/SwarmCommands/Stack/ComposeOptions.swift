@@ -56,7 +56,10 @@ struct ComposeOptions: ParsableArguments {
     ///
     /// - Throws: ``CommandFailure`` with file, line and column.
     func merged(keepsVariables: Bool = false) throws -> MergedFiles {
-        try input().read(Keyring(.none)) { loader, files throws(ComposeError) in
+        var input = try input()
+        input.variableAdvice =
+            "\nIf `swarmctl stack env` has stored it, add --decrypt, and --stack with the stack's name"
+        return try input.read(Keyring(.none)) { loader, files throws(ComposeError) in
             keepsVariables ? try loader.mergeKeepingVariables(files) : try loader.merge(files)
         }
     }

@@ -1,6 +1,5 @@
 import AccessSchema
 import ArgumentParser
-import Compose
 package import DockerSchema
 import FoundationEssentials
 import Glibc
@@ -89,6 +88,9 @@ struct StackRollbackCommand: EngineCommand {
 
 /// The table of `stack history` and `service history`.
 package enum RevisionListing {
+    /// Describes a revision that differs only in settings that its reader does not get, such as variables.
+    package static let noVisibleChange = "no visible change"
+
     static func print(_ revisions: [AccessJSON.Revision], _ engine: EngineClient, _ output: OutputOptions) async throws
     {
         var table = listing(revisions, networks: try await engine.networkNames(), isForTerminal: output.isForTerminal)
@@ -107,11 +109,13 @@ package enum RevisionListing {
             let before = index + 1 < revisions.count ? revisions[index + 1] : nil
             let failed = revision.Failed?.joined(separator: ", ")
             let status = failed.map { "failed: " + $0 } ?? (revision.Partial == true ? "partial" : "")
+            let text: String? = before.map { changes(from: $0.plain, to: revision.plain) { names[$0] ?? $0 } }
+            let shown: String = isForTerminal && text == "" ? noVisibleChange : text ?? ""
             return [
                 "Failed": failed ?? "", "Status": status,
                 "Revision": String(revision.Number), "Since": Humanize.ago(revision.Since, now: now),
                 "CreatedAt": revision.Since, "Services": String(revision.Services.count),
-                "Changes": before.map { changes(from: $0.plain, to: revision.plain) { names[$0] ?? $0 } } ?? "",
+                "Changes": shown,
                 "Author": revision.Author ?? "", "Commit": revision.Commit.map(short) ?? "",
             ]
         }
@@ -142,7 +146,7 @@ package enum RevisionListing {
             Dictionary(revision.Services.map { ($0.Name ?? "", $0) }) { first, _ in first }
         }
         let (before, after) = (byName(old), byName(new))
-        let texts = Set(before.keys).union(after.keys).sorted().compactMap { name -> String? in
+        return Set(before.keys).union(after.keys).sorted().compactMap { name -> String? in
             switch (before[name], after[name]) {
             case (let old?, let new?):
                 let changes = SpecFields(old, network: network).changes(to: SpecFields(new, network: network))
@@ -152,10 +156,5 @@ package enum RevisionListing {
             default: return "\(name) removed"
             }
         }
-        func folders(_ revision: Docker.Revision) -> Int {
-            revision.Services.filter { $0.Labels?[StackLabels.folder] != nil }.count
-        }
-        if texts.isEmpty, folders(new) < folders(old) { return ["deployed by an explicit name"] }
-        return texts
     }
 }

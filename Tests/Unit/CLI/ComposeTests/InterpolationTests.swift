@@ -39,7 +39,7 @@ import Testing
         ("${NONE?}", "needs the variable NONE: it is not set"),
     ])
     func faultsAreNamed(text: String, message: String) {
-        #expect(throws: Interpolation.Problem(message: message)) {
+        #expect(throws: Interpolation.Problem(message: message, lacksVariable: text.contains("?"))) {
             try Interpolation(variables: Self.variables).apply(to: text)
         }
     }

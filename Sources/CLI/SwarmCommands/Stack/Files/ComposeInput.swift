@@ -13,6 +13,8 @@ struct ComposeInput {
     var stored = StoredVariables()
     /// Returns a new loader for each attempt.
     var loader: () -> ComposeLoader
+    /// Appended to the error for a required variable that is not set.
+    var variableAdvice = ""
 
     /// Runs `body` without asking the managers for keys.
     ///
@@ -125,7 +127,7 @@ struct ComposeInput {
         } catch {
             let text = loader.clearText.masked(error).description
             let shown = loader.checkout.map { text.replacing($0 + "/", with: "") } ?? text
-            return (.failure(CommandFailure(shown)), loader)
+            return (.failure(CommandFailure(shown + (error.lacksVariable ? variableAdvice : ""))), loader)
         }
     }
 }

@@ -38,6 +38,14 @@ import Testing
         #expect(history.drift == [changed])
     }
 
+    @Test func `A revision with only hidden changes says so`() throws {
+        let revisions = [try revision(2, "web:1", key: ""), try revision(1, "web:1", key: "")]
+        let history = DashboardHistory(revisions, source: nil, previews: [], activity: [], networks: [:])
+        #expect(history.revisions.map(\.changes) == [["no visible change"], []])
+        let listing = RevisionListing.listing(revisions, networks: [:], isForTerminal: true)
+        #expect(listing.rows[0]["Changes"] == "no visible change")
+    }
+
     @Test func `The activity has its digests apart`() {
         var entry = AccessJSON.AuditEntry()
         entry.Detail = "image web:1@sha256:a1 → web:1@sha256:b2, replicas 1 → 2"
