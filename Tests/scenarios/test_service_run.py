@@ -153,10 +153,31 @@ class ServiceRun(RunCase):
         self.assertIn("Read-only", refused.stderr)
         self.swarmctl(*re.findall(r"`swarmctl (service scale .*)`", refused.stderr)[0].split())
         client = self.console()
+        second = self.begin("true", flags="-i")
+        advice = next(line for line in second.stderr if b"two writers" in line)
+        self.assertRegex(advice, rb"service rm \S+_run-\w+`, or wait for its end")
         self.swarmctl("service", "scale", "-d", f"{self.web}=1")
         eventually(lambda: self.assertIn("two writers", self.swarmctl("service", "ps", "--no-trunc", self.web).stdout))
         self.assertEqual(self.finish(client, "echo mended >/data/x"), (0, ""))
         self.becomes(lambda: self.swarmctl("exec", f"{self.web}.1", "cat", "/data/x").text, "mended")
+
+    def test_a_move_waits_for_the_command(self) -> None:
+        volume = f"{self.name}_data"
+        self.deploy({"services": {"web": service("", volumes=["data:/data"])}, "volumes": {"data": {}}})
+        home = self.swarmctl("service", "ps", "--format={{.Node}}", self.web).text
+        target = "n1" if home == "n2" else "n2"
+        self.console()
+        self.swarmctl("volume", "move", "-d", volume, target)
+
+        def status() -> str:
+            return self.swarmctl("status", must_succeed=False).stdout
+
+        eventually(lambda: self.assertIn(f"WARNING: Volume {home}/{volume} moves when {self.web}_run-", status()))
+        self.swarmctl(*re.findall(r"stop that command: swarmctl (.*)", status())[0].split())
+        node = self.bed.get(f"/nodes/{target}")["ID"]
+        self.becomes(lambda: [task["NodeID"] for task in self.tasks(self.web)], [node])
+        # The source still has its outdated volume of that name.
+        self.assertIn(f"on {target}", self.swarmctl("volume", "use", "--dry-run", self.web, volume).stdout)
 
     def test_needs_the_right_to_exec(self) -> None:
         self.swarmctl("image", "push", IMAGE)

@@ -23,10 +23,13 @@ extension Agent {
             status.message = "waiting for task \(other.task.name) to stop writing to \(name)"
             guard other.isWantedRunning else { return status }
             let service = other.task.serviceName
+            // A command's job cannot be updated.
+            let sharing =
+                "allow both with `swarmctl service update --label-add \(WrittenStore.sharingLabel)=true \(task.serviceName)`"
+            let alternative = task.isOfCommand || other.task.isOfCommand ? "wait for its end" : sharing
             status.error =
                 "waiting: service \(service) writes to \(name), and two writers can destroy the data. Stop it with "
-                + "`swarmctl service rm \(service)`, or allow both with `swarmctl service update --label-add "
-                + "\(WrittenStore.sharingLabel)=true \(task.serviceName)`"
+                + "`swarmctl service rm \(service)`, or \(alternative)"
             status.statedCause = Cause(TaskCause.volumeHasWriter, subject: service)
             return status
         }

@@ -47,6 +47,12 @@ extension ProblemSurvey {
             let isOld = found.kind == .standbyStale || found.kind == .standbyFailing
             problem.since = (isOld ? tables.dataTime(of: transfer) : nil) ?? transfer.since
             lost = downNode(node.id) ?? downNode(transfer.target)
+            guard let job = tables.job(delaying: transfer) else { break }
+            problem.severity = .warning
+            problem.summary = "Volume \(name) moves when \(job.serviceName) has ended"
+            if tables.services[job.serviceID]?.isCommand == true {
+                problem.remedies = [Docker.Remedy("To stop that command", "swarmctl", "service", "rm", job.serviceName)]
+            }
         case .standbyFreezes:
             guard volume.freezeCost?.readsWholeFiles == true else { break }
             problem.remedies = [

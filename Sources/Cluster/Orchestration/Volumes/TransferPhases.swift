@@ -271,7 +271,7 @@ extension TransferPass {
 
 extension Node {
     /// Why this source cannot send the transfer's volumes; nil if it reports no fault.
-    fileprivate func fault(of transfer: VolumeTransfer) -> String? {
+    func fault(of transfer: VolumeTransfer) -> String? {
         transfer.volumes.compactMap { volumes.named($0)?.transferFault }.first { !$0.isEmpty }
     }
 }

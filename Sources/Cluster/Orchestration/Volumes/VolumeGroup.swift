@@ -1,5 +1,5 @@
-import ClusterModel
-import ClusterState
+public import ClusterModel
+public import ClusterState
 import Primitives
 
 /// Volumes of one node that can only be copied together, with the tasks that connect them.
@@ -94,5 +94,15 @@ struct Residents {
         return VolumeGroup(
             volumes: volumes.sorted(), tasks: all.filter { !$0.isOfJob },
             job: all.first { $0.isOfJob && !$0.status.state.isTerminal })
+    }
+}
+
+extension ClusterTables {
+    /// The task of a job or command whose end is all that a move waits for; nil if there is none, or also a fault.
+    public func job(delaying move: VolumeTransfer) -> ClusterTask? {
+        guard move.phase == .copying, let source = nodes[move.source], source.status.state == .ready,
+            nodes[move.target]?.status.state == .ready, source.fault(of: move) == nil
+        else { return nil }
+        return Residents(of: source, self).group(around: move.volumes)?.job
     }
 }

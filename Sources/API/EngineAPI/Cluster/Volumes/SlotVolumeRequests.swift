@@ -122,8 +122,13 @@ private struct UseRequest {
         let slash = text.firstIndex(of: "/")
         let name = slash.map { String(text[$0...].dropFirst()) } ?? text
         let nodes = try slash.map { [try Lookup.node(String(text[..<$0]), in: tables)] } ?? tables.nodes.sorted
-        let all = nodes.compactMap { node in
+        var all = nodes.compactMap { node in
             node.description?.volumes?.named(name).flatMap { VolumeCandidate($0, on: node, tables) }
+        }
+        // A move's source keeps its outdated volume until the tasks have run on the target.
+        let holders = tables.holders(ofVolume: name).map(\.id)
+        if all.contains(where: { holders.contains($0.node.id) && $0.node.status.state == .ready }) {
+            all.removeAll { $0.volume.copy == nil && !holders.contains($0.node.id) }
         }
         // The name of a volume that is within reach does not also mean its own standby copy.
         let found = all.filter { candidate in
