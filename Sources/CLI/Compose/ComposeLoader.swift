@@ -56,7 +56,10 @@ public struct ComposeLoader: Sendable {
     var stored: [String: String] = [:]
     var overridden: [String] = []
     /// False while a node is too old for `compress`, `sticky` and `redirects`: editions and proxies' settings give none.
+    /// Editions then give no user namespace and no rule for the way out either.
     public var addsRouteOptions = true
+    /// The cluster's networks in which no rule for the way out can be enforced, so that editions give none.
+    public var macvlanNetworks: Set<String> = []
     /// Warnings about the `.env` files.
     var diagnostics = Diagnostics()
     private(set) var keepsVariables = false

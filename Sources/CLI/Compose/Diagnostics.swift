@@ -124,6 +124,8 @@ struct Diagnostics {
     private var seen: Set<ComposeWarning> = []
     /// The ignored keys that an ``Edition`` refuses.
     private(set) var misspeltKeys: [ComposeError] = []
+    /// The ignored sandboxes and profiles, which an ``Edition`` refuses.
+    var droppedProtections: [ComposeError] = []
     /// By service name; see ``StackPlan/logFaults``.
     private(set) var logFaults: [String: ComposeError] = [:]
 

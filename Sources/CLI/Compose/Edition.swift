@@ -17,6 +17,9 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
         case completesSetUpServices
         /// Replicas, global services and jobs wait for the backups that another cluster has made of their volumes.
         case awaitsBackups
+        /// Services get a user namespace, a limit on processes and no metadata service. A sandbox or profile that cannot
+        /// be given is an error.
+        case containsServices
         /// `--on-failure` is `rollback`.
         case rollsBackFailures
         /// Services with a route, a published port or several replicas get the ``WebDefaults``.
@@ -26,13 +29,15 @@ public enum Edition: String, CaseIterable, Hashable, Sendable {
     }
 
     static let key = "x-swarm-edition"
+    /// Processes and threads of one container.
+    public static let processLimit: Int64 = 4096
 
     var rules: Set<Rule> {
         switch self {
         case .year2027:
             [
                 .awaitsBackups, .refusesMisspeltKeys, .limitsScheduledAttempts, .readsWholeProject,
-                .completesSetUpServices,
+                .completesSetUpServices, .containsServices,
                 .guardsWebServices, .rollsBackFailures, .compressesResponses,
             ]
         }

@@ -65,6 +65,8 @@ public struct HostSettings: Hashable, Sendable {
     public var cgroupParent = ""
 
     public static let noAppArmorProfile = "unconfined"
+    /// A container label. With `true`, a task does not start on a node that cannot give it its AppArmor profile.
+    public static let appArmorRequiredLabel = "swarm.apparmor.required"
 
     public init() {}
 }

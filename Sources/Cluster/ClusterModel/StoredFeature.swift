@@ -92,6 +92,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
     /// ``RecoveryKit``, and the marks of a recovery and of a drill.
     case recoveryKit
     case dismissedAdvice
+    case demand
     case history
     case sourceEdition
     case stackVariable
@@ -124,7 +125,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .sidecar, .trafficGuard, .formerHostname, .userNamespace: EngineVersion(0, 7, 0)
         case .commandLease, .routeFault, .jobTimeout, .maintenance: EngineVersion(0, 7, 0)
         case .routeOption: EngineVersion(0, 7, 0)
-        case .history, .recoveryKit, .awaitedData: EngineVersion(0, 7, 0)
+        case .history, .demand, .recoveryKit, .awaitedData: EngineVersion(0, 7, 0)
         case .commitReview, .quote, .slotAddress, .scheduleSyntax: EngineVersion(0, 6, 0)
         case .nodeCondition, .notification, .refreshCount, .storedVolume, .deployment, .nodeRoutes, .otherAddress:
             EngineVersion(0, 6, 0)
@@ -211,6 +212,7 @@ public enum StoredFeature: UInt8, Hashable, Sendable, CaseIterable, CustomString
         case .otherAddress: "a node with a separate address for the overlay"
         case .formerHostname: "the former host name of a node"
         case .slotAddress: "a replica that keeps its address"
+        case .demand: "a demand for --userns, --pids or --egress"
         case .dismissedAdvice: "the dismissal of advice"
         case .sourceEdition: "the edition of a followed stack"
         case .stackVariable: "a stored variable of a stack"

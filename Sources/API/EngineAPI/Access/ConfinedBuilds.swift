@@ -15,7 +15,8 @@ struct ConfinedBuilds: BuildPort {
         for name in order.options.names { try await api.require(imageName: name, "the build") }
         if let stack = order.stack { try api.require(.whole, of: stack, "the build") }
         let tables = try await api.managerTables()
-        let stack = order.options.names.first.flatMap(api.imageOwnership(in: tables).ownStack(of:))
+        let owners = order.options.names.compactMap(api.imageOwnership(in: tables).ownStack(of:))
+        let stack = owners.first
         let refuse: @Sendable (String) -> Failure = { [api] in api.refuse("the build", stack: stack, reason: $0) }
         if order.options.network == .host || order.host.NetworkMode != nil {
             throw refuse("only administrators choose a build's network, except for none")
@@ -24,6 +25,11 @@ struct ConfinedBuilds: BuildPort {
             throw refuse("only administrators set the ulimit \(limit)")
         }
         var order = order
+        let stacks: [String] = owners + [order.stack].compactMap { $0 }
+        let demands = Demands(ofBuildFor: stacks, by: api.caller.rights, in: tables)
+        if demands.needsUserNamespace { order.host.UsernsMode = UserNamespace.required.rawValue }
+        if let limit = demands.processLimit { order.host.PidsLimit = limit }
+        order.stepLabels[EgressRule.label] = demands.egress?.description
         order.confinement = BuildConfinement(
             cacheScope: stack.map { "stack " + $0 } ?? "user " + api.caller.author.name,
             checkImage: { [api] in try await api.require(image: $0, "the build") }, refusal: refuse)

@@ -115,6 +115,8 @@ public struct BuildOrder: Sendable {
     public var client: (any BuildClient)?
     /// Set for a deployer.
     public var confinement: BuildConfinement?
+    /// Labels for the containers of the build's commands, which the image does not get.
+    public var stepLabels: [String: String] = [:]
 
     public init(options: BuildOptions) { self.options = options }
 }

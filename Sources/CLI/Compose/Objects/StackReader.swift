@@ -90,6 +90,16 @@ struct StackReader {
             webDefaults.fill(&services, writtenIn: section)
         }
         if edition?.rules.contains(.awaitsBackups) == true { webDefaults.awaitBackups(&services) }
+        if edition?.rules.contains(.containsServices) == true, let section = root["services"] {
+            for fault in diagnostics.droppedProtections { try miss(fault) }
+            webDefaults.contain(&services, writtenIn: section, for: loader)
+            if !loader.addsRouteOptions {
+                diagnostics.warn(
+                    "the edition gives no user namespaces and leaves the metadata service open, because a node is older "
+                        + "than \(StoredFeature.userNamespace.since): upgrade it, and deploy again",
+                    at: section.keyPlace)
+            }
+        }
         services.sort { $0.key < $1.key }
         try resolveSidecars(in: &services, root)
         dropImpossibleDependencies(of: &services)

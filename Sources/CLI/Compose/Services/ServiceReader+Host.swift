@@ -93,7 +93,9 @@ extension ServiceReader {
         case ("pid", "private"), ("ipc", "private"), ("ipc", "shareable"), ("userns_mode", "host"),
             ("cgroup", "private"), ("runtime", "runc"), ("isolation", "default"):
             break
-        case ("runtime", _), ("isolation", _): stack.diagnostics.unsupported(field)
+        case ("runtime", _), ("isolation", _):
+            stack.diagnostics.unsupported(field)
+            if !Self.plainRuntimes.contains(mode) { dropProtection("\(field.path) \(mode) is not supported", field) }
         case ("cgroup", "host"): stack.diagnostics.unsupported(field, advice: ": each container has one of its own")
         case ("userns_mode", _): stack.diagnostics.unsupported(field, advice: ": containers are in their node's")
         case ("network_mode", _) where service.sidecarMode != nil:
@@ -107,6 +109,14 @@ extension ServiceReader {
         default: throw field.error("must be one of \(Self.modes[field.key] ?? ""), not \"\(mode)\"")
         }
         return true
+    }
+
+    /// Values of `runtime` and `isolation` that isolate no more than this runtime does.
+    private static let plainRuntimes = ["nvidia", "crun", "io.containerd.runc.v2", "container-init", "process"]
+
+    mutating func dropProtection(_ fault: String, _ field: Field) {
+        let message = "\(fault); with \(Edition.key), the service does not start without it: correct or remove it"
+        stack.diagnostics.droppedProtections.append(ComposeError(message, at: field.place))
     }
 
     private static let modes = [
@@ -189,7 +199,9 @@ extension ServiceReader {
             spec.task.container.host.appArmorProfile = name
         // Containers have no SELinux label to disable.
         case ("label", "disable"): break
-        default: stack.diagnostics.warn("\(item.path) \(text) is not supported and ignored", at: item.place)
+        default:
+            stack.diagnostics.warn("\(item.path) \(text) is not supported and ignored", at: item.place)
+            if !text.isEmpty { dropProtection("\(item.path) \(text) is not supported", item) }
         }
     }
 
@@ -206,6 +218,7 @@ extension ServiceReader {
             fault = "\(item.path) names \(file.name), which is not a seccomp profile in JSON"
         } catch { fault = error.message }
         stack.diagnostics.warn("\(fault); it is ignored", at: item.place)
+        dropProtection(fault, item)
     }
 
     // MARK: Limits

@@ -6,7 +6,7 @@ import ClusterModel
 struct WebDefaults {
     private static let rebalancePause = "2m"
     /// The settings that were filled in, by their keys from the top of a file.
-    private var filled: [(path: [String], value: String)] = []
+    var filled: [(path: [String], value: String)] = []
     /// The routes in `x-http` that got `compress`.
     private var compressed: [(service: String, number: Int)] = []
 

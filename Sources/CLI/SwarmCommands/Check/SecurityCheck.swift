@@ -1,5 +1,7 @@
+import Access
 import AccessSchema
 import ArgumentParser
+import ClusterModel
 import DockerSchema
 import HostCheck
 import StackClient
@@ -18,7 +20,13 @@ struct SecurityCheck: ClusterCommand {
         let services: [Docker.Service] = try await engine.get(["services"])
         let advice = try await engine.problems()?.Advice
         if advice == nil { Console.error("The firewalls were not checked: that needs a manager of 0.7.0 or later.") }
-        let facts = SecurityFacts(cluster: cluster.Spec, services: services, users: users, advice: advice ?? [])
+        var facts = SecurityFacts(cluster: cluster.Spec, services: services, users: users, advice: advice ?? [])
+        facts.networks = try await engine.get(["networks"])
+        let deployers = Rights.limited(deploy: users.flatMap(\.Deploy), view: [])
+        let stacks = Set(services.compactMap { $0.Spec.Labels?[ClusterTask.stackLabel] })
+        for stack in stacks.sorted() where deployers.mayDeploy(stack) {
+            facts.policies.append(try await engine.get(["stacks", stack, "policy"], as: PolicyView.self))
+        }
         let findings = try facts.findings()
         if let format {
             try CheckCommand.listing(findings).print(try OutputOptions.with(format: format))

@@ -24,6 +24,9 @@ struct SecurityFacts {
     var services: [Docker.Service]
     var users: [AccessJSON.User]
     var advice: [Docker.ClusterAdvice]
+    var networks: [Docker.Network] = []
+    /// The policies of the stacks that have deployers.
+    var policies: [PolicyView] = []
 
     /// Returns the warnings, and then the notes.
     func findings() throws -> [SecurityFinding] {
@@ -32,11 +35,13 @@ struct SecurityFacts {
                 subject: .ports, severity: item.Dismissed ? .note : .warning, message: item.Summary,
                 remedy: item.Remedies.map { "\($0.Purpose): \($0.Command)" }.joined(separator: " ; "))
         }
+        var specs: [ServiceSpec] = []
         for service in services.sorted(by: { $0.Spec.Name ?? "" < $1.Spec.Name ?? "" }) {
             let spec = try Self.spec(of: service)
+            specs.append(spec)
             all += Self.ports(of: service, spec) + Self.privileges(of: spec) + Self.sockets(of: spec)
         }
-        all += credentials + protections
+        all += credentials + protections + containment(of: specs)
         return all.filter { $0.severity == .warning } + all.filter { $0.severity != .warning }
     }
 
@@ -55,7 +60,7 @@ struct SecurityFacts {
     }
 
     /// A stack's service is changed in its file, because the next deployment would undo `service update`.
-    private static func remedy(for spec: ServiceSpec, _ change: String, options: [String]) -> String {
+    static func remedy(for spec: ServiceSpec, _ change: String, options: [String]) -> String {
         if let stack = spec.stack { return "\(change): edit the compose file of \(stack), and deploy it" }
         if options.isEmpty { return "\(change): create the service again with that change" }
         let words = (options + [spec.name]).map { Docker.Remedy("", $0).Command }
@@ -65,7 +70,11 @@ struct SecurityFacts {
     private static func ports(of service: Docker.Service, _ spec: ServiceSpec) -> [SecurityFinding] {
         let ports = (service.Endpoint.Ports ?? service.Spec.EndpointSpec?.Ports ?? []).filter { port in
             let address = HostBinding(port.HostIP)?.text ?? ""
-            return address != "::1" && !address.hasPrefix("127.")
+            let isRestricted = spec.ports.contains {
+                Int($0.targetPort) == Int(port.TargetPort ?? 0) && "\($0.protocol)" == port.portProtocol ?? "tcp"
+                    && AllowedClients.of($0, in: spec.task.container.labels) != nil
+            }
+            return !isRestricted && address != "::1" && !address.hasPrefix("127.")
         }
         guard let first = ports.first else { return [] }
         let numbers = [first.PublishedPort, first.TargetPort].compactMap { $0 }.filter { $0 != 0 }.map { String($0) }
@@ -75,7 +84,8 @@ struct SecurityFacts {
                 subject: .ports, severity: .note,
                 message: "service \(spec.name) publishes \(PortText.texts(ports).joined(separator: ", "))",
                 remedy: remedy(
-                    for: spec, "Remove each port that only other services use", options: ["--publish-rm", port]))
+                    for: spec, "Limit its clients with x-allow, or remove each port that only other services use",
+                    options: ["--publish-rm", port]))
         ]
     }
 

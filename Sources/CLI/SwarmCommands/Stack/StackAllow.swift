@@ -20,6 +20,7 @@ package struct StackAllow: EngineCommand {
               swarmctl stack allow shop --host '*.shop.example.com' --port 8443
               swarmctl stack allow shop --as-it-runs
               swarmctl stack allow shop --replicas 20 --memory 8G
+              swarmctl stack allow shop --userns --pids 4096 --egress public
               swarmctl stack allow shop --remove --port 8443
             """)
 
@@ -65,7 +66,10 @@ package struct StackAllow: EngineCommand {
     static func lines(of view: PolicyView) -> [String] {
         let added = [Allowance](known: view.Added ?? [:])
         var rows = [Allowance](known: view.Allowed).map { allowance in
-            let notes = [added.contains(allowance) ? "new" : nil, allowance.wayToRoot.map { _ in "amounts to root" }]
+            let notes: [String?] = [
+                added.contains(allowance) ? "new" : nil, allowance.kind.isDemand ? "demanded" : nil,
+                allowance.wayToRoot.map { _ in "amounts to root" },
+            ]
             return [allowance.description, notes.compactMap { $0 }.joined(separator: ", ")]
         }
         if view.Allowed[Allowance.Kind.replicas.rawValue] == nil {
@@ -120,6 +124,10 @@ struct AllowanceOptions: ParsableArguments {
     @Option(help: help("The most tasks of all services together (default: 100)", "count")) var replicas: String?
     @Option(help: help("The most that the memory limits of all tasks add up to, or unlimited", "size"))
     var memory: String?
+    @Flag(help: "Demand a user namespace for each task and build step") var userns = false
+    @Option(help: help("The most processes of each task and build step", "count")) var pids: String?
+    @Option(help: help("The most that tasks and build steps may reach, written like x-egress", "rule"))
+    var egress: String?
 
     func allowances() throws -> [Allowance] {
         try Allowance.Kind.allCases.flatMap { kind in
@@ -155,6 +163,9 @@ struct AllowanceOptions: ParsableArguments {
         case .unconfined: unconfined ? [""] : []
         case .replicas: replicas.map { [$0] } ?? []
         case .memory: memory.map { [$0] } ?? []
+        case .userns: userns ? [""] : []
+        case .pids: pids.map { [$0] } ?? []
+        case .egress: egress.map { [$0] } ?? []
         }
     }
 }

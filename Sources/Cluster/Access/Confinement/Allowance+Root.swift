@@ -45,7 +45,7 @@ extension Allowance {
                 return "it lifts the container's isolation from the machine"
             }
         case .host, .port, .secret, .config, .image, .service, .alias, .name, .label, .backup, .managers, .replicas,
-            .memory:
+            .memory, .userns, .pids, .egress:
             return nil
         }
     }

@@ -7,13 +7,16 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
     public enum Kind: String, Hashable, Sendable, CaseIterable {
         case host, port, bind, volume, network, secret, config, image, service, alias, name, label
         case capability, device, backup, setting, managers, unconfined, replicas, memory
+        /// See ``Demands``.
+        case userns, pids, egress
         case logDriver = "log-driver"
         case volumeDriver = "volume-driver"
 
         /// The option of `stack allow`. `--host` names the daemon in every command.
         public var option: String { self == .host ? "--http-host" : "--" + rawValue }
 
-        public var takesValue: Bool { self != .managers && self != .unconfined }
+        public var takesValue: Bool { self != .managers && self != .unconfined && self != .userns }
+        public var isDemand: Bool { StackPolicy.Entry.demandKinds.contains(rawValue) }
     }
 
     /// The value of ``Kind/memory`` for no limit.
@@ -61,6 +64,15 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
         case .replicas:
             guard let count = UInt64(text) else { throw refusal("a number of tasks") }
             value = String(count)
+        case .pids:
+            guard let count = Int64(text), (1...PolicyLimits.processes).contains(count) else {
+                throw refusal("a number of processes from 1 to \(PolicyLimits.processes)")
+            }
+            value = String(count)
+        case .egress:
+            do throws(Failure) {
+                value = try EgressRule(parsing: text).description
+            } catch { throw Failure(.invalidArgument, "\(kind.option): \(error.message)") }
         case .memory where text != Self.unlimited:
             guard let bytes = Int64(dockerSize: text), bytes > 0 else {
                 throw refusal("a size such as 4G, or unlimited")
@@ -100,6 +112,8 @@ public struct Allowance: Hashable, Comparable, Sendable, CustomStringConvertible
 enum PolicyLimits {
     static let valueBytes = 1024
     static let entries = 1000
+    /// The kernel's maximum.
+    static let processes: Int64 = 1 << 22
     /// The most tasks of a stack whose policy names no limit.
     static let defaultReplicas: UInt64 = 100
     /// A deployer's network has at most 65,536 addresses, so that it cannot take the whole pool.

@@ -30,7 +30,7 @@ extension Confinement {
     func checkNetworks(of task: TaskSpec, _ findings: inout Findings) {
         findings.check(all: task.networks)
         if let name = task.networkOwner {
-            let owner = tables.service(named: name)?.spec
+            let owner = tables.service(named: name).map { stored in planned.first { $0.name == name } ?? stored.spec }
             if !owns(name, labels: owner?.labels) {
                 findings.refuse("it uses the network of the service \(name), which is not the stack's")
             } else if let owner, owner.task.networkOwner == nil {

@@ -64,9 +64,11 @@ extension Confinement {
     public func refusals(ofDeploying specs: [ServiceSpec], removing removed: [String]) -> [PolicyRefusal] {
         let present = tables.services(ofStack: stack).map(\.spec)
         let gone = Set(removed + specs.map(\.name))
+        var trial = self
+        trial.planned = specs
         return specs.flatMap { spec in
             refusals(ofCreating: spec.name, "service", existing: tables.service(named: spec.name)?.spec.labels)
-                + refusals(of: spec)
+                + trial.refusals(of: spec)
         } + refusals(ofUsage: present.filter { !gone.contains($0.name) } + specs, before: present)
     }
 

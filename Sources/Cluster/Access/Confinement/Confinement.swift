@@ -23,6 +23,8 @@ public struct Confinement {
     public let stack: String
     let policy: StackPolicy
     let tables: ClusterTables
+    /// The services of a deployment that is being tried, which writes a sidecar's owner before the sidecar.
+    var planned: [ServiceSpec] = []
 
     public init(of stack: String, in tables: ClusterTables) {
         self.stack = stack

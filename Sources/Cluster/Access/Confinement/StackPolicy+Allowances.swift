@@ -29,6 +29,7 @@ extension StackPolicy {
         default:
             let entry = Entry(kind: allowance.kind.rawValue, value: allowance.value)
             if entries.contains(entry) { return }
+            if allowance.kind.isDemand { entries.removeAll { $0.kind == entry.kind } }
             entries = (entries + [entry]).sorted { ($0.kind, $0.value) < ($1.kind, $1.value) }
         }
     }
@@ -76,6 +77,9 @@ extension ClusterTables {
             policy.add(Allowance(.secret, secret))
         }
         if parent.allows(.managers) { policy.add(Allowance(.managers)) }
+        for demand in parent.allowances where demand.kind.isDemand && policy.values(demand.kind).isEmpty {
+            policy.add(demand)
+        }
         policy.replicaLimit = policy.replicaLimit ?? parent.replicaLimit
         policy.memoryLimitBytes = policy.memoryLimitBytes ?? parent.memoryLimitBytes
         return policy

@@ -77,7 +77,9 @@ final class BuildAdapter: BuildPort {
             let hidden: [String] = order.hiddenArguments.compactMap { order.options.arguments[$0] }
             return Ready(
                 build: prepared,
-                runner: BuildContainers(maker: maker, host: order.host, isConfined: order.confinement != nil, log: log),
+                runner: BuildContainers(
+                    maker: maker, host: order.host, labels: order.stepLabels, isConfined: order.confinement != nil,
+                    log: log),
                 events: events,
                 kept: order.stack.map {
                     KeptBuildLog(stack: $0, image: order.options.names.first ?? "build", hiding: hidden, in: keptLogs)

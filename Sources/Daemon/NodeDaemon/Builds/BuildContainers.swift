@@ -18,6 +18,7 @@ struct BuildContainers: CommandRunner {
     let maker: ContainerMaker
     /// Resource limits and name settings from the build request.
     let host: Docker.HostConfig
+    let labels: [String: String]
     /// Whether a deployer has ordered the build.
     let isConfined: Bool
     let log: Logger
@@ -49,6 +50,7 @@ struct BuildContainers: CommandRunner {
         definition.config.User = command.user
         definition.config.WorkingDir = command.workingDirectory
         definition.config.Hostname = command.hostname
+        definition.config.Labels = labels
         // Auto-remove marks the container as transient: its files are read once after it exits, and need not survive a
         // power failure.
         definition.HostConfig?.AutoRemove = true

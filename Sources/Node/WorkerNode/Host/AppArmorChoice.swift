@@ -35,10 +35,11 @@ extension ContainerHost {
         guard let choice = AppArmorChoice(task.spec, isDefault: runtime.appArmor.isDefault) else {
             return ""
         }
+        let isBinding = task.spec.container.labels[HostSettings.appArmorRequiredLabel] == "true"
         guard AppArmor.isEnabled else {
-            if choice.profile == AppArmor.defaultProfile { return "" }
+            if choice.profile == AppArmor.defaultProfile, !isBinding { return "" }
             // A service's nodes may differ, so its task runs anyway, as in Docker.
-            guard task.serviceID.value != 0 else {
+            guard task.serviceID.value != 0, !isBinding else {
                 throw Failure(
                     .invalidArgument,
                     "SecurityOpt \"apparmor=\(choice.profile)\": this node's kernel has no AppArmor: leave it out")
@@ -51,7 +52,7 @@ extension ContainerHost {
             return choice.profile
         } catch {
             let isNamedByPlainContainer = task.serviceID.value == 0 && choice.profile != AppArmor.defaultProfile
-            if choice.isRequired || isNamedByPlainContainer { throw error }
+            if choice.isRequired || isBinding || isNamedByPlainContainer { throw error }
             log.warning("container \(task.name) runs without an AppArmor profile: \(error)")
             return ""
         }

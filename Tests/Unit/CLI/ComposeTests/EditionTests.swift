@@ -50,6 +50,48 @@ import Testing
         #expect(plain.update.order == .stopFirst && plain.task.container.labels[FirstAnswer.label] == nil)
     }
 
+    /// A service's keys, and its user namespace, limit on processes and way out.
+    static let contained: [(String, String)] = [
+        ("init: true", "preferred 4096 no-metadata"), ("userns_mode: auto", "required 4096 no-metadata"),
+        ("userns_mode: host\npids_limit: -1\nx-egress: any", "host 0 any"),
+        ("deploy: {resources: {limits: {pids: 9}}}\nlabels: [swarm.egress=public]", "preferred 9 public"),
+        ("network_mode: host", "preferred 4096 any"), ("networks: [lan]", "preferred 4096 any"),
+    ]
+
+    private func containment(_ plan: StackPlan) -> String {
+        let task = plan.services[0].spec.task
+        return "\(task.container.userNamespace) \(task.limits.pids) \(task.container.egress?.description ?? "any")"
+    }
+
+    @Test(arguments: contained) func servicesAreContained(keys: String, expected: String) throws {
+        var reader = loader(stack: "app", environment: [:], files: [:])
+        reader.macvlanNetworks = ["lan"]
+        let files = composeFiles([line + webFile(keys) + "\nnetworks: {lan: {external: true}}"])
+        #expect(containment(try reader.load(files)) == expected)
+        let printed = try reader.merge(files).text.split(separator: "\n").filter { !$0.hasPrefix("x-swarm-edition") }
+        #expect(containment(try load(printed.joined(separator: "\n"))) == expected)
+    }
+
+    @Test func containmentNeedsTheEditionAndNewNodes() throws {
+        #expect(containment(try load(webFile(""))) == "host 0 any")
+        var reader = loader(stack: "app", environment: [:], files: [:])
+        reader.addsRouteOptions = false
+        let plan = try reader.load(composeFiles([line + webFile("")]))
+        #expect(containment(plan) == "host 4096 any" && plan.warnings.map(\.cause) == [.setting])
+    }
+
+    @Test(arguments: [
+        "runtime: runsc", "isolation: hyperv", "security_opt: [seccomp=none.json]", "security_opt: ['label:type:a_t']",
+    ])
+    func aMissingSandboxIsAnErrorOnlyWithTheEdition(keys: String) throws {
+        #expect(try warnings(webFile(keys)).count == 1)
+        #expect(fault(line + webFile(keys)).contains("does not start without it"))
+    }
+
+    @Test func aRuntimeThatIsNoSandboxStaysAWarning() throws {
+        #expect(try warnings(line + webFile("runtime: nvidia")).count == 1)
+    }
+
     @Test func ownAndUnsupportedKeysPass() throws {
         let text = line + "x-defaults: {a: b}\n" + webFile("x-team: shop\ncredential_spec: {file: a.json}")
         #expect(try warnings(text).count == 1)

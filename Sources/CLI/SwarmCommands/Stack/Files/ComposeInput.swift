@@ -1,5 +1,6 @@
 import ClusterModel
 import Compose
+import DockerSchema
 import StackClient
 import SwarmClient
 
@@ -62,18 +63,32 @@ struct ComposeInput {
 
     /// Loads the plan, and from then on keeps its decrypted values out of all messages and diffs.
     func plan(stack: String?, _ keyring: Keyring, _ engine: EngineClient) async throws -> StackPlan {
-        nonisolated(nonsending) func load(translatesGuards: Bool, addsRouteOptions: Bool = false) async throws -> (
+        nonisolated(nonsending) func load(
+            translatesGuards: Bool, addsRouteOptions: Bool = false, macvlans: Set<String> = []
+        ) async throws -> (
             StackPlan, ClearText
         ) {
             try await read(keyring, engine, stack: stack) { loader, files throws(ComposeError) in
                 var loader = loader
                 (loader.stack, loader.translatesGuards) = (stack, translatesGuards)
-                loader.addsRouteOptions = addsRouteOptions
+                (loader.addsRouteOptions, loader.macvlanNetworks) = (addsRouteOptions, macvlans)
                 return try loader.load(files)
             }
         }
         var (plan, clearText) = try await load(translatesGuards: true, addsRouteOptions: true)
-        if plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isOptionLabel) }),
+        let isContained = plan.services.map(\.spec.task.container).contains {
+            $0.hasGuards || $0.userNamespace != .host
+        }
+        let external: [String] = plan.networks.compactMap { if case .external(let name, _) = $0 { name } else { nil } }
+        if isContained, !external.isEmpty {
+            let networks: [Docker.Network] = try await engine.get(["networks"])
+            let macvlans = Set(networks.filter { $0.Driver == "macvlan" }.map(\.Name)).intersection(external)
+            if !macvlans.isEmpty {
+                (plan, clearText) = try await load(translatesGuards: true, addsRouteOptions: true, macvlans: macvlans)
+            }
+        }
+        if isContained
+            || plan.services.contains(where: { $0.spec.labels.keys.contains(where: HTTPRoute.isOptionLabel) }),
             try await engine.hasNode(before: StoredFeature.routeOption.since)
         {
             (plan, clearText) = try await load(translatesGuards: true)
